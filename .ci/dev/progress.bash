@@ -6,12 +6,16 @@
 # and passes on all other lines. STEPS is roughly the number of steps of a complete build. Bazel
 # finds most steps late, so without this number a first build would always seem to be almost done.
 build_with_progress() {
-  local expected="$1"
+  local expected="$1" built="${QUORUM_ROOT}/bazel-bin/.built-$1" code
   shift
-  [[ ! -e "${QUORUM_ROOT}/bazel-bin" ]] || expected=0
+  # Later builds count only the steps that they repeat. The folder alone does not show that this
+  # build has run before, because a smaller or an interrupted build makes it too.
+  [[ ! -e "${built}" ]] || expected=0
   bazel build --color=no --curses=no --show_progress --show_progress_rate_limit=1 "$@" 2>&1 |
     show_progress "${expected}" >&2
-  return "${PIPESTATUS[0]}"
+  code="${PIPESTATUS[0]}"
+  ((code != 0)) || touch "${built}" 2>/dev/null || true
+  return "${code}"
 }
 
 # time_left DONE TOTAL SECONDS: prints the time that is left if DONE of TOTAL steps have taken

@@ -256,6 +256,16 @@ class ProgressTest(unittest.TestCase):
         self.assertIn("100 of 500 steps", os.read(terminal, 1000).decode())
         os.close(terminal)
 
+    def test_a_build_is_a_first_one_until_the_same_build_has_succeeded(self):
+        with tempfile.TemporaryDirectory() as root:
+            os.mkdir(os.path.join(root, "bazel-bin"))
+            script = (
+                f'QUORUM_ROOT={root}; exec 2>&1; show_progress() {{ echo "$1"; }}; '
+                "bazel() { false; }; build_with_progress 500; bazel() { true; }; "
+                "build_with_progress 500; build_with_progress 2800; build_with_progress 500"
+            )
+            self.assertEqual(self.run_bash(script).split(), ["500", "500", "2800", "0"])
+
     def test_the_time_that_is_left_follows_from_the_time_that_was_needed(self):
         self.assertEqual(self.run_bash("time_left 100 400 120"), ", about 6 minutes left\n")
         self.assertEqual(self.run_bash("time_left 390 400 120"), ", less than a minute left\n")
