@@ -61,9 +61,11 @@ bool Founding::Accepts(NodeId from, uint64_t sender) {
 }
 
 void Founding::OnRefused(const std::string& answer) {
-  LOG_IF(ERROR, IsWorthALine(++refusals_))
-      << "this node was founded by the voters " << voters() << ", and is refused: " << answer;
   MutexLock lock(&mutex_);
+  // Only this line names both foundings. So the first one is written even if this node has refused
+  // many requests before.
+  LOG_IF(ERROR, IsWorthALine(++refusals_) || refused_by_.empty())
+      << "this node was founded by the voters " << voters_ << ", and is refused: " << answer;
   refused_by_ = answer;
 }
 

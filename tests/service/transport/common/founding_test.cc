@@ -62,5 +62,14 @@ TEST(FoundingTest, ThereIsNoFaultIfOneNodeHasServed) {
   EXPECT_EQ(sound.Fault(), "");
 }
 
+TEST(FoundingTest, TheFirstRefusalOfThisNodeIsLoggedAfterItHasRefusedOthers) {
+  Founding founding;
+  founding.Learn(VoterSet({Voter{ReplicaKey{NodeId(3), DirectoryId{1, 3}}, ""}}));
+  for (const int node : {1, 2}) EXPECT_FALSE(founding.Accepts(NodeId(node), founding.id() + 1));
+  testing::internal::CaptureStderr();
+  founding.OnRefused("the other founding");
+  EXPECT_NE(testing::internal::GetCapturedStderr().find("the other founding"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace quorum::transport
