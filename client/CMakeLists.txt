@@ -40,7 +40,8 @@ foreach(proto ${PROTOS})
 endforeach()
 
 file(GLOB SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
-add_library(quorum_client ${SOURCES} ${QUORUM_ROOT}/service/base/ids.cc ${STUBS})
+set(BASE ${QUORUM_ROOT}/service/base)
+add_library(quorum_client ${SOURCES} ${BASE}/ids.cc ${BASE}/system_clock.cc ${STUBS})
 target_compile_features(quorum_client PUBLIC cxx_std_17)
 target_include_directories(quorum_client PUBLIC ${QUORUM_ROOT} ${GENERATED})
 target_link_libraries(quorum_client PUBLIC PkgConfig::GRPC protobuf::libprotobuf absl::base
