@@ -16,6 +16,7 @@
 
 #include "absl/status/statusor.h"
 #include "service/base/ids.h"
+#include "service/base/log_point.h"
 #include "service/base/record_batch.h"
 #include "service/base/voter_set.h"
 
@@ -63,7 +64,7 @@ struct ProducerBinding {
   }
 };
 
-using ControlRecord = std::variant<LeaderChange, VotersRecord, ProducerBinding>;
+using ControlRecord = std::variant<LeaderChange, VotersRecord, ProducerBinding, LogPoint>;
 
 // Makes the draft of one control batch with `records` in their order. CHECK-fails if there are no
 // records, if a voter set is empty, if a replica key is illegal, or if a binding is out of range.

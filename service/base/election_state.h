@@ -20,9 +20,14 @@ struct ElectionState {
   std::optional<ReplicaKey> leader;
   // The replica that this one has voted for in `epoch`, if any.
   std::optional<ReplicaKey> voted;
+  // Present while the replica lacks records that it may have acknowledged, because it has given up
+  // its log. It judges candidates by this end, and does not campaign. The promise outlives the
+  // epoch. An offset of kOffsetLimit stands for all records of that epoch.
+  std::optional<OffsetAndEpoch> promised_end = std::nullopt;
 
   friend bool operator==(const ElectionState& a, const ElectionState& b) {
-    return a.epoch == b.epoch && a.leader == b.leader && a.voted == b.voted;
+    return a.epoch == b.epoch && a.leader == b.leader && a.voted == b.voted &&
+           a.promised_end == b.promised_end;
   }
   friend bool operator!=(const ElectionState& a, const ElectionState& b) { return !(a == b); }
 };
@@ -34,6 +39,7 @@ inline std::ostream& operator<<(std::ostream& out, const ElectionState& state) {
   } else {
     out << "none";
   }
+  if (state.promised_end.has_value()) out << " promised_end=" << *state.promised_end;
   out << " voted=";
   if (state.voted.has_value()) return out << *state.voted;
   return out << "none";

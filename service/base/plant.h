@@ -74,6 +74,42 @@ enum class Plant {
   kFirstAddressStays,
   // A start counts if its number is high enough, even if it has forgotten something.
   kFenceIsACounter,
+  // An empty log above a start is compared as if it had no epoch.
+  kEmptyLogVotesAsEpochZero,
+  // A replica trims its log before the adoption is committed.
+  kStartRisesBeforeCommit,
+  // The leader adopts its own image without a majority for it.
+  kMinorityImageIsAdopted,
+  // A fold keeps the record before a tombstone.
+  kFoldKeepsDeletedValue,
+  // A fold drops a key whose newer record lies above the point.
+  kFoldLooksAboveThePoint,
+  // The state at a point includes the next batch.
+  kPointStateIsTakenLate,
+  // The write that installs a snapshot keeps the end bound of the old log.
+  kInstallForgetsEndBound,
+  // An image counts as held before it is synced, so the log below it is deleted too early.
+  kImageIsHeldBeforeSync,
+  // A refilled replica judges candidates by its new, shorter log.
+  kRefilledVotesByItsNewLog,
+  // A refilled replica campaigns before it has reached its promised end.
+  kRefilledCampaigns,
+  // A read round counts an old request of a replica that has become a voter since.
+  kReadRoundCreditsNewVoter,
+  // A reader below the start goes on without the whole image.
+  kReaderSkipsTheImage,
+  // A node deletes replicas because a half-loaded catalog lacks them.
+  kHalfReadCatalogBuries,
+  // Retention follows the leader's clock without a majority for it.
+  kRetentionTrustsOneClock,
+  // A download is installed over a log that has grown since the offer.
+  kLateDownloadIsInstalled,
+  // A trim deletes a voter set that is still needed.
+  kTrimDeletesVoterSet,
+  // A replica with a damaged log gives it up without a promised end.
+  kDamagedLogPromisesNothing,
+  // The state at a point is dropped although the point can still be adopted.
+  kPointIsThinnedTooEarly,
 };
 
 #ifdef QUORUM_PLANTS

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -16,6 +17,7 @@
 #include "absl/status/statusor.h"
 #include "service/base/control_record.h"
 #include "service/base/ids.h"
+#include "service/base/log_point.h"
 #include "service/base/record_batch.h"
 
 namespace quorum {
@@ -67,9 +69,16 @@ struct ProducerSummary {
   Offset data_end;
   // The time of the log: the highest base_timestamp_ms of its batches, at least 0.
   int64_t timestamp_ms = 0;
+  // The running digest over the base offsets and checksums of the batches. It begins with the first
+  // LogPoint of the log, and is absent before.
+  std::optional<uint64_t> digest = std::nullopt;
+  // The size of all batches that the log has ever held. Without `digest` the count is not stored,
+  // and covers only the batches that this process has seen.
+  uint64_t bytes = 0;
 
   friend bool operator==(const ProducerSummary& a, const ProducerSummary& b) {
-    return a.offset == b.offset && a.data_end == b.data_end && a.timestamp_ms == b.timestamp_ms;
+    return a.offset == b.offset && a.data_end == b.data_end && a.timestamp_ms == b.timestamp_ms &&
+           a.digest == b.digest && (!a.digest.has_value() || a.bytes == b.bytes);
   }
 };
 struct StoredProducers {
@@ -77,7 +86,7 @@ struct StoredProducers {
   std::vector<ProducerState> producers;
 };
 
-// The part of a batch that matters to producers and to conditional appends.
+// The part of a batch that matters to producers, conditional appends and points.
 struct BatchHeader {
   Offset base_offset;
   // The offset after the last record.
@@ -87,6 +96,12 @@ struct BatchHeader {
   std::optional<ProducerStamp> producer;
   // The bindings in a control batch, with the offsets of their records.
   std::vector<std::pair<Offset, ProducerBinding>> bindings;
+  // The LogPoint, if the batch holds one. It is rare and large, so it lies outside of the header.
+  std::shared_ptr<const LogPoint> point = nullptr;
+  int64_t max_timestamp_ms = 0;
+  uint32_t crc = 0;
+  // In bytes.
+  uint64_t size = 0;
 
   uint32_t record_count() const { return static_cast<uint32_t>(next_offset - base_offset); }
 };

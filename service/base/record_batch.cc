@@ -14,6 +14,7 @@
 #include "service/base/check.h"
 #include "service/base/crc32c.h"
 #include "service/base/ids.h"
+#include "service/base/little_endian.h"
 #include "service/base/wire.h"
 
 namespace quorum {
@@ -257,6 +258,11 @@ absl::Status RecordBatch::ParseHeader(absl::string_view bytes, Header* header) {
                                      static_cast<int64_t>(*payload->base_sequence)};
   }
   return absl::OkStatus();
+}
+
+// The checksum is the first field, after a tag of one byte.
+uint32_t RecordBatch::crc() const {
+  return static_cast<uint32_t>(ReadLittleEndian(bytes().substr(1, kCrcFieldSize - 1)));
 }
 
 }  // namespace quorum

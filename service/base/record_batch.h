@@ -100,6 +100,7 @@ class RecordBatch {
   // The serialised quorum.v1.RecordBatch. Valid as long as this batch, or a copy of it, lives.
   absl::string_view bytes() const { return absl::string_view(*bytes_); }
   size_t size() const { return bytes_->size(); }
+  uint32_t crc() const;
 
  private:
   struct Header {

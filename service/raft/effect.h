@@ -72,6 +72,16 @@ struct TruncateTo {
   Offset end;
 };
 
+// Replace the log by the snapshot of this step's SnapshotLoaded. The write closes the quorum gate,
+// so nobody learns of the new log before it is synced.
+struct InstallSnapshot {};
+
+// The leader allows this quarantined replica to give up its log. Replace it by a blank replica with
+// this election state, in one write.
+struct BeginRefill {
+  ElectionState election;
+};
+
 // Send a request to a peer. The answer, or the failure, must bring back `incarnation` and `number`.
 struct Send {
   ReplicaKey to;
@@ -107,9 +117,11 @@ struct ReplyFetch {
   ResponseHeader header;
   std::optional<Offset> high_watermark;
   Offset log_start;
-  std::variant<FetchedNothing, ServeRecords, FetchedDivergence> payload;
+  std::variant<FetchedNothing, ServeRecords, FetchedDivergence, FetchedSnapshot> payload;
   // See FetchResponse::committed.
   std::optional<Offset> committed = std::nullopt;
+  // See FetchResponse::leader_end. An answer with it also waits behind the log gate.
+  std::optional<OffsetAndEpoch> leader_end = std::nullopt;
 };
 
 // The replica holds this Fetch, and a later effect answers it. The shard watches the deadline and
@@ -174,10 +186,11 @@ struct Trace {
   TraceEvent event;
 };
 
-using Effect = std::variant<PersistElection, AppendClientBatch, AppendControlBatch,
-                            AppendFetchedBatches, TruncateTo, Send, ReplyVote,
-                            ReplyBeginQuorumEpoch, ReplyEndQuorumEpoch, ReplyFetch, ParkFetch,
-                            AppendCommitted, AppendRefused, AppendUnknown, CommitAdvanced, ArmTimer,
-                            LeadershipChanged, WithdrawFromSessions, Quarantined, Trace>;
+using Effect =
+    std::variant<PersistElection, AppendClientBatch, AppendControlBatch, AppendFetchedBatches,
+                 TruncateTo, Send, ReplyVote, ReplyBeginQuorumEpoch, ReplyEndQuorumEpoch,
+                 ReplyFetch, ParkFetch, AppendCommitted, AppendRefused, AppendUnknown,
+                 CommitAdvanced, ArmTimer, LeadershipChanged, WithdrawFromSessions, Quarantined,
+                 Trace, InstallSnapshot, BeginRefill>;
 
 }  // namespace quorum::raft

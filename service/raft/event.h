@@ -123,6 +123,9 @@ struct LeaderHint {
 struct ResignRequested {
   Epoch epoch;
   std::optional<ReplicaKey> preferred;
+  // The log or the image of this replica differs from that of a majority. It lets others campaign
+  // first until its start has moved.
+  bool stand_back = false;
 };
 
 // The process is going to stop. A leader resigns. The replica goes on voting, and refuses requests
@@ -134,10 +137,30 @@ struct Damaged {
   const char* reason = "";
 };
 
-using Event = std::variant<VoteRequested, BeginQuorumEpochRequested, EndQuorumEpochRequested,
-                           FetchRequested, VoteResponded, BeginQuorumEpochResponded,
-                           EndQuorumEpochResponded, FetchResponded, PeerFailed, AppendRequested,
-                           WriteDurable, TimerFired, FetchWaitOver, FetchCancelled, DiscoveryPeers,
-                           LeaderHint, ResignRequested, ShutdownRequested, Damaged>;
+// The log begins at this point from now on. The point is committed and synced.
+struct StartMoved {
+  Offset start;
+};
+
+// The snapshot of `start` is here, checked and synced. Ignored unless the replica still waits for
+// it.
+struct SnapshotLoaded {
+  OffsetAndEpoch start;
+  // The voter set in force there, with the offset of its record.
+  std::optional<std::pair<Offset, VoterSet>> voters;
+};
+
+// A quarantined replica asks one peer whether it may give up its log. The shard repeats the event
+// until a leader allows it. `demanded`: see Refill::kDemanding.
+struct RefillWanted {
+  bool demanded = false;
+};
+
+using Event =
+    std::variant<VoteRequested, BeginQuorumEpochRequested, EndQuorumEpochRequested, FetchRequested,
+                 VoteResponded, BeginQuorumEpochResponded, EndQuorumEpochResponded, FetchResponded,
+                 PeerFailed, AppendRequested, WriteDurable, TimerFired, FetchWaitOver,
+                 FetchCancelled, DiscoveryPeers, LeaderHint, ResignRequested, ShutdownRequested,
+                 Damaged, StartMoved, SnapshotLoaded, RefillWanted>;
 
 }  // namespace quorum::raft

@@ -20,14 +20,19 @@ namespace quorum::raft {
 class LeaderEpochs {
  public:
   LeaderEpochs() = default;
-  explicit LeaderEpochs(std::vector<std::pair<Epoch, Offset>> starts);
+  // `base` is the epoch of the record before the log start; 0 if the log begins at 0. That epoch
+  // may go on above the start.
+  explicit LeaderEpochs(std::vector<std::pair<Epoch, Offset>> starts, Epoch base = Epoch(0));
 
   // Adds `epoch`, which starts at `start`. Both must be higher than those of the last entry.
   void Append(Epoch epoch, Offset start);
   // Removes the epochs that start at or above `end`.
   void TruncateTo(Offset end);
+  // Removes the epochs that start below the new log start. The last of them becomes the base.
+  void TrimTo(Offset start);
+  Epoch base() const { return base_; }
 
-  // The epoch of the last record; 0 for an empty log.
+  // The epoch of the last record; the base for an empty log.
   Epoch LastEpoch() const;
   // The epoch of the record at `offset`, which must be in the log.
   Epoch EpochAt(Offset offset) const;
@@ -41,6 +46,7 @@ class LeaderEpochs {
 
  private:
   std::vector<std::pair<Epoch, Offset>> starts_;
+  Epoch base_;
 };
 
 }  // namespace quorum::raft

@@ -37,6 +37,11 @@ class LogShape {
   bool Append(Offset base, Offset next, Epoch epoch, uint64_t write_number);
   // Cuts the log at `end`, which must be in [start, end()].
   void TruncateTo(Offset end);
+
+  // Lets the log begin at `start`, which must be in [start(), durable_end()].
+  void TrimTo(Offset start);
+  // The start with the epoch of the record before it.
+  OffsetAndEpoch StartPoint() const { return OffsetAndEpoch{start_, epochs_.base()}; }
   // Notes that all writes up to `write_number` are synced. Returns true if durable_end has risen.
   bool OnDurable(uint64_t write_number);
 

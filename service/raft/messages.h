@@ -10,10 +10,12 @@
 #pragma once
 
 #include <optional>
+#include <tuple>
 #include <variant>
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/log_point.h"
 #include "service/base/voter_set.h"
 #include "service/raft/errors.h"
 
@@ -77,6 +79,42 @@ enum class KnownHighWatermark {
   kKnown,
 };
 
+// The running digest of a log at one of its points.
+struct PointDigest {
+  Offset point;
+  uint64_t digest = 0;
+
+  friend bool operator==(const PointDigest& a, const PointDigest& b) {
+    return std::tie(a.point, a.digest) == std::tie(b.point, b.digest);
+  }
+};
+
+// The facts of a follower that its leader needs to move the start of the log. The core only keeps
+// them for the shard.
+struct ReplicaReport {
+  // At the newest committed point; absent if there is none.
+  std::optional<PointDigest> log;
+  // The image that the follower holds for the open offer.
+  std::optional<ImageId> image;
+
+  friend bool operator==(const ReplicaReport& a, const ReplicaReport& b) {
+    return std::tie(a.log, a.image) == std::tie(b.log, b.image);
+  }
+  friend bool operator!=(const ReplicaReport& a, const ReplicaReport& b) { return !(a == b); }
+};
+
+// How far a replica has come with replacing a log that it cannot use.
+enum class Refill {
+  kNone,
+  // The replica is quarantined, and asks whether it may give up its log. The position in its Fetch
+  // has no meaning. The answer always has an error, and `leader_end` if the leader allows it.
+  kAsking,
+  // The same on the command of an operator, who accepts that no majority may hold the log.
+  kDemanding,
+  // The replica is below its promised end. Its earlier acknowledgements no longer count.
+  kRefilling,
+};
+
 // Fetch (KIP-595). A follower uses it to get records, to acknowledge them, to find the point where
 // its log differs from the leader's, to learn the watermark, and to find the leader.
 struct FetchRequest {
@@ -98,6 +136,11 @@ struct FetchRequest {
   bool watermark_may_wait = false;
   // If false, the leader answers at once, even without new records.
   bool may_wait = true;
+  // The start whose snapshot the fetcher is loading. Such a Fetch is a sign of life and
+  // acknowledges nothing.
+  std::optional<OffsetAndEpoch> loading = std::nullopt;
+  Refill refill = Refill::kNone;
+  ReplicaReport report = {};
 };
 
 // The header of a batch, which is all that the protocol needs of it.
@@ -121,14 +164,23 @@ struct FetchedDivergence {
   OffsetAndEpoch point;
 };
 
+// The leader's log begins at `start`, and the fetcher's log does not reach it. The fetcher must
+// load the snapshot.
+struct FetchedSnapshot {
+  OffsetAndEpoch start;
+};
+
 struct FetchResponse {
   ResponseHeader header;
   // Absent until the leader has committed a record of its epoch.
   std::optional<Offset> high_watermark;
-  std::variant<FetchedNothing, FetchedBatches, FetchedDivergence> payload;
+  std::variant<FetchedNothing, FetchedBatches, FetchedDivergence, FetchedSnapshot> payload;
   // While the leader has no watermark yet: the offset up to which it knows that earlier leaders
   // have committed.
   std::optional<Offset> committed = std::nullopt;
+  // Only for a fetcher that refills or asks to: the leader's log end. Everything that the fetcher
+  // has ever acknowledged lies below it.
+  std::optional<OffsetAndEpoch> leader_end = std::nullopt;
 };
 
 using PeerMessage =

@@ -54,6 +54,8 @@ struct RecoveredState {
   // first. All replicas of a partition must have the same number, and different partitions should
   // have different ones, so that the leaderships are spread over the nodes.
   uint64_t first_successor = 0;
+  // The epoch of the record before log_start; 0 if the log begins at 0.
+  Epoch start_epoch = {};
 };
 
 // One row of DescribeQuorum (KIP-836).
@@ -65,6 +67,10 @@ struct ReplicaDescription {
   std::optional<MonoTime> last_fetch;
   std::optional<MonoTime> last_caught_up;
   std::optional<Offset> high_watermark;
+  // The start whose snapshot the replica is loading.
+  std::optional<OffsetAndEpoch> loading = std::nullopt;
+  // The replica is below its promised end.
+  bool refilling = false;
 };
 
 class Replica {
@@ -115,6 +121,11 @@ class Replica {
   bool is_ready_leader() const;
   // True if this replica leads, or if its leader has answered it and no Fetch has failed since.
   bool HearsLeader() const;
+  // The start whose snapshot the present leader has offered, while this follower needs it.
+  std::optional<OffsetAndEpoch> loading() const;
+  // The election state that must stay if this replica gives up its log: the present one with a
+  // promised end.
+  ElectionState ElectionWithPromise() const;
   // After ShutdownRequested: true if the replica has nothing left to wait for (protocol.md 2.6).
   bool ShutdownFinished() const;
 

@@ -15,6 +15,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
+#include "service/raft/messages.h"
 
 namespace quorum::raft {
 
@@ -36,6 +37,10 @@ struct ReplicaProgress {
   // The watermark that the replica has named in a Fetch.
   std::optional<Offset> known_high_watermark;
   bool rolled_back = false;
+  // From the newest Fetch; see FetchRequest.
+  std::optional<OffsetAndEpoch> loading;
+  bool refilling = false;
+  ReplicaReport report;
 
   // Notes an accepted Fetch at `offset`. Returns false if it is an old Fetch that arrives late: its
   // offset is below the one that the same start of the replica has acknowledged already.

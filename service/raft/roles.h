@@ -55,6 +55,9 @@ struct ParkedFetch {
   KnownHighWatermark known_high_watermark = KnownHighWatermark::kNotAsked;
   Offset high_watermark;
   bool watermark_may_wait = false;
+  // See FetchRequest.
+  std::optional<OffsetAndEpoch> loading = std::nullopt;
+  bool refilling = false;
 };
 
 // An append that is in the log and waits for its commit.
@@ -98,6 +101,10 @@ struct Follower {
   bool leader_resigned = false;
   // The leader's process seems to have ended. fetch_deadline is now this voter's turn to campaign.
   bool leader_gone = false;
+  // The leader has offered the snapshot of this start, and the log has not changed since.
+  std::optional<OffsetAndEpoch> loading = std::nullopt;
+  // The leader has named a divergence at the start of this log.
+  bool start_disputed = false;
 };
 
 // Has led this epoch and never leads it again. Tells the other voters to elect a successor until

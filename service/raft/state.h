@@ -108,6 +108,13 @@ struct State {
   // fired.
   bool waited_for_leader = false;
   std::optional<std::string> quarantine;
+  // The log was damaged when the process started, so it may have been longer than `log` says.
+  bool end_unknown = false;
+  // While quarantined: the leader that the last answer has named.
+  std::optional<ReplicaKey> refill_hint;
+  // How many election timeouts in a row this replica lets pass before it campaigns
+  // (ResignRequested::stand_back). Absent if it does not stand back.
+  std::optional<int> stand_back;
   MonoTime armed = kNever;
 
   bool IsVoter() const { return voters.Latest().Contains(self); }

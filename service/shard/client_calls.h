@@ -14,14 +14,17 @@
 #include <variant>
 #include <vector>
 
+#include "service/base/cleanup_policy.h"
 #include "service/base/election_state.h"
 #include "service/base/ids.h"
+#include "service/base/log_point.h"
 #include "service/base/record_batch.h"
 #include "service/base/time.h"
 #include "service/base/voter_set.h"
 #include "service/raft/errors.h"
 #include "service/raft/replica.h"
 #include "service/shard/disk_room.h"
+#include "service/shard/peer_messages.h"
 
 namespace quorum::shard {
 
@@ -50,6 +53,9 @@ enum class AppendRefusal {
   // The leader's disk is full, or a majority of the voters lacks room. This reason does not rest on
   // any record, so the caller learns it at once.
   kStorageFull,
+  // The partition was created by a restore, and its records have not arrived yet. The caller learns
+  // this at once.
+  kRestoring,
 };
 
 // The name of the reason in the ErrorInfo that clients get.
@@ -151,8 +157,19 @@ struct ReadResult {
   Offset log_start;
   Offset log_end;
   LeaderHint hint;
-  // The offset that was asked for lies below log_start.
+  // The reader has missed records that are gone. It must forget its state, read all of `image`, and
+  // go on at `next`, which is the end of the image. A reader that has missed only control records
+  // is not told this: its batches begin at log_start.
   bool below_log_start = false;
+  // The adopted image. Its end is the earliest offset that clients are told.
+  ImageId image = {};
+  // The replica loads a snapshot, is being refilled, or waits for restored records. So it is far
+  // behind. If it has no records for the call, the error is kBrokerNotAvailable.
+  bool loading = false;
+  // How long ago the request was sent whose answer has last confirmed that `exposed` covers the
+  // leader's watermark. Zero on a leader that has committed in its epoch. Absent if nothing has
+  // confirmed it yet.
+  std::optional<Duration> as_of = std::nullopt;
 };
 
 // Reads committed records from this replica, which need not be the leader. The call is answered
@@ -168,6 +185,88 @@ struct ReadCall {
   std::optional<Offset> seen_high_watermark;
   std::optional<Epoch> seen_epoch;
   std::function<void(ReadResult)> done;
+  // The reader is in the middle of a stream, or has just read an image. It gets records while the
+  // log holds them, even if a newer image stands for them.
+  bool continues = false;
+};
+
+struct ReadImageResult {
+  // Never kPositionOutOfRange for a position up to the size. After kSnapshotNotFound the reader
+  // must begin again, here or at another replica.
+  SnapshotError error = SnapshotError::kNone;
+  std::string bytes = {};
+};
+
+// Reads up to `max_bytes` of an image that this replica holds. The image, and within limits the log
+// above it, stay while somebody reads it.
+struct ReadImageCall {
+  PartitionId partition;
+  ImageId image;
+  uint64_t position = 0;
+  size_t max_bytes = 0;
+  std::function<void(ReadImageResult)> done;
+};
+
+// --- Moving the start of a log
+
+enum class StartRefusal {
+  kNone,
+  // The policy of the topic does not allow the call, or the partition awaits no restored image.
+  kWrongPolicy,
+  kLevelTooLow,
+  // The offset lies above `high_watermark`.
+  kAboveWatermark,
+  // The upload does not end above the adopted image.
+  kNotNewer,
+  kInsideBatch,
+  kProducerFenced,
+  kUnknownProducer,
+  // The bytes do not have the size or the digest that was announced.
+  kWrongDigest,
+  // Another upload to the partition has begun since.
+  kSuperseded,
+  kStorageFull,
+  kRestoring,
+};
+
+struct StartResult {
+  // After any of these errors the start may move or not, and the call may be repeated:
+  // kNotLeaderOrFollower, kRequestTimedOut, kThrottled, kUnknownTopicOrPartition.
+  raft::RaftError error = raft::RaftError::kNone;
+  StartRefusal refusal = StartRefusal::kNone;
+  LeaderHint hint = {};
+  // The adoption is committed, and in force for the readers of this replica.
+  bool adopted = false;
+  // For an upload that is not adopted yet: the position that the next call must have.
+  uint64_t position = 0;
+  // The adopted image, and the watermark.
+  ImageId image = {};
+  Offset high_watermark = {};
+};
+
+// Deletes the records below `before` from a partition with the policy `delete`. Only the leader
+// takes the call. It succeeds if they are gone already. Restored records go only all together, so
+// `image.kind` stays kRestored if `before` lies among them.
+struct TrimCall {
+  PartitionId partition;
+  Offset before;
+  MonoTime deadline = kNever;
+  std::function<void(StartResult)> done;
+};
+
+// One piece of an upload to the leader. An upload begins with a call at position 0, and has one
+// call out at a time. Bytes at an unexpected position are ignored. The call that completes the
+// image is answered when the image is adopted. If it is adopted already, any call says so.
+struct UploadCall {
+  PartitionId partition;
+  // kUpload or kRestored, with size and digest.
+  ImageId image;
+  // Required for kUpload. The sequence number is ignored.
+  std::optional<ProducerStamp> producer;
+  uint64_t position = 0;
+  std::string bytes;
+  MonoTime deadline = kNever;
+  std::function<void(StartResult)> done;
 };
 
 // --- Describe
@@ -191,6 +290,15 @@ struct PartitionDescription {
   // Only from the leader: all voters and observers. Their times must be compared with `now`.
   std::vector<raft::ReplicaDescription> replicas;
   MonoTime now;
+  // See ReadResult.
+  ImageId image = {};
+  bool loading = false;
+  std::optional<Duration> as_of = std::nullopt;
+  // The bytes of the log above the start. Absent if the log has no point.
+  std::optional<uint64_t> log_bytes = std::nullopt;
+  std::optional<OffsetAndEpoch> promised_end = std::nullopt;
+  // Why the start cannot move, for people. Empty if nothing is wrong.
+  std::string alarm = {};
 };
 
 // Describes the replica of this node.
@@ -229,6 +337,9 @@ struct BirthCall {
   // initial voter.
   std::optional<size_t> position;
   std::function<void()> done;
+  CleanupPolicy policy = {};
+  // Only for a restored partition: the start that it is born with. Offset and epoch are at least 1.
+  std::optional<OffsetAndEpoch> origin = std::nullopt;
 };
 
 // Deletes a replica from this node's data directory, except its election state: the node must
@@ -244,6 +355,47 @@ struct BuryCall {
 // `position`. These changes must be synced already.
 struct CatalogPositionCall {
   Offset position;
+};
+
+// Deletes the tombstone of a replica whose topic was deleted. Ignored if the replica is open.
+struct ForgetCall {
+  PartitionId partition;
+};
+
+// Tells a replica the settings of its topic. They are not stored, so each start of the process must
+// tell them again.
+struct PolicyCall {
+  PartitionId partition;
+  CleanupPolicy policy;
+};
+
+// Tells a shard how new this node's catalog is. Each shard needs the call, after the PolicyCalls of
+// that catalog. Lower values than earlier ones are ignored.
+struct CatalogViewCall {
+  // The committed format level. The shard stores it before it acts by it.
+  uint32_t format_level = 0;
+  // Retention deletes records only before this time, because the settings may be out of date
+  // afterwards.
+  MonoTime fresh_until = MonoTime::min();
+};
+
+enum class RefillVerdict {
+  // The replica asks its leader from now on.
+  kBegun,
+  kUnknownPartition,
+  kNotQuarantined,
+  // The replica may have forgotten a vote. Its directory must be replaced.
+  kElectionDamaged,
+  kLevelTooLow,
+  // The partition has no other replica.
+  kNoPeer,
+};
+
+// An operator demands that a quarantined replica gives up its log and loads that of its leader.
+// Damage on the disk needs no such call while a majority holds the log.
+struct RefillCall {
+  PartitionId partition;
+  std::function<void(RefillVerdict)> done;
 };
 
 // Tells a replica which other replicas may know its leader.
@@ -271,6 +423,7 @@ struct DiskRoomCall {
 
 using ShardCall = std::variant<AppendCall, BindProducerCall, ReadCall, DescribeCall, ResignCall,
                                BirthCall, BuryCall, CatalogPositionCall, DiscoveryCall,
-                               ShutdownCall, ResignAllCall, DiskRoomCall>;
+                               ShutdownCall, ResignAllCall, DiskRoomCall, ReadImageCall, TrimCall,
+                               UploadCall, ForgetCall, PolicyCall, CatalogViewCall, RefillCall>;
 
 }  // namespace quorum::shard

@@ -14,8 +14,10 @@
 #include <variant>
 #include <vector>
 
+#include "service/base/digest.h"
 #include "service/base/ids.h"
 #include "service/base/known_address.h"
+#include "service/base/log_point.h"
 #include "service/base/process_start.h"
 #include "service/base/record_batch.h"
 #include "service/base/time.h"
@@ -88,6 +90,9 @@ struct FetchEntry {
   Offset high_watermark;
   // See raft::FetchRequest.
   bool watermark_may_wait = false;
+  std::optional<OffsetAndEpoch> loading = std::nullopt;
+  raft::Refill refill = raft::Refill::kNone;
+  raft::ReplicaReport report = {};
 };
 
 // The place of a request in its fetch session (follower_session.h).
@@ -104,6 +109,9 @@ struct SessionRequestPlace {
   // The room on the follower's disk. If there is none, the leader sends hardly any records except
   // those of the catalog (leader_session.h).
   DiskRoom disk_room = DiskRoom::kPlenty;
+  // The follower's clock, in milliseconds since the Unix epoch. Retention by time needs a majority
+  // of clocks that agree.
+  std::optional<int64_t> wall_time_ms = std::nullopt;
 };
 
 struct FetchBatch {
@@ -117,7 +125,25 @@ struct FetchBatch {
   std::vector<FetchEntry> entries;
 };
 
-using LaneRequestBody = std::variant<VoteBatch, BeginBatch, EndBatch, FetchBatch>;
+// Asks for a piece of a snapshot (service/base/snapshot_codec.h), or of an image alone. Any replica
+// that holds the bytes answers, because they are equal everywhere.
+struct SnapshotEntry {
+  PartitionId partition;
+  // The start whose snapshot is wanted, or the image.
+  std::variant<OffsetAndEpoch, ImageId> wanted;
+  uint64_t position = 0;
+};
+
+// FetchSnapshot (KIP-630).
+struct SnapshotBatch {
+  // See FetchBatch.
+  bool anonymous = false;
+  // For all entries together. The first entries get their bytes first, and later ones may get none.
+  size_t max_bytes = 0;
+  std::vector<SnapshotEntry> entries;
+};
+
+using LaneRequestBody = std::variant<VoteBatch, BeginBatch, EndBatch, FetchBatch, SnapshotBatch>;
 
 struct LaneRequest {
   Envelope envelope;
@@ -156,6 +182,11 @@ struct FetchAnswerEntry {
   // Set by the receiver if more batches have come, and the first of these is damaged.
   bool damaged = false;
   std::optional<OffsetAndEpoch> diverging;
+  // See raft::FetchedSnapshot and raft::FetchResponse.
+  std::optional<OffsetAndEpoch> snapshot = std::nullopt;
+  std::optional<OffsetAndEpoch> leader_end = std::nullopt;
+  // Set if the follower has reported another digest than the leader and a majority: their digest.
+  std::optional<raft::PointDigest> majority_digest = std::nullopt;
 };
 
 enum class SessionError {
@@ -172,10 +203,38 @@ struct SessionAnswerPlace {
   uint64_t answer_number = 0;
   uint64_t request_number = 0;
   SessionError error = SessionError::kNone;
+  // The leader has news that this answer does not carry, so the answer confirms no watermark.
+  bool incomplete = false;
 };
 struct FetchAnswer {
   std::optional<SessionAnswerPlace> session;
   std::vector<FetchAnswerEntry> entries;
+};
+
+enum class SnapshotError {
+  kNone,
+  kUnknownTopicOrPartition,
+  // This replica has another start, or does not hold the image.
+  kSnapshotNotFound,
+  kPositionOutOfRange,
+  // The budget for snapshots is used up, or the disk is busy. Ask again later.
+  kThrottled,
+};
+
+struct SnapshotPiece {
+  PartitionId partition;
+  SnapshotError error = SnapshotError::kNone;
+  // Of the whole snapshot or image. A reader must begin again if the digest changes.
+  Digest digest = {};
+  uint64_t size = 0;
+  uint64_t position = 0;
+  // A piece of a snapshot never reaches from the head into the image.
+  std::string bytes = {};
+};
+
+// One piece for each entry, in the order of the request.
+struct SnapshotAnswer {
+  std::vector<SnapshotPiece> entries;
 };
 
 // Why a request was refused as a whole. No replica has seen any part of it.
@@ -191,7 +250,7 @@ struct RefusedRequest {
   EnvelopeError error = EnvelopeError::kInvalidRequest;
 };
 
-using LaneResponseBody = std::variant<HeaderAnswer, FetchAnswer, RefusedRequest>;
+using LaneResponseBody = std::variant<HeaderAnswer, FetchAnswer, RefusedRequest, SnapshotAnswer>;
 
 struct LaneResponse {
   PeerIdentity responder;

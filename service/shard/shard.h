@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/log_start.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
 #include "service/shard/client_calls.h"
@@ -73,6 +74,11 @@ class Shard : public ShardApi {
   // Bytes of records, appended or fetched, that are not synced yet.
   size_t unsynced_bytes() const;
   size_t cached_bytes() const;
+  // The start of a log; null if the partition is not open here.
+  const LogStart* FindStart(PartitionId partition) const;
+  // The size of the largest image that a fold of this shard may have to build. The call looks at
+  // every replica.
+  uint64_t LargestFold() const;
 
  private:
   struct Impl;

@@ -29,6 +29,8 @@ const char* Name(AppendRefusal refusal) {
       return "OFFSET_MISMATCH";
     case AppendRefusal::kStorageFull:
       return "STORAGE_FULL";
+    case AppendRefusal::kRestoring:
+      return "RESTORING";
   }
   return "INVALID";
 }

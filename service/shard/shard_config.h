@@ -12,6 +12,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
+#include "service/base/log_start.h"
 #include "service/base/peer_pulse.h"
 #include "service/base/time.h"
 #include "service/raft/config.h"
@@ -19,10 +20,45 @@
 #include "service/shard/disk_room.h"
 #include "service/shard/peer_transport.h"
 #include "service/shard/producer_limits.h"
+#include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"
 
 namespace quorum::shard {
+
+// The limits and times of logs that begin above 0 (docs/snapshots.md). Rates and memory are the
+// share of one shard.
+struct SnapshotConfig {
+  // Bytes a second for all downloads. At least 1.
+  uint64_t rate = uint64_t{64} << 20;
+  // Each request counts as at least so many bytes, because a small snapshot costs syncs too.
+  uint64_t request_cost_min = 512 << 10;
+  // The bytes of all pieces that are being loaded. Pieces for other replicas may take as much
+  // again, and so may those for anonymous readers.
+  size_t memory = 16 << 20;
+  size_t piece_bytes_max = 1 << 20;
+  size_t downloads_per_peer_max = 4;
+  // Work that has failed or cannot be done yet is tried again after this time.
+  Duration retry = std::chrono::seconds(1);
+  // An old image stays for so long after its last reader, and an upload for so long after its last
+  // piece.
+  Duration linger = std::chrono::minutes(1);
+  // A replica that makes no progress delays a trim for at most this time. A leader waits as long
+  // for its own fold after a majority has finished.
+  Duration patience = std::chrono::hours(1);
+  // The shortest time between two points that are due by time.
+  Duration point_interval_min = std::chrono::seconds(10);
+  // Two clocks agree if they differ by at most this. The reading of another node counts for
+  // clock_age_max.
+  Duration clock_skew_max = std::chrono::minutes(10);
+  Duration clock_age_max = std::chrono::minutes(1);
+  // Range [4, kPointsMax]. All nodes must use the same value, so only tests change it.
+  size_t points_max = kPointsMax;
+  // Every batch and image is read once in this time, with at most scrub_rate bytes a second. Zero
+  // switches the scrub off.
+  Duration scrub_period = Duration::zero();
+  uint64_t scrub_rate = 16 << 20;
+};
 
 struct ShardConfig {
   raft::Config raft;
@@ -89,9 +125,17 @@ struct ShardConfig {
   // A partition is quarantined after this many failed reads in a row, even if the disk has not
   // reported any damage.
   int failed_reads_max = 10;
+  // The format level that the data directory has stored.
+  uint32_t format_level = 0;
+  SnapshotConfig snapshots = {};
 };
 
 enum class AppendRefusal;
+
+// Why the start of a log cannot move.
+enum class Alarm { kClocksDisagree, kDigestsDiffer, kFoldFailed, kImageMissing, kNoRoom };
+
+enum class StartChange { kTrimmed, kInstalled, kRefillBegun };
 
 // ShardObserver: is told what happens in a shard, for logs, metrics, traces and the checks of the
 // simulator. Each function must return at once and must not call the shard.
@@ -121,6 +165,16 @@ class ShardObserver {
   virtual void OnMessageLeaves(PartitionId) {}
   // A vote for a candidate in an epoch leaves the node. Pre-votes are not reported.
   virtual void OnVoteLeaves(PartitionId, Epoch, const ReplicaKey&) {}
+  // The start of a replica's log, or its image, has changed in memory. After kRefillBegun the
+  // replica is blank and no longer quarantined.
+  virtual void OnStart(PartitionId, StartChange, const LogStart&) {}
+  // A fold has made this image.
+  virtual void OnFolded(PartitionId, const ImageId&) {}
+  virtual void OnDownloaded(size_t /*bytes*/) {}
+  // An alarm was raised or has a new text. An empty text ends it.
+  virtual void OnAlarm(PartitionId, Alarm, const std::string& /*text*/) {}
+  // The scrub has read so many bytes. Its present pass is `behind` its plan.
+  virtual void OnScrubbed(size_t /*bytes*/, Duration /*behind*/) {}
 };
 
 struct ShardSeams {
@@ -132,6 +186,7 @@ struct ShardSeams {
   // Shared by all shards of the node.
   KnownStarts& starts;
   PeerPulse& pulse;
+  storage::ImageStore& images;
 };
 
 }  // namespace quorum::shard

@@ -23,6 +23,8 @@ struct ReadRequest {
   Offset end;
   // The largest total size of the batches. The first batch is returned even if it is larger.
   size_t max_bytes = 0;
+  // True for a scrub or a fold: the batches come from the disk itself and enter no cache.
+  bool cold = false;
 };
 
 // The batches in order, without a gap. Empty if there is nothing in [from, end); this also happens

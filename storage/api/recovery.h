@@ -15,6 +15,8 @@
 #include "service/base/election_state.h"
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
+#include "service/base/log_point.h"
+#include "service/base/log_start.h"
 #include "service/base/producer.h"
 #include "service/base/voter_set.h"
 
@@ -32,6 +34,12 @@ struct NodeIdentity {
   uint32_t lanes = 16;
 
   ReplicaKey key() const { return ReplicaKey{node, directory}; }
+};
+
+struct RecoveredImage {
+  ImageId id;
+  // False for a partial image (image_store.h).
+  bool held = false;
 };
 
 // A replica that this directory holds, or that it has held.
@@ -56,6 +64,16 @@ struct RecoveredReplica {
   std::vector<BatchHeader> batches_above;
   // Why the replica must be quarantined; empty when it is sound.
   std::optional<std::string> damage;
+  // The damage may concern the quorum state. Such a replica is never refilled, because it may have
+  // forgotten a vote.
+  bool election_damaged = false;
+  // The start, whose offset is log_start. `leader_epochs` has only the epochs that begin at or
+  // above it. `voters` begins with the set of the start.
+  LogStart start = {};
+  // The stored points above the start, rising. None lies above the stored producers. Headers in
+  // `batches_above` are never merged from the first point of a log on.
+  std::vector<SharedPoint> points = {};
+  std::vector<RecoveredImage> images = {};
 };
 
 struct RecoveredStore {
@@ -67,6 +85,8 @@ struct RecoveredStore {
   // writer shares the object: it stores the changes, and reports each synced write to it. Null
   // unless a server has opened the store.
   std::shared_ptr<KnownStarts> starts;
+  // See PutFormatLevel.
+  uint32_t format_level = 0;
 };
 
 }  // namespace quorum::storage

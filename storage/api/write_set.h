@@ -7,11 +7,14 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <variant>
 #include <vector>
 
 #include "service/base/election_state.h"
 #include "service/base/ids.h"
+#include "service/base/log_point.h"
+#include "service/base/log_start.h"
 #include "service/base/producer.h"
 #include "service/base/record_batch.h"
 #include "service/base/voter_set.h"
@@ -92,8 +95,61 @@ struct PutCatalogPosition {
   Offset offset;
 };
 
-using Write = std::variant<PutElectionState, AppendBatch, PutLeaderEpoch, PutVoters, TruncateLog,
-                           PutBounds, PutProducers, BirthReplica, BuryReplica, PutCatalogPosition>;
+// Raises the format level of the directory (service/base/format_level.h). It is written before
+// anything of that level, and may be repeated.
+struct PutFormatLevel {
+  uint32_t level = 0;
+};
+
+// Stores the state at a committed point. It is written no later than the producers at that offset.
+struct PutPoint {
+  PartitionId partition;
+  SharedPoint state;
+};
+
+// Deletes the state at a point, if it is stored.
+struct DeletePoint {
+  PartitionId partition;
+  Offset offset;
+};
+
+// Stores a new start, whose point or image is newer. Deletes the batches, leader epochs and voter
+// sets below the start, and the points up to and including it. The stored producers and bounds have
+// reached the start before.
+struct TrimLog {
+  PartitionId partition;
+  LogStart start;
+  // The earlier start, and about how many bytes of batches lie between the two.
+  Offset from;
+  uint64_t bytes = 0;
+};
+
+// Replaces the log, the leader epochs, the voter sets, the points and the producers by `start`.
+// Both bounds become its offset. The quorum state and the images stay. If `start` has no state, the
+// replica becomes blank, and loses its initial voters too.
+struct ReplaceLog {
+  PartitionId partition;
+  LogStart start;
+};
+
+// Stores the manifest of an image, or deletes it if `manifest` is absent. Only the image store
+// writes these, and only it interprets the bytes.
+struct PutManifest {
+  PartitionId partition;
+  ImageId image;
+  std::optional<std::string> manifest;
+};
+
+// Deletes the tombstone and the quorum state of a buried replica. Its topic was deleted, so the
+// partition never returns.
+struct ForgetReplica {
+  PartitionId partition;
+};
+
+using Write =
+    std::variant<PutElectionState, AppendBatch, PutLeaderEpoch, PutVoters, TruncateLog, PutBounds,
+                 PutProducers, BirthReplica, BuryReplica, PutCatalogPosition, PutFormatLevel,
+                 PutPoint, DeletePoint, TrimLog, ReplaceLog, PutManifest, ForgetReplica>;
 
 struct WriteSet {
   std::vector<Write> writes;

@@ -1,0 +1,41 @@
+// CleanupPolicy: the settings of a topic that say how its partitions forget old records
+// (docs/snapshots.md).
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <tuple>
+
+namespace quorum {
+
+struct CleanupPolicy {
+  enum class Kind {
+    // The log is kept whole.
+    kNone,
+    // Old records are deleted, by age, by size, or on request.
+    kDelete,
+    // Old records are folded into an image with the last record of each key.
+    kCompact,
+    // A client uploads an image that stands for the old records.
+    kSnapshot,
+  };
+
+  Kind kind = Kind::kNone;
+  // Only for kDelete: records may go when they are this old, or when so many newer bytes stay.
+  // Absent means no limit. At least 0.
+  std::optional<int64_t> retention_ms = std::nullopt;
+  std::optional<uint64_t> retention_bytes = std::nullopt;
+  // The leader makes a point after so many bytes. At least 1.
+  uint64_t segment_bytes = uint64_t{64} << 20;
+
+  friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
+    return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes) ==
+           std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes);
+  }
+  friend bool operator!=(const CleanupPolicy& a, const CleanupPolicy& b) { return !(a == b); }
+};
+
+}  // namespace quorum
