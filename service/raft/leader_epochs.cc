@@ -13,7 +13,7 @@ using Start = std::pair<Epoch, Offset>;
 
 }  // namespace
 
-LeaderEpochs::LeaderEpochs(std::vector<Start> starts) {
+LeaderEpochs::LeaderEpochs(std::vector<Start> starts, Epoch base) : base_(base) {
   starts_.reserve(starts.size());
   for (const Start& start : starts) Append(start.first, start.second);
 }
@@ -31,12 +31,19 @@ void LeaderEpochs::TruncateTo(Offset end) {
   while (!starts_.empty() && starts_.back().second >= end) starts_.pop_back();
 }
 
-Epoch LeaderEpochs::LastEpoch() const { return starts_.empty() ? Epoch(0) : starts_.back().first; }
+void LeaderEpochs::TrimTo(Offset start) {
+  auto kept = starts_.begin();
+  for (; kept != starts_.end() && kept->second < start; ++kept) base_ = kept->first;
+  starts_.erase(starts_.begin(), kept);
+}
+
+Epoch LeaderEpochs::LastEpoch() const { return starts_.empty() ? base_ : starts_.back().first; }
 
 Epoch LeaderEpochs::EpochAt(Offset offset) const {
   const auto after =
       std::upper_bound(starts_.begin(), starts_.end(), offset,
                        [](Offset wanted, const Start& start) { return wanted < start.second; });
+  if (after == starts_.begin() && base_ > Epoch(0)) return base_;
   CHECK(after != starts_.begin()) << "no epoch covers offset " << offset;
   return std::prev(after)->first;
 }
@@ -45,9 +52,10 @@ OffsetAndEpoch LeaderEpochs::EndOf(Epoch epoch, Offset log_start, Offset log_end
   const auto after =
       std::upper_bound(starts_.begin(), starts_.end(), epoch,
                        [](Epoch wanted, const Start& start) { return wanted < start.first; });
-  if (after == starts_.begin()) return OffsetAndEpoch{log_start, Epoch(0)};
+  const bool first = after == starts_.begin();
+  if (first && (base_ == Epoch(0) || epoch < base_)) return OffsetAndEpoch{log_start, Epoch(0)};
   const Offset end = after == starts_.end() ? log_end : after->second;
-  return OffsetAndEpoch{end, std::prev(after)->first};
+  return OffsetAndEpoch{end, first ? base_ : std::prev(after)->first};
 }
 
 }  // namespace quorum::raft

@@ -54,6 +54,13 @@ void LogShape::TruncateTo(Offset end) {
   for (auto& write : writes_in_flight_) write.second = std::min(write.second, end);
 }
 
+void LogShape::TrimTo(Offset start) {
+  CHECK_GE(start, start_);
+  CHECK_LE(start, durable_end_);
+  start_ = start;
+  epochs_.TrimTo(start);
+}
+
 bool LogShape::OnDurable(uint64_t write_number) {
   Offset reached = durable_end_;
   while (!writes_in_flight_.empty() && writes_in_flight_.front().first <= write_number) {

@@ -22,6 +22,8 @@
 #include "service/base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_fetch.h"
+#include "service/raft/on_refill.h"
+#include "service/raft/on_snapshot.h"
 #include "service/raft/transitions.h"
 #include "service/raft/watermark.h"
 
@@ -35,10 +37,23 @@ void ReplyEmpty(const State& state, Token token, RaftError error, StepContext& c
       ReplyFetch{token, state.Header(error), high_watermark, state.log.start(), FetchedNothing{}});
 }
 
+std::optional<OffsetAndEpoch> EndFor(const State& state, const ParkedFetch& fetch) {
+  if (!fetch.refilling) return std::nullopt;
+  return state.log.EndPoint();
+}
+
+void OfferSnapshot(const State& state, const ParkedFetch& fetch, StepContext& context) {
+  context.Emit(ReplyFetch{fetch.token, state.Header(RaftError::kNone), state.HighWatermark(),
+                          state.log.start(), FetchedSnapshot{state.log.StartPoint()}, std::nullopt,
+                          EndFor(state, fetch)});
+}
+
 bool IsWellFormed(const State& state, const FetchRequest& request) {
   if (request.replica.has_value()) {
     if (request.replica->id < NodeId(1) || request.replica->directory.IsZero()) return false;
     if (*request.replica == state.self) return false;
+  } else if (request.refill != Refill::kNone) {
+    return false;
   }
   if (request.fetch_offset < Offset(0) || request.fetch_offset >= kOffsetLimit) return false;
   if (request.last_fetched_epoch < Epoch(0)) return false;
@@ -99,10 +114,19 @@ void NoteProgress(State& state, const FetchRequest& request, StepContext& contex
     found = leader.progress.emplace(*request.replica, ReplicaProgress{}).first;
   }
   ReplicaProgress& progress = found->second;
+  if (request.replica_incarnation < progress.incarnation) return;
+  progress.refilling = request.refill != Refill::kNone;
+  if (NeedsSnapshot(state, request)) {
+    // A voter that loads for long must still count for check-quorum.
+    progress.loading = request.loading;
+    progress.last_fetch = context.now;
+    return;
+  }
   if (!progress.OnFetch(request.fetch_offset, request.replica_incarnation, state.log.end(),
                         context.now)) {
     return;
   }
+  progress.report = request.report;
   if (request.known_high_watermark == KnownHighWatermark::kKnown) {
     progress.known_high_watermark = request.high_watermark;
   }
@@ -132,11 +156,17 @@ bool KeepsWatermarkBack(const Leader& leader, const ParkedFetch& fetch, MonoTime
 
 // Answers the Fetch if there is news for it. Returns false if it must wait.
 bool Serve(const State& state, Leader& leader, const ParkedFetch& fetch, StepContext& context) {
+  if (fetch.loading.has_value()) {
+    if (fetch.loading == state.log.StartPoint()) return false;
+    OfferSnapshot(state, fetch, context);
+    return true;
+  }
   if (fetch.fetch_offset < state.log.end()) {
     const std::optional<Offset> high_watermark = state.HighWatermark();
     context.Emit(ReplyFetch{fetch.token, state.Header(RaftError::kNone), high_watermark,
                             state.log.start(), ServeRecords{fetch.fetch_offset, state.log.end()},
-                            high_watermark.has_value() ? std::nullopt : state.committed});
+                            high_watermark.has_value() ? std::nullopt : state.committed,
+                            EndFor(state, fetch)});
     return true;
   }
   if (!WantsWatermark(state, fetch)) return false;
@@ -186,13 +216,36 @@ void Park(const State& state, Leader& leader, ParkedFetch fetch, StepContext& co
 
 void OnFetchRequest(State& state, const FetchRequested& event, StepContext& context) {
   const FetchRequest& request = event.request;
+  const bool asks = request.refill == Refill::kAsking || request.refill == Refill::kDemanding;
+  if (asks && IsWellFormed(state, request)) {
+    OnRefillRequest(state, event, context);
+    return;
+  }
   const RaftError error = Judge(state, request);
   if (error != RaftError::kNone) {
     ReplyEmpty(state, event.token, error, context);
     return;
   }
+  Leader& leader = std::get<Leader>(state.role);
+  ParkedFetch fetch{event.token,
+                    request.replica,
+                    request.fetch_offset,
+                    request.known_high_watermark,
+                    request.high_watermark,
+                    request.watermark_may_wait};
+  fetch.refilling = request.refill == Refill::kRefilling;
+  if (fetch.refilling) ForgetProgress(leader, request);
+  if (NeedsSnapshot(state, request)) {
+    if (request.loading != state.log.StartPoint()) {
+      OfferSnapshot(state, fetch, context);
+      return;
+    }
+    fetch.loading = request.loading;
+  }
+
   if (Planted(Plant::kDivergingFetchMovesProgress)) NoteProgress(state, request, context);
-  const std::optional<OffsetAndEpoch> divergence = FindDivergence(state, request);
+  const std::optional<OffsetAndEpoch> divergence =
+      fetch.loading.has_value() ? std::nullopt : FindDivergence(state, request);
   if (divergence.has_value()) {
     // This Fetch counts neither as progress nor as a sign of life, because the fetcher has not
     // shown that it follows this log.
@@ -200,15 +253,9 @@ void OnFetchRequest(State& state, const FetchRequested& event, StepContext& cont
                             state.log.start(), FetchedDivergence{*divergence}});
     return;
   }
-  Leader& leader = std::get<Leader>(state.role);
   if (request.replica.has_value()) ReplaceParked(state, leader, *request.replica, context);
   NoteProgress(state, request, context);
-  const ParkedFetch fetch{event.token,
-                          request.replica,
-                          request.fetch_offset,
-                          request.known_high_watermark,
-                          request.high_watermark,
-                          request.watermark_may_wait};
+
   if (Serve(state, leader, fetch, context)) return;
   if (!request.may_wait) {
     ReplyEmpty(state, event.token, RaftError::kNone, context);

@@ -22,22 +22,15 @@
 #include "service/base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_fetch.h"
+#include "service/raft/on_refill.h"
 #include "service/raft/on_resign.h"
+#include "service/raft/on_snapshot.h"
 #include "service/raft/response.h"
 #include "service/raft/transitions.h"
 #include "service/raft/watermark.h"
 
 namespace quorum::raft {
 namespace {
-
-// Notes that the outstanding Fetch has its answer. Returns false if `correlation` belongs to
-// another request.
-bool TakeOutstanding(State& state, const Correlation& correlation) {
-  if (correlation.incarnation != state.incarnation) return false;
-  if (state.fetch.outstanding == 0 || state.fetch.outstanding != correlation.number) return false;
-  state.fetch.outstanding = 0;
-  return true;
-}
 
 void Pause(State& state, const StepContext& context) {
   ++state.fetch.failures;
@@ -108,12 +101,22 @@ bool Truncate(State& state, const OffsetAndEpoch& diverging, StepContext& contex
   const Offset committed = state.committed.value_or(Offset(0));
   const Offset end = TruncationPoint(state, diverging);
   const bool malformed = diverging.epoch < Epoch(0) || diverging.offset < Offset(0);
+  const Offset start = state.log.start();
+  if (!malformed && start > Offset(0) && end == start &&
+      (diverging.offset < start || state.log.end() == start)) {
+    // The start is committed, so a sound leader agrees there. Asking a third time would not help.
+    const bool again = std::exchange(std::get<Follower>(state.role).start_disputed, true);
+    if (again && state.log.end() == start) {
+      Quarantine(state, "the leader's log differs at the start of this log", context);
+      return false;
+    }
+  }
   if (malformed || end >= state.log.end()) {
     RefuseAnswer(state, *state.election.leader, "its diverging epoch does not shorten this log",
                  context);
     return false;
   }
-  const bool below = diverging.offset < committed || end < committed;
+  const bool below = std::max(diverging.offset, start) < committed || end < committed;
   if (below && !Planted(Plant::kTruncationBelowWatermark)) {
     // The leader has lost committed records. This log is the better one, so it must not be cut.
     Quarantine(state, "the leader asks for a truncation below the high watermark", context);
@@ -135,6 +138,7 @@ void NoteContact(State& state, StepContext& context) {
   // resigned.
   if (!follower.leader_resigned) {
     follower.has_fetched = true;
+    if (state.stand_back.has_value()) state.stand_back = kStandBackTimeouts;
     follower.leader_gone = false;
     follower.fetch_deadline =
         RoundUp(context.now + follower.fetch_timeout, state.config.timer_grid);
@@ -151,12 +155,19 @@ void TakePayload(State& state, const FetchResponse& response, StepContext& conte
   // If this answer cannot be used, the next one would bring the same. Without a pause the two nodes
   // would repeat it as fast as they can.
   bool useful = true;
+  LimitPromise(state, response, context);
+  Follower& follower = std::get<Follower>(state.role);
+  const bool was_loading = follower.loading.has_value();
+  if (!std::holds_alternative<FetchedNothing>(response.payload)) follower.loading.reset();
   std::visit(
       Overloaded{
           [](const FetchedNothing&) {},
           [&](const FetchedBatches& fetched) { useful = AppendBatches(state, fetched, context); },
           [&](const FetchedDivergence& diverging) {
             useful = Truncate(state, diverging.point, context);
+          },
+          [&](const FetchedSnapshot& offer) {
+            useful = TakeSnapshotOffer(state, offer.start, context);
           },
       },
       response.payload);
@@ -168,7 +179,9 @@ void TakePayload(State& state, const FetchResponse& response, StepContext& conte
   }
   // The watermark only applies to a log that agrees with the leader's. After a truncation this log
   // may still differ below its new end.
-  bool agrees = !std::holds_alternative<FetchedDivergence>(response.payload);
+  bool agrees = !std::holds_alternative<FetchedDivergence>(response.payload) &&
+                !std::holds_alternative<FetchedSnapshot>(response.payload) && !was_loading;
+  if (agrees) follower.start_disputed = false;
   if (Planted(Plant::kCompletionOutlivesTruncation) && state.log.durable_end() < state.log.end())
     agrees = false;
   if (agrees && response.high_watermark.has_value()) {
@@ -177,18 +190,6 @@ void TakePayload(State& state, const FetchResponse& response, StepContext& conte
     LearnCommitted(state, *response.committed, context);
   }
   UpdateExposed(state, context);
-}
-
-// All replicas that may know the leader, except this one and `except`.
-std::vector<ReplicaKey> Acquaintances(const State& state, const std::optional<ReplicaKey>& except) {
-  std::vector<ReplicaKey> peers;
-  const auto add = [&](const ReplicaKey& key) {
-    if (key == state.self || except == key) return;
-    if (std::find(peers.begin(), peers.end(), key) == peers.end()) peers.push_back(key);
-  };
-  for (const Voter& voter : state.voters.Latest()) add(voter.key);
-  for (const ReplicaKey& key : state.discovery_peers) add(key);
-  return peers;
 }
 
 bool Fetches(const State& state) {
@@ -241,7 +242,7 @@ void NameDurableEnd(const State& state, FetchRequest& request) {
   if (end == state.log.end()) return;
   request.fetch_offset = end;
   request.last_fetched_epoch =
-      end > state.log.start() ? state.log.epochs().EpochAt(end + -1) : Epoch(0);
+      end > state.log.start() ? state.log.epochs().EpochAt(end + -1) : state.log.epochs().base();
 }
 
 FetchRequest MakeFetch(const State& state) {
@@ -254,6 +255,10 @@ FetchRequest MakeFetch(const State& state) {
   request.known_high_watermark =
       KnowsWatermark(state) ? KnownHighWatermark::kKnown : KnownHighWatermark::kUnknown;
   request.high_watermark = state.committed.value_or(Offset(0));
+  if (const auto* follower = std::get_if<Follower>(&state.role)) {
+    request.loading = follower->loading;
+  }
+  if (state.election.promised_end.has_value()) request.refill = Refill::kRefilling;
   return request;
 }
 

@@ -132,6 +132,7 @@ bool HasPossibleSuccessor(const State& state, const Resigned& resigned) {
 
 void OnResign(State& state, const ResignRequested& event, StepContext& context) {
   if (!std::holds_alternative<Leader>(state.role) || event.epoch != state.election.epoch) return;
+  if (event.stand_back) state.stand_back = kStandBackTimeouts;
   BecomeResigned(state, event.preferred, "asked to resign", context);
 }
 

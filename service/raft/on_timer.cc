@@ -77,9 +77,29 @@ bool LeavesInstead(State& state, MonoTime* deadline) {
   return true;
 }
 
+// A replica below its promised end must not lead, and one that stands back lets others try first.
+// Returns true, and sets a new deadline, if the replica does not campaign now.
+bool WaitsInstead(State& state, MonoTime* deadline, StepContext& context) {
+  const bool promised =
+      state.election.promised_end.has_value() && !Planted(Plant::kRefilledCampaigns);
+  const bool stands_back = state.stand_back > 0;
+  if (state.IsVoter() && !promised && !stands_back) return false;
+  if (stands_back) --*state.stand_back;
+  *deadline =
+      std::max(DrawElectionDeadline(state, context), context.now + state.config.retry_backoff);
+  return true;
+}
+
+// A replica that loads or refills may be a voter and not know it yet. It must notice a silent
+// leader too, because it refuses all polls until then.
+bool WatchesLeader(const State& state, const Follower& role) {
+  return state.IsVoter() || role.loading.has_value() || state.election.promised_end.has_value();
+}
+
 void Expire(State& state, Unattached& role, StepContext& context) {
   if (!state.IsVoter() || role.election_deadline > context.now) return;
   if (LeavesInstead(state, &role.election_deadline)) return;
+  if (WaitsInstead(state, &role.election_deadline, context)) return;
   Campaign(state, "the election timer fired", context);
 }
 
@@ -123,7 +143,7 @@ void Expire(State& state, Leader& role, StepContext& context) {
 bool FetchWaitsForDisk(const State& state) { return state.log.durable_end() < state.log.end(); }
 
 void Expire(State& state, Follower& role, StepContext& context) {
-  if (!state.IsVoter() || role.fetch_deadline > context.now) return;
+  if (!WatchesLeader(state, role) || role.fetch_deadline > context.now) return;
   if (FetchWaitsForDisk(state) && !role.leader_resigned && !role.leader_gone &&
       !Planted(Plant::kSlowSyncsCountAsSilence)) {
     role.fetch_deadline = RoundUp(context.now + role.fetch_timeout, state.config.timer_grid);
@@ -132,6 +152,7 @@ void Expire(State& state, Follower& role, StepContext& context) {
   // The leader is silent, so this replica may support another one from now on.
   role.has_fetched = false;
   if (LeavesInstead(state, &role.fetch_deadline)) return;
+  if (WaitsInstead(state, &role.fetch_deadline, context)) return;
   const bool leader_gone = role.leader_gone;
   BecomeProspective(state, leader_gone ? "the leader's process has ended" : "the fetch timer fired",
                     context);
@@ -165,7 +186,7 @@ MonoTime RoleDeadline(const State& state, const Leader& role) {
 }
 
 MonoTime RoleDeadline(const State& state, const Follower& role) {
-  return state.IsVoter() ? role.fetch_deadline : kNever;
+  return WatchesLeader(state, role) ? role.fetch_deadline : kNever;
 }
 
 MonoTime RoleDeadline(const State& state, const Resigned& role) {

@@ -23,6 +23,7 @@
 #include "service/base/overloaded.h"
 #include "service/base/plant.h"
 #include "service/raft/claims.h"
+#include "service/raft/on_refill.h"
 #include "service/raft/on_resign.h"
 #include "service/raft/on_timer.h"
 #include "service/raft/response.h"
@@ -45,7 +46,7 @@ bool IsWellFormed(const State& state, const VoteRequest& request) {
 // synced yet may be synced, acknowledged and committed by the old leader before the candidate wins.
 // The candidate must hold that record too.
 bool IsUpToDate(const State& state, const VoteRequest& request) {
-  return request.log_end >= state.log.EndPoint();
+  return request.log_end >= DefendedEnd(state);
 }
 
 // Whether an Unattached or Prospective gives its real vote to the candidate.

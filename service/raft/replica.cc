@@ -25,7 +25,9 @@
 #include "service/raft/on_append.h"
 #include "service/raft/on_begin_quorum_epoch.h"
 #include "service/raft/on_fetch.h"
+#include "service/raft/on_refill.h"
 #include "service/raft/on_resign.h"
+#include "service/raft/on_snapshot.h"
 #include "service/raft/on_timer.h"
 #include "service/raft/on_vote.h"
 #include "service/raft/response.h"
@@ -36,7 +38,8 @@ namespace quorum::raft {
 namespace {
 
 bool IsSoleVoter(const State& state) {
-  return state.voters.Latest().size() == 1 && state.IsVoter();
+  return state.voters.Latest().size() == 1 && state.IsVoter() &&
+         !state.election.promised_end.has_value();
 }
 
 void RefuseFetch(const State& state, Token token, StepContext& context) {
@@ -44,8 +47,9 @@ void RefuseFetch(const State& state, Token token, StepContext& context) {
                           state.log.start(), FetchedNothing{}});
 }
 
-// A quarantined replica answers every request with BROKER_NOT_AVAILABLE and does nothing else.
-void Refuse(const State& state, const Event& event, StepContext& context) {
+// A quarantined replica answers every request with BROKER_NOT_AVAILABLE and only asks to be
+// refilled.
+void Refuse(State& state, const Event& event, StepContext& context) {
   const ResponseHeader header = state.Header(RaftError::kBrokerNotAvailable);
   std::visit(
       Overloaded{
@@ -65,17 +69,22 @@ void Refuse(const State& state, const Event& event, StepContext& context) {
           [](const VoteResponded&) {},
           [](const BeginQuorumEpochResponded&) {},
           [](const EndQuorumEpochResponded&) {},
-          [](const FetchResponded&) {},
-          [](const PeerFailed&) {},
+          [&](const FetchResponded& e) {
+            OnRefillAnswer(state, e.correlation, &e.response, context);
+          },
+          [&](const PeerFailed& e) { OnRefillAnswer(state, e.correlation, nullptr, context); },
           [](const WriteDurable&) {},
           [](const TimerFired&) {},
           [](const FetchWaitOver&) {},
           [](const FetchCancelled&) {},
-          [](const DiscoveryPeers&) {},
+          [&](const DiscoveryPeers& e) { state.discovery_peers = e.peers; },
           [](const LeaderHint&) {},
           [](const ResignRequested&) {},
           [](const ShutdownRequested&) {},
           [](const Damaged&) {},
+          [](const StartMoved&) {},
+          [](const SnapshotLoaded&) {},
+          [&](const RefillWanted& e) { AskForRefill(state, e, context); },
       },
       event);
 }
@@ -116,9 +125,10 @@ void OnLeaderHint(State& state, const LeaderHint& event, StepContext& context) {
 // The planted bug LeaderLeadsOnAfterRestart: the former leader goes on leading its epoch.
 void ResumeLeadership(State& state, StepContext& context) {
   Leader role;
-  role.epoch_start = state.log.epochs().LastEpoch() == state.election.epoch
-                         ? state.log.epochs().starts().back().second
-                         : state.log.end();
+  role.epoch_start =
+      state.log.epochs().LastEpoch() == state.election.epoch && !state.log.epochs().starts().empty()
+          ? state.log.epochs().starts().back().second
+          : state.log.end();
   role.begin_due = context.now;
   role.check_quorum_deadline = context.now + SilenceMax(state.config, role.ready);
   role.since = context.now;
@@ -183,6 +193,8 @@ ReplicaDescription DescribePeer(const ReplicaKey& key, const ReplicaProgress& pr
   row.last_fetch = progress.last_fetch;
   row.last_caught_up = progress.last_caught_up;
   row.high_watermark = progress.known_high_watermark;
+  row.loading = progress.loading;
+  row.refilling = progress.refilling;
   return row;
 }
 
@@ -191,7 +203,7 @@ ReplicaDescription DescribePeer(const ReplicaKey& key, const ReplicaProgress& pr
 Replica::Replica(ReplicaKey self, const Config& config, RecoveredState recovered)
     : state_(self, config,
              LogShape(recovered.log_start, recovered.log_end,
-                      LeaderEpochs(std::move(recovered.leader_epochs))),
+                      LeaderEpochs(std::move(recovered.leader_epochs), recovered.start_epoch)),
              std::move(recovered.voters)),
       first_campaign_after_(recovered.first_campaign_after),
       damage_(recovered.damage) {
@@ -201,15 +213,15 @@ Replica::Replica(ReplicaKey self, const Config& config, RecoveredState recovered
   state_.election = recovered.election;
   state_.incarnation = recovered.first_incarnation;
   state_.first_successor = recovered.first_successor;
-  if (recovered.high_watermark_bound > Offset(0)) {
-    state_.committed = recovered.high_watermark_bound;
-  }
+  state_.end_unknown = damage_ != nullptr;
+  const Offset committed = std::max(recovered.high_watermark_bound, recovered.log_start);
+  if (committed > Offset(0)) state_.committed = committed;
 }
 
 void Replica::Start(StepContext& context) {
   const Epoch last = state_.log.epochs().LastEpoch();
   if (state_.election.epoch < last) {
-    state_.election = ElectionState{last, std::nullopt, std::nullopt};
+    state_.election = ElectionState{last, std::nullopt, std::nullopt, state_.election.promised_end};
   }
   // Written even if it has not changed. The quorum gate then holds back every message until this
   // process has synced a write of its own.
@@ -278,12 +290,21 @@ void Replica::Dispatch(const Event& event, StepContext& context) {
                  [&](const ResignRequested& e) { OnResign(state, e, context); },
                  [&](const ShutdownRequested&) { OnShutdown(state, context); },
                  [&](const Damaged& e) { Quarantine(state, e.reason, context); },
+                 [&](const StartMoved& e) {
+                   OnStartMoved(state, e);
+                   // Followers that load the old snapshot must learn of the new one.
+                   if (auto* leader = std::get_if<Leader>(&state.role))
+                     WakeFetches(state, *leader, context);
+                 },
+                 [&](const SnapshotLoaded& e) { OnSnapshotLoaded(state, e, context); },
+                 [](const RefillWanted&) {},
              },
              event);
 }
 
 void Replica::Finish(StepContext& context) {
   if (state_.quarantine.has_value()) return;
+  EndKeptPromise(state_, context);
   // The replica may have won an election that was in progress when the shutdown began.
   if (state_.shutting_down && role() == RoleKind::kLeader) {
     BecomeResigned(state_, std::nullopt, "shutting down", context);
@@ -322,6 +343,14 @@ bool Replica::HearsLeader() const {
   const Follower* follower = std::get_if<Follower>(&state_.role);
   return follower != nullptr && follower->has_fetched && state_.fetch.failures == 0;
 }
+
+std::optional<OffsetAndEpoch> Replica::loading() const {
+  const Follower* follower = std::get_if<Follower>(&state_.role);
+  if (follower == nullptr || state_.quarantine.has_value()) return std::nullopt;
+  return follower->loading;
+}
+
+ElectionState Replica::ElectionWithPromise() const { return WithPromise(state_, std::nullopt); }
 
 bool Replica::ShutdownFinished() const {
   // A quarantined replica does not handle ShutdownRequested, and leads nothing that it could hand

@@ -10,7 +10,10 @@ bool ReplicaProgress::OnFetch(Offset offset, Incarnation from, Offset leader_end
   if (lower && from == incarnation) return false;
   if (lower) rolled_back = true;
   incarnation = from;
-  if (offset >= leader_end) {
+  loading.reset();
+  if (refilling) {
+    last_caught_up.reset();
+  } else if (offset >= leader_end) {
     last_caught_up = now;
   } else if (fetched_at.has_value() && offset >= leader_end_at_last_fetch) {
     last_caught_up = std::max(last_caught_up.value_or(*fetched_at), *fetched_at);
@@ -27,7 +30,8 @@ void ReplicaProgress::OnSeen(MonoTime at, Offset leader_end) {
   last_fetch = std::max(*last_fetch, at);
   // The leader's log only grows. A replica that holds all of it now therefore held all of it at the
   // earlier moment `at`.
-  if (durable_end >= leader_end) last_caught_up = std::max(last_caught_up.value_or(at), at);
+  if (refilling || durable_end < leader_end) return;
+  last_caught_up = std::max(last_caught_up.value_or(at), at);
 }
 
 }  // namespace quorum::raft

@@ -49,4 +49,22 @@ uint64_t SendTo(State& state, const ReplicaKey& peer, Gate gate, PeerMessage mes
   return number;
 }
 
+bool TakeOutstanding(State& state, const Correlation& correlation) {
+  if (correlation.incarnation != state.incarnation) return false;
+  if (state.fetch.outstanding == 0 || state.fetch.outstanding != correlation.number) return false;
+  state.fetch.outstanding = 0;
+  return true;
+}
+
+std::vector<ReplicaKey> Acquaintances(const State& state, const std::optional<ReplicaKey>& except) {
+  std::vector<ReplicaKey> peers;
+  const auto add = [&](const ReplicaKey& key) {
+    if (key == state.self || except == key) return;
+    if (std::find(peers.begin(), peers.end(), key) == peers.end()) peers.push_back(key);
+  };
+  for (const Voter& voter : state.voters.Latest()) add(voter.key);
+  for (const ReplicaKey& key : state.discovery_peers) add(key);
+  return peers;
+}
+
 }  // namespace quorum::raft

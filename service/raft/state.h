@@ -63,7 +63,12 @@ struct FetchState {
   // The next Fetch goes to another replica than the leader, because that one may know a newer
   // leader.
   bool ask_others = false;
+  // The Fetch was sent with Refill::kDemanding.
+  bool demands_refill = false;
 };
+
+// See State::stand_back.
+inline constexpr int kStandBackTimeouts = 10;
 
 struct State {
   State(ReplicaKey self_key, const Config& timeouts, LogShape shape, VoterSetHistory sets)
@@ -140,5 +145,12 @@ Duration RetryBackoff(const Config& config, int failures);
 // Emits a Send effect and returns its number.
 uint64_t SendTo(State& state, const ReplicaKey& peer, Gate gate, PeerMessage message,
                 StepContext& context);
+
+// Notes that the outstanding Fetch has its answer. Returns false if `correlation` belongs to
+// another request.
+bool TakeOutstanding(State& state, const Correlation& correlation);
+
+// All replicas that may know the leader, except this one and `except`.
+std::vector<ReplicaKey> Acquaintances(const State& state, const std::optional<ReplicaKey>& except);
 
 }  // namespace quorum::raft

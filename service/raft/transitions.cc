@@ -94,7 +94,7 @@ void CheckLegal(const State& state, RoleKind to, const ElectionState& next) {
 ElectionState InEpoch(const State& state, Epoch epoch) {
   CHECK_GE(epoch, state.election.epoch) << "the epoch of a replica never falls";
   if (epoch == state.election.epoch) return state.election;
-  return ElectionState{epoch, std::nullopt, std::nullopt};
+  return ElectionState{epoch, std::nullopt, std::nullopt, state.election.promised_end};
 }
 
 void Persist(State& state, const ElectionState& next, StepContext& context) {
@@ -203,7 +203,7 @@ void BecomeProspective(State& state, const char* reason, StepContext& context) {
 void BecomeCandidate(State& state, const char* reason, StepContext& context) {
   const std::optional<Epoch> epoch = TakeNextEpoch(state, context);
   if (!epoch.has_value()) return;
-  const ElectionState next{*epoch, std::nullopt, state.self};
+  const ElectionState next{*epoch, std::nullopt, state.self, state.election.promised_end};
   Candidate role{Election(state.voters.Latest(), state.self, context.now),
                  DrawElectionDeadline(state, context), context.now + VotePatience(state.config)};
   TransitionTo(state, std::move(role), next, reason, context);
@@ -276,6 +276,7 @@ std::optional<Epoch> TakeNextEpoch(State& state, StepContext& context) {
 void Quarantine(State& state, const char* reason, StepContext& context) {
   if (state.quarantine.has_value()) return;
   state.quarantine = reason;
+  state.refill_hint = state.election.leader;
   ++state.incarnation;
   state.fetch = FetchState{};
   context.Emit(WithdrawFromSessions{state.Header(RaftError::kBrokerNotAvailable)});

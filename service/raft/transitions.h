@@ -38,8 +38,8 @@ void RecordVote(State& state, const ReplicaKey& candidate, StepContext& context)
 // more: the replica is quarantined and the result is empty.
 std::optional<Epoch> TakeNextEpoch(State& state, StepContext& context);
 
-// Stops the replica permanently, because its data is damaged or its leader has lost committed
-// records.
+// Stops the replica until it is refilled, because its data is damaged or its leader has lost
+// committed records.
 void Quarantine(State& state, const char* reason, StepContext& context);
 
 // True if the leader of the current epoch is certain: it is this replica, or the log holds a record

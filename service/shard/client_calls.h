@@ -367,6 +367,9 @@ struct ForgetCall {
 struct PolicyCall {
   PartitionId partition;
   CleanupPolicy policy;
+  // For `compact`: the leader folds even a short log if its image ends below this offset. The
+  // catalog asks for that when most of its records are dead.
+  Offset fold_below = {};
 };
 
 // Tells a shard how new this node's catalog is. Each shard needs the call, after the PolicyCalls of

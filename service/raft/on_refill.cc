@@ -1,0 +1,179 @@
+#include "service/raft/on_refill.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <variant>
+#include <vector>
+
+#include "service/base/plant.h"
+#include "service/raft/claims.h"
+#include "service/raft/on_timer.h"
+#include "service/raft/transitions.h"
+
+namespace quorum::raft {
+
+namespace {
+
+// The leader's log end in an answer, if it can be right. The log of a leader ends in its own epoch.
+std::optional<OffsetAndEpoch> NamedEnd(const State& state, const FetchResponse& response) {
+  const std::optional<OffsetAndEpoch>& end = response.leader_end;
+  if (!end.has_value() || end->epoch != response.header.epoch) return std::nullopt;
+  if (end->epoch < state.election.epoch || !IsAdoptable(state, end->epoch)) return std::nullopt;
+  if (end->offset <= Offset(0) || end->offset >= kOffsetLimit) return std::nullopt;
+  return end;
+}
+
+bool HoldsCommitted(const State& state, const Leader& leader, const ReplicaKey& voter,
+                    MonoTime now) {
+  if (voter == state.self) return state.log.durable_end() >= state.committed;
+  const auto found = leader.progress.find(voter);
+  if (found == leader.progress.end()) return false;
+  const ReplicaProgress& progress = found->second;
+  if (progress.refilling || progress.loading.has_value()) return false;
+  return progress.last_fetch > now - SilenceMax(state.config, true) &&
+         progress.Counted() >= state.committed;
+}
+
+bool AllowsRefill(const State& state, const Leader& leader, const FetchRequest& request,
+                  MonoTime now) {
+  if (request.refill == Refill::kDemanding) return true;
+  // A replica that knows more committed records than its leader may hold their last copy.
+  if (!leader.ready || request.high_watermark > state.committed) return false;
+  const VoterSet& voters = state.voters.Latest();
+  const auto holders = std::count_if(voters.begin(), voters.end(), [&](const Voter& voter) {
+    return voter.key != request.replica && HoldsCommitted(state, leader, voter.key, now);
+  });
+  return static_cast<size_t>(holders) >= voters.Majority();
+}
+
+// Whether an operator's demand may go ahead on this answer although nobody leads. Two voters cannot
+// elect a leader while one of them is quarantined.
+bool MayRefillWithoutLeader(const State& state, const FetchResponse& response) {
+  return state.fetch.demands_refill && response.header.error == RaftError::kNotLeaderOrFollower &&
+         state.voters.Latest().size() == 2 &&
+         state.voters.Latest().Contains(state.fetch.destination) &&
+         response.leader_end.has_value() && response.leader_end->offset < kOffsetLimit &&
+         response.leader_end->epoch >= Epoch(0) &&
+         response.leader_end->offset >= state.committed.value_or(Offset(0));
+}
+
+}  // namespace
+
+OffsetAndEpoch DefendedEnd(const State& state) {
+  OffsetAndEpoch end = state.log.EndPoint();
+  if (Planted(Plant::kEmptyLogVotesAsEpochZero) && state.log.epochs().starts().empty()) {
+    end.epoch = Epoch(0);
+  }
+  if (Planted(Plant::kRefilledVotesByItsNewLog)) return end;
+  return std::max(end, state.election.promised_end.value_or(end));
+}
+
+ElectionState WithPromise(const State& state, const std::optional<OffsetAndEpoch>& leader_end) {
+  ElectionState election = state.election;
+  if (state.end_unknown && Planted(Plant::kDamagedLogPromisesNothing)) return election;
+  OffsetAndEpoch end =
+      state.end_unknown ? OffsetAndEpoch{kOffsetLimit, election.epoch} : state.log.EndPoint();
+  end = std::max(end, election.promised_end.value_or(end));
+  if (end.offset == kOffsetLimit) end = leader_end.value_or(end);
+  // Epoch 0 has no records, so there is nothing to promise.
+  if (end.epoch > Epoch(0)) election.promised_end = end;
+  return election;
+}
+
+void LimitPromise(State& state, const FetchResponse& response, StepContext& context) {
+  std::optional<OffsetAndEpoch>& promise = state.election.promised_end;
+  if (!promise.has_value() || promise->offset != kOffsetLimit) return;
+  const std::optional<OffsetAndEpoch> end = NamedEnd(state, response);
+  if (!end.has_value()) return;
+  promise = end;
+  WriteElection(state, context);
+}
+
+void EndKeptPromise(State& state, StepContext& context) {
+  std::optional<OffsetAndEpoch>& promise = state.election.promised_end;
+  if (!promise.has_value() || state.log.EndPoint() < *promise) return;
+  // The records are in the same write or in an earlier one, so a crash cannot lose them alone.
+  promise.reset();
+  WriteElection(state, context);
+}
+
+void AskForRefill(State& state, const RefillWanted& event, StepContext& context) {
+  const std::vector<ReplicaKey> peers = Acquaintances(state, std::nullopt);
+  if (state.fetch.outstanding != 0 || peers.empty()) return;
+  // At most every second request follows a hint, because old hints may lead in a circle.
+  const bool hinted = !state.fetch.ask_others &&
+                      std::find(peers.begin(), peers.end(), state.refill_hint) != peers.end();
+  state.fetch.ask_others = hinted;
+  state.fetch.destination = hinted ? *state.refill_hint : peers[context.prng.Below(peers.size())];
+  state.fetch.demands_refill = event.demanded;
+
+  FetchRequest request;
+  request.replica = state.self;
+  request.current_leader_epoch = state.election.epoch;
+  request.known_high_watermark = KnownHighWatermark::kKnown;
+  request.high_watermark = state.committed.value_or(Offset(0));
+  request.refill = event.demanded ? Refill::kDemanding : Refill::kAsking;
+  state.fetch.outstanding = SendTo(state, state.fetch.destination, Gate::kQuorum, request, context);
+}
+
+void OnRefillAnswer(State& state, const Correlation& correlation, const FetchResponse* response,
+                    StepContext& context) {
+  if (!TakeOutstanding(state, correlation) || response == nullptr) return;
+  state.refill_hint = response->header.leader;
+  if (MayRefillWithoutLeader(state, *response)) {
+    // Each commit has needed the other voter, so its log holds all committed records. A higher
+    // promise would keep it from being elected.
+    ElectionState election = state.election;
+    election.promised_end = response->leader_end;
+    context.Emit(BeginRefill{election});
+    return;
+  }
+  const std::optional<OffsetAndEpoch> end = NamedEnd(state, *response);
+  if (!end.has_value() || response->header.leader != correlation.peer ||
+      response->header.error != RaftError::kBrokerNotAvailable) {
+    return;
+  }
+  ElectionState election = WithPromise(state, end);
+  if (end->epoch > election.epoch) {
+    election = ElectionState{end->epoch, correlation.peer, std::nullopt, election.promised_end};
+  }
+  context.Emit(BeginRefill{election});
+}
+
+void ForgetProgress(Leader& leader, const FetchRequest& request) {
+  const auto found = leader.progress.find(*request.replica);
+  if (found == leader.progress.end()) return;
+  ReplicaProgress& progress = found->second;
+  if (request.replica_incarnation < progress.incarnation) return;
+  progress.durable_end.reset();
+  progress.last_caught_up.reset();
+  progress.known_high_watermark.reset();
+  progress.report = ReplicaReport{};
+  progress.rolled_back = false;
+  progress.refilling = true;
+}
+
+void OnRefillRequest(State& state, const FetchRequested& event, StepContext& context) {
+  const FetchRequest& request = event.request;
+  auto* leader = std::get_if<Leader>(&state.role);
+  // The error ends the claim of the fetch session, because a quarantined replica follows nobody.
+  const RaftError error =
+      leader == nullptr ? RaftError::kNotLeaderOrFollower : RaftError::kBrokerNotAvailable;
+  ReplyFetch reply{event.token, state.Header(error), std::nullopt, state.log.start(),
+                   FetchedNothing{}};
+  if (leader == nullptr) {
+    // See MayRefillWithoutLeader.
+    if (request.refill == Refill::kDemanding && !state.election.promised_end.has_value()) {
+      reply.leader_end = state.log.EndPoint();
+    }
+  } else if (request.current_leader_epoch <= state.election.epoch) {
+    // The order matters. Otherwise an old acknowledgement could still commit a record that only
+    // this leader holds.
+    ForgetProgress(*leader, request);
+    if (AllowsRefill(state, *leader, request, context.now)) reply.leader_end = state.log.EndPoint();
+  }
+  context.Emit(reply);
+}
+
+}  // namespace quorum::raft
