@@ -24,6 +24,11 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_FENCED_INCARNATION:
     case v1::ERROR_REASON_INTERNAL_TOPIC:
     case v1::ERROR_REASON_INCONSISTENT_FOUNDING:
+    case v1::ERROR_REASON_TOPIC_REPLACED:
+    case v1::ERROR_REASON_RESTORING:
+    case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:
+    case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
+    case v1::ERROR_REASON_REFILL_REFUSED:
       return grpc::StatusCode::FAILED_PRECONDITION;
     case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
     case v1::ERROR_REASON_VOTER_NOT_FOUND:
@@ -32,6 +37,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_LEADER_NOT_AVAILABLE:
     case v1::ERROR_REASON_STORAGE_FAILED:
     case v1::ERROR_REASON_SHUTTING_DOWN:
+    case v1::ERROR_REASON_REPLICA_BEHIND:
       return grpc::StatusCode::UNAVAILABLE;
     case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
       return grpc::StatusCode::OUT_OF_RANGE;
@@ -42,6 +48,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_REQUEST_TIMED_OUT:
       return grpc::StatusCode::DEADLINE_EXCEEDED;
     case v1::ERROR_REASON_OFFSET_MISMATCH:
+    case v1::ERROR_REASON_SNAPSHOT_SUPERSEDED:
       return grpc::StatusCode::ABORTED;
     case v1::ERROR_REASON_TOPIC_ALREADY_EXISTS:
     case v1::ERROR_REASON_DUPLICATE_VOTER:
