@@ -19,3 +19,7 @@ breaking:
   ignore:
     - proto/google
     - proto/grpc
+  ignore_only:
+    # The number 5 of ControlRecord was reserved for the record that uses it now. No program has written it before.
+    RESERVED_MESSAGE_NO_DELETE:
+      - proto/quorum/v1/record.proto

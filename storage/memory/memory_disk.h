@@ -27,6 +27,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -36,6 +37,7 @@
 #include "service/base/known_starts.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
+#include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"
 #include "storage/api/recovery.h"
@@ -56,10 +58,13 @@ struct CrashOutcome {
   size_t written = 0;
 };
 
+class SimulatedImages;
+
 class MemoryDisk : public LogWriter, public LogReader {
  public:
   // `clock` must outlive the disk; it is read for the watchdog only.
-  explicit MemoryDisk(const Clock* clock) : clock_(*clock) {}
+  explicit MemoryDisk(const Clock* clock);
+  ~MemoryDisk() override;
   MemoryDisk(const MemoryDisk&) = delete;
   MemoryDisk& operator=(const MemoryDisk&) = delete;
 
@@ -81,6 +86,14 @@ class MemoryDisk : public LogWriter, public LogReader {
 
   void Submit(WriteSet set, std::function<void()> on_durable) override;
   void Read(const ReadRequest& request, std::function<void(ReadResult)> done) override;
+
+  // The image store, which lives as long as the disk. Each step of its work waits as a read, and
+  // each manifest as a write set. So one call may need CompleteReads and CompleteWrites several
+  // times.
+  ImageStore& images();
+  // Its sizes and faults (simulated_images.h).
+  SimulatedImages& simulated_images() { return *images_; }
+  const SimulatedImages& simulated_images() const { return *images_; }
 
   bool HasPending() const { return !queue_.empty(); }
   size_t PendingWriteSets() const { return queue_.size(); }
@@ -118,8 +131,9 @@ class MemoryDisk : public LogWriter, public LogReader {
   struct Directory {
     MemoryImage database;
     std::optional<uint64_t> floor;
+    std::map<std::string, std::string> image_files = {};
   };
-  Directory SaveDirectory() const { return Directory{image_, floor_}; }
+  Directory SaveDirectory() const;
   void RestoreDirectory(Directory directory);
   // Removes everything about replicas and keeps the node's own records, so that neither the node
   // nor its peers notice the loss. No real disk does that. The simulator does it to see whether its
@@ -147,11 +161,8 @@ class MemoryDisk : public LogWriter, public LogReader {
     WriteSet set;
     std::function<void()> on_durable;
   };
-  struct PendingRead {
-    ReadRequest request;
-    std::function<void(ReadResult)> done;
-  };
 
+  void QueueRead(std::function<void()> read);
   // Applies `sets` as the next synced group.
   void ApplyGroup(const std::vector<WriteSet>& sets);
   void RaiseFloor(uint64_t number);
@@ -163,7 +174,7 @@ class MemoryDisk : public LogWriter, public LogReader {
   std::function<void()> writes_pending_;
   std::function<void()> reads_pending_;
   std::deque<Pending> queue_;
-  std::deque<PendingRead> reads_;
+  std::deque<std::function<void()>> reads_;
   // Write sets that an earlier process has written but not synced, and that were not recovered yet.
   std::vector<WriteSet> page_cache_;
   // The content of the database. All of it is durable, unless platter_ is present.
@@ -184,6 +195,7 @@ class MemoryDisk : public LogWriter, public LogReader {
   uint64_t floor_syncs_ = 0;
   bool stuck_ = false;
   SyncWatchdog watchdog_;
+  const std::unique_ptr<SimulatedImages> images_;
 };
 
 }  // namespace quorum::storage

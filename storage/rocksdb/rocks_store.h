@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "service/base/time.h"
+#include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/recovery.h"
 #include "storage/directory/data_directory.h"
@@ -30,6 +31,7 @@
 #include "storage/directory/log_reader_threads.h"
 #include "storage/directory/log_writer_thread.h"
 #include "storage/directory/read_only_store.h"
+#include "storage/images/image_options.h"
 #include "storage/layout/recover.h"
 #include "storage/layout/store_error.h"
 #include "storage/rocksdb/garbage_collector.h"
@@ -37,6 +39,8 @@
 #include "storage/rocksdb/rocks_options.h"
 
 namespace quorum::storage {
+
+class ImageThreads;
 
 struct StoreOptions {
   std::string directory;
@@ -49,6 +53,7 @@ struct StoreOptions {
   LogWriterThread::Options writer;
   GarbageCollector::Options collector;
   int reader_threads = 2;
+  ImageOptions images;
 };
 
 class RocksStore {
@@ -69,6 +74,14 @@ class RocksStore {
   // Both live as long as the store.
   LogWriterThread* writer() { return writer_.get(); }
   LogReader* reader() { return reader_.get(); }
+
+  // Lives as long as the store. Any thread may call these three functions.
+  ImageStore* images();
+  // The bytes of all images, held or partial. Small images lie in the database, and count there
+  // too.
+  uint64_t ImageBytes() const;
+  // From now on folds and downloads leave so many bytes of the disk free.
+  void KeepFreeOfImages(uint64_t bytes);
   // Measures the free space, and adapts the reserve and the compactions to it. The owner calls it
   // from time to time. Absent if the space cannot be measured.
   std::optional<DiskSpace> WatchDisk();
@@ -77,7 +90,7 @@ class RocksStore {
   std::vector<std::string> LostFiles() const { return database_->LostFiles(); }
 
  private:
-  RocksStore() = default;
+  RocksStore();
 
   std::string directory_;
   RecoveredStore recovered_;
@@ -86,6 +99,7 @@ class RocksStore {
   std::unique_ptr<DiskReserve> reserve_;
   std::unique_ptr<RocksDatabase> database_;
   std::unique_ptr<GarbageCollector> collector_;
+  std::unique_ptr<ImageThreads> images_;
   std::unique_ptr<LogWriterThread> writer_;
   std::unique_ptr<LogReaderThreads> reader_;
 };
