@@ -15,9 +15,11 @@
 #include <string>
 #include <vector>
 
+#include "service/base/cleanup_policy.h"
 #include "service/base/ids.h"
 #include "service/base/process_start.h"
 #include "service/base/time.h"
+#include "service/controller/topic_config.h"
 #include "service/shard/client_calls.h"
 
 namespace quorum::controller {
@@ -31,6 +33,8 @@ struct PartitionView {
   bool created = false;
   // The catalog offset of the assignment.
   Offset plan_version;
+  // Only for a restored partition: the start that its replicas are born with.
+  std::optional<OffsetAndEpoch> origin = std::nullopt;
 };
 
 // Immutable once handed out.
@@ -44,6 +48,7 @@ struct TopicView {
   bool internal = false;
   // By index.
   std::vector<PartitionView> partitions;
+  CleanupPolicy policy = {};
 };
 
 struct NodeEndpoint {
@@ -60,6 +65,8 @@ struct NodeView {
   std::string software_version;
   // Whether the node is alive. Only the controller knows that, so it is absent on every other node.
   std::optional<bool> live;
+  // The highest format level that the process supports.
+  uint32_t format_level = 0;
 };
 
 struct CatalogCounts {
@@ -87,8 +94,12 @@ class CatalogView {
   virtual CatalogCounts Counts() const = 0;
 
   // False until this copy holds everything that was committed when this process started. Until then
-  // it may lack topics that exist, so nobody may be told that there is no such topic.
+  // it may lack topics that exist, so nobody may be told that there is no such topic. False
+  // again while the node loads an image of the catalog.
   virtual bool CaughtUp() const = 0;
+
+  // The committed format level of the cluster (service/base/format_level.h). It never falls.
+  virtual uint32_t FormatLevel() const = 0;
 };
 
 // --- Changes, which only the controller makes
@@ -121,6 +132,12 @@ enum class ControllerError {
   // directory are known that the request does not name. Either may change, so the node asks again.
   kDuplicateRegistration,
   kInconsistentLaneCount,
+  // The change needs a higher format level than the cluster has. Nothing was done.
+  kLevelTooLow,
+  // UpgradeCluster: `blocking_nodes` are not known to support the level. Nothing was done.
+  kUpgradeBlocked,
+  // Registration only. The process must end, because it does not support the level of the cluster.
+  kUnsupportedLevel,
 };
 
 struct ControllerResult {
@@ -131,7 +148,7 @@ struct ControllerResult {
   std::string field;
   // The leader of `__metadata`, as far as this node knows.
   shard::LeaderHint hint;
-  // CreateTopic: the new topic, or the existing topic of that name.
+  // CreateTopic: the new topic, or the existing topic of that name. AlterTopic: the changed topic.
   std::shared_ptr<const TopicView> topic;
   // DeleteTopic: the topic that was deleted.
   TopicId deleted;
@@ -143,6 +160,11 @@ struct ControllerResult {
   bool directory_refused = false;
   // The offset of the committed record.
   Offset catalog_offset;
+  // UpgradeCluster: the level of the cluster before and after the call.
+  uint32_t previous_format_level = 0;
+  uint32_t format_level = 0;
+  // kUpgradeBlocked, rising.
+  std::vector<NodeId> blocking_nodes = {};
 };
 
 using ControllerDone = std::function<void(ControllerResult)>;
@@ -155,6 +177,36 @@ struct TopicCreation {
   uint32_t partitions = 1;
   // At least 1. Absent: 3, or the number of live nodes where that is smaller.
   std::optional<uint32_t> replicas;
+  MonoTime deadline = kNever;
+  // Checked by the controller. Any value other than its default needs kLevelOfPoints.
+  TopicConfig config = {};
+  // For a restore, one entry for each partition; otherwise empty. An entry is the end of the
+  // backup, and an epoch that is at least every epoch in it. The offset is in [1, kOffsetLimit /
+  // 2], and the epoch in [1, kEpochLimit / 2]. A partition without an origin begins empty at 0.
+  std::vector<std::optional<OffsetAndEpoch>> origins = {};
+  // The id of the topic that has the name now. One batch deletes it and creates the new one. A
+  // repeated call succeeds with the topic of the first one. kUnknownTopic if no topic has the name,
+  // kTopicAlreadyExists if another one has it.
+  std::optional<TopicId> replaces = std::nullopt;
+};
+
+struct TopicAlteration {
+  std::string name;
+  // Only the topic of this id.
+  std::optional<TopicId> id;
+  // At least one setting. The others stay. The policy cannot change from or to `compact`.
+  TopicConfig config;
+  MonoTime deadline = kNever;
+};
+
+// Raises the format level by one step. Every registered node and every voter of `__metadata` must
+// support the new level. If the cluster has the level already, the call succeeds without a change.
+struct ClusterUpgrade {
+  // Absent: the next level, if the controller's program has one.
+  std::optional<uint32_t> level;
+  // Nodes that are lost, and so need not support the level. None of them may be alive. They can
+  // return only with a program that supports it.
+  std::vector<NodeId> without;
   MonoTime deadline = kNever;
 };
 
@@ -184,6 +236,8 @@ struct BrokerRegistration {
   // At most kSoftwareVersionMax bytes.
   std::string software_version;
   MonoTime deadline = kNever;
+  // The highest format level that the process supports.
+  uint32_t format_level = 0;
 };
 
 // A request for a block of producer ids. If the process that gets the block ends, the unused ids
@@ -201,11 +255,14 @@ class ControllerApi {
   virtual ~ControllerApi() = default;
 
   // Each calls `done` once its record is committed, at its deadline, or with the reason why nothing
-  // was done.
+  // was done. A reason that depends on the catalog is given only after a read round has proved
+  // that this node still leads.
   virtual void CreateTopic(TopicCreation creation, ControllerDone done) = 0;
   virtual void DeleteTopic(TopicRemoval removal, ControllerDone done) = 0;
   virtual void RegisterBroker(BrokerRegistration registration, ControllerDone done) = 0;
   virtual void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) = 0;
+  virtual void AlterTopic(TopicAlteration alteration, ControllerDone done) = 0;
+  virtual void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) = 0;
 };
 
 }  // namespace quorum::controller

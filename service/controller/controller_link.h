@@ -27,6 +27,11 @@ class ControllerLink {
                         Duration timeout,
                         std::function<void(std::optional<ControllerResult>)> done) = 0;
 
+  // Asks `leader`, which is another node, for the high watermark of `__metadata` by a linearizable
+  // DescribeCall. `done` gets no offset after any error, or without an answer within `timeout`.
+  virtual void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
+                              std::function<void(std::optional<Offset>)> done) = 0;
+
   // A node has registered, with these addresses.
   virtual void OnNode(const NodeView& node) = 0;
 
@@ -38,9 +43,9 @@ class ControllerLink {
   // `__metadata` if it leads it. `reason` is for people.
   virtual void OnCatalogFailure(const std::string& reason) = 0;
 
-  // This process must end (exit 3). Either a newer start of its directory is registered, or the
-  // directory was formatted with another number of lanes than the cluster has. With `for_good` the
-  // catalog has refused the directory itself, which must never be started again.
+  // This process must end (exit 3). A newer start of its directory is registered, or the
+  // cluster has another number of lanes or a higher format level than this node. With `for_good`
+  // the catalog has refused the directory itself, which must never be started again.
   virtual void OnFenced(const std::string& reason, bool for_good) = 0;
 };
 

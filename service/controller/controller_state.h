@@ -39,43 +39,13 @@
 #include "service/controller/catalog.h"
 #include "service/controller/catalog_api.h"
 #include "service/controller/catalog_views.h"
+#include "service/controller/controller_config.h"
 #include "service/controller/controller_link.h"
 #include "service/shard/client_calls.h"
 #include "service/shard/peer_transport.h"
 #include "service/shard/shard_api.h"
 
 namespace quorum::controller {
-
-struct ControllerConfig {
-  std::string cluster_id;
-  ReplicaKey self;
-  Incarnation incarnation;
-  uint32_t lane_count = 16;
-  // The addresses of this node, best first.
-  std::vector<NodeEndpoint> endpoints;
-  std::string software_version;
-  // A node counts as dead if it has not fetched `__metadata` for 1.5 times this duration
-  // (liveness.cc).
-  Duration fetch_timeout = std::chrono::milliseconds(2000);
-  // The pause before a failed step is tried again.
-  Duration retry = std::chrono::milliseconds(200);
-  // How long a registration may take before it is tried again.
-  Duration request_timeout = std::chrono::milliseconds(2000);
-  // The most changes of the catalog that may wait. Further ones are refused.
-  size_t changes_max = 1'000;
-  size_t mailbox_max = 100'000;
-  uint32_t partitions_max = 10'000;
-  // The most partitions in the state "creating" that are checked in one round.
-  size_t creations_asked_max = 1'000;
-};
-
-struct ControllerSeams {
-  const Clock& clock;
-  shard::ShardDirectory& shards;
-  shard::PeerTransport& transport;
-  ControllerLink& link;
-  KnownStarts& starts;
-};
 
 struct ControllerState;
 using Task = std::function<void(ControllerState&)>;

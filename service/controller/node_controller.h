@@ -24,14 +24,13 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/catalog_api.h"
+#include "service/controller/controller_config.h"
 #include "service/controller/controller_link.h"
 #include "service/shard/peer_transport.h"
 #include "service/shard/shard_api.h"
 
 namespace quorum::controller {
 
-struct ControllerConfig;
-struct ControllerSeams;
 struct ControllerState;
 class Catalog;
 
@@ -64,6 +63,8 @@ class NodeController : public ControllerApi {
   void DeleteTopic(TopicRemoval removal, ControllerDone done) override;
   void RegisterBroker(BrokerRegistration registration, ControllerDone done) override;
   void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) override;
+  void AlterTopic(TopicAlteration alteration, ControllerDone done) override;
+  void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) override;
 
   // Names nodes that may know the leader of `__metadata`. They are asked for the catalog while this
   // node's own replica cannot be read. Any thread.

@@ -23,7 +23,7 @@
 
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
-#include "service/controller/controller_state.h"
+#include "service/controller/controller_config.h"
 #include "service/controller/node_controller.h"
 #include "service/server/address.h"
 #include "service/server/discovery.h"

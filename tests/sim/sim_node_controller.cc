@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/controller/controller_state.h"
+#include "service/controller/controller_config.h"
 #include "tests/sim/sim_node.h"
 
 namespace quorum::sim {
