@@ -14,6 +14,8 @@
 #include "absl/strings/string_view.h"
 #include "service/base/check.h"
 #include "service/base/overloaded.h"
+#include "service/base/point_codec.h"
+#include "service/base/voter_codec.h"
 #include "service/base/wire.h"
 
 namespace quorum {
@@ -22,48 +24,23 @@ namespace {
 // Field numbers of quorum.v1.ControlRecord and the messages in it.
 constexpr uint32_t kLeaderChangeField = 1;
 constexpr uint32_t kVotersRecordField = 2;
+constexpr uint32_t kLogPointField = 5;
 constexpr uint32_t kProducerBindingField = 6;
 constexpr uint32_t kLeaderField = 1;
 constexpr uint32_t kVoterKeysField = 2;
 constexpr uint32_t kGrantingKeysField = 3;
-constexpr uint32_t kVotersField = 1;
-constexpr uint32_t kKeyField = 1;
-constexpr uint32_t kEndpointField = 2;
 constexpr uint32_t kProducerNameField = 1;
 constexpr uint32_t kProducerIdField = 2;
 constexpr uint32_t kProducerEpochField = 3;
-constexpr uint32_t kNodeIdField = 1;
-constexpr uint32_t kDirectoryIdField = 2;
-
-std::string EncodeKey(const ReplicaKey& key) {
-  CHECK_GE(key.id, NodeId(1));
-  CHECK(!key.directory.IsZero());
-  std::string out;
-  wire::AddSignedVarint(kNodeIdField, key.id.value(), &out);
-  wire::AddBytes(kDirectoryIdField, key.directory.ToBytes(), &out);
-  return out;
-}
 
 std::string EncodeLeaderChange(const LeaderChange& change) {
   std::string out;
-  wire::AddBytes(kLeaderField, EncodeKey(change.leader), &out);
+  wire::AddBytes(kLeaderField, EncodeVoterKey(change.leader), &out);
   for (const ReplicaKey& key : change.voters) {
-    wire::AddBytes(kVoterKeysField, EncodeKey(key), &out);
+    wire::AddBytes(kVoterKeysField, EncodeVoterKey(key), &out);
   }
   for (const ReplicaKey& key : change.granting_voters) {
-    wire::AddBytes(kGrantingKeysField, EncodeKey(key), &out);
-  }
-  return out;
-}
-
-std::string EncodeVoters(const VoterSet& voters) {
-  CHECK(!voters.empty());
-  std::string out;
-  for (const Voter& voter : voters) {
-    std::string encoded;
-    wire::AddBytes(kKeyField, EncodeKey(voter.key), &encoded);
-    if (!voter.endpoint.empty()) wire::AddBytes(kEndpointField, voter.endpoint, &encoded);
-    wire::AddBytes(kVotersField, encoded, &out);
+    wire::AddBytes(kGrantingKeysField, EncodeVoterKey(key), &out);
   }
   return out;
 }
@@ -89,10 +66,13 @@ std::string EncodeControlRecord(const ControlRecord& record) {
                           wire::AddBytes(kLeaderChangeField, EncodeLeaderChange(change), &out);
                         },
                         [&out](const VotersRecord& voters) {
-                          wire::AddBytes(kVotersRecordField, EncodeVoters(voters.voters), &out);
+                          wire::AddBytes(kVotersRecordField, EncodeVoterSet(voters.voters), &out);
                         },
                         [&out](const ProducerBinding& binding) {
                           wire::AddBytes(kProducerBindingField, EncodeBinding(binding), &out);
+                        },
+                        [&out](const LogPoint& point) {
+                          wire::AddBytes(kLogPointField, point_codec::Encode(point), &out);
                         }},
              record);
   return out;
@@ -102,27 +82,6 @@ std::string EncodeControlRecord(const ControlRecord& record) {
 // if a part that may occur once occurs twice. They skip unknown fields, because later versions may
 // add some.
 
-std::optional<ReplicaKey> DecodeKey(absl::string_view bytes) {
-  std::optional<NodeId> id;
-  std::optional<DirectoryId> directory;
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number == kNodeIdField) {
-      const bool legal = field.type == wire::Type::kVarint && field.value >= 1 &&
-                         field.value <= uint64_t{std::numeric_limits<int32_t>::max()};
-      if (id.has_value() || !legal) return std::nullopt;
-      id = NodeId(static_cast<int32_t>(field.value));
-    } else if (field.number == kDirectoryIdField) {
-      if (directory.has_value() || field.type != wire::Type::kLengthDelimited) return std::nullopt;
-      directory = DirectoryId::FromBytes(field.content);
-      if (!directory.has_value()) return std::nullopt;
-    }
-  }
-  if (!reader.ok() || !id.has_value() || !directory.has_value()) return std::nullopt;
-  return ReplicaKey{*id, *directory};
-}
-
 std::optional<LeaderChange> DecodeLeaderChange(absl::string_view bytes) {
   std::optional<ReplicaKey> leader;
   LeaderChange change;
@@ -131,7 +90,7 @@ std::optional<LeaderChange> DecodeLeaderChange(absl::string_view bytes) {
   while (reader.Next(&field)) {
     if (field.number > kGrantingKeysField) continue;
     if (field.type != wire::Type::kLengthDelimited) return std::nullopt;
-    const std::optional<ReplicaKey> key = DecodeKey(field.content);
+    const std::optional<ReplicaKey> key = DecodeVoterKey(field.content);
     if (!key.has_value()) return std::nullopt;
     if (field.number == kLeaderField) {
       if (leader.has_value()) return std::nullopt;
@@ -145,40 +104,10 @@ std::optional<LeaderChange> DecodeLeaderChange(absl::string_view bytes) {
   return change;
 }
 
-std::optional<Voter> DecodeVoter(absl::string_view bytes) {
-  std::optional<ReplicaKey> key;
-  std::optional<std::string> endpoint;
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number > kEndpointField) continue;
-    if (field.type != wire::Type::kLengthDelimited) return std::nullopt;
-    if (field.number == kKeyField) {
-      if (key.has_value()) return std::nullopt;
-      key = DecodeKey(field.content);
-      if (!key.has_value()) return std::nullopt;
-    } else {
-      if (endpoint.has_value()) return std::nullopt;
-      endpoint = std::string(field.content);
-    }
-  }
-  if (!reader.ok() || !key.has_value()) return std::nullopt;
-  return Voter{*key, endpoint.value_or("")};
-}
-
 std::optional<VotersRecord> DecodeVoters(absl::string_view bytes) {
-  std::vector<Voter> voters;
-  wire::Reader reader(bytes);
-  wire::Field field;
-  while (reader.Next(&field)) {
-    if (field.number != kVotersField) continue;
-    if (field.type != wire::Type::kLengthDelimited) return std::nullopt;
-    std::optional<Voter> voter = DecodeVoter(field.content);
-    if (!voter.has_value()) return std::nullopt;
-    voters.push_back(*std::move(voter));
-  }
-  if (!reader.ok() || voters.empty() || !VoterSet::IsValid(voters)) return std::nullopt;
-  return VotersRecord{VoterSet(std::move(voters))};
+  std::optional<VoterSet> voters = DecodeVoterSet(bytes);
+  if (!voters.has_value()) return std::nullopt;
+  return VotersRecord{*std::move(voters)};
 }
 
 // Stores the value of a varint field in `number`. Returns false if the field has another type, has
@@ -216,6 +145,8 @@ std::optional<ControlRecord> DecodeOneOf(const wire::Field& field) {
       return DecodeLeaderChange(field.content);
     case kVotersRecordField:
       return DecodeVoters(field.content);
+    case kLogPointField:
+      return point_codec::DecodeLogPoint(field.content);
     default:
       return DecodeBinding(field.content);
   }
@@ -227,7 +158,7 @@ std::optional<ControlRecord> DecodeControlRecord(absl::string_view bytes) {
   wire::Field field;
   while (reader.Next(&field)) {
     if (field.number != kLeaderChangeField && field.number != kVotersRecordField &&
-        field.number != kProducerBindingField) {
+        field.number != kLogPointField && field.number != kProducerBindingField) {
       continue;
     }
     if (record.has_value() || field.type != wire::Type::kLengthDelimited) return std::nullopt;
@@ -236,6 +167,13 @@ std::optional<ControlRecord> DecodeControlRecord(absl::string_view bytes) {
   }
   if (!reader.ok()) return std::nullopt;
   return record;
+}
+
+bool FitsBatch(const ControlRecord& record, const RecordBatch& batch) {
+  const auto* point = std::get_if<LogPoint>(&record);
+  if (point == nullptr) return true;
+  return batch.record_count() == 1 &&
+         point_codec::EndsBy(batch.next_offset(), point->offer, point->adopt.value_or(Adoption{}));
 }
 
 }  // namespace
@@ -262,7 +200,7 @@ absl::StatusOr<std::vector<ControlRecord>> DecodeControlBatch(const RecordBatch&
   while (reader.Next(&field)) {
     if (field.number != kControlRecordsField) continue;
     std::optional<ControlRecord> record = DecodeControlRecord(field.content);
-    if (!record.has_value()) {
+    if (!record.has_value() || !FitsBatch(*record, batch)) {
       return absl::DataLossError(absl::StrCat("control batch at offset ",
                                               batch.base_offset().value(), ": record ",
                                               records.size(), " is malformed or of unknown kind"));

@@ -72,7 +72,8 @@ BatchDraft EncodeControlBatch(const std::vector<ControlRecord>& records, int64_t
 
 // Reads the records of a control batch; CHECK-fails on any other batch. Returns DATA_LOSS if they
 // do not parse or are of an unknown kind, because a replica that cannot read them cannot know its
-// voter set.
+// voter set. The same holds for a LogPoint that is not alone, or that names an offset above its
+// point.
 absl::StatusOr<std::vector<ControlRecord>> DecodeControlBatch(const RecordBatch& batch);
 
 }  // namespace quorum

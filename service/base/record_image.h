@@ -54,7 +54,7 @@ struct RecordView {
 // batch or a record is malformed, or the offsets do not rise.
 absl::Status ViewRecords(absl::string_view batch, std::vector<RecordView>* records);
 
-// Copies the record, with its headers.
+// Copies the record, with its headers. The timestamp is in the result itself, not in its `fields`.
 DecodedRecord CopyRecord(const RecordView& record);
 
 // The built bytes depend only on the records, not on the batches that they came in.
