@@ -83,7 +83,7 @@ struct BirthReplica {
 };
 
 // Deletes a replica from this directory: its log, leader epochs, voter sets, producers and
-// snapshots. A tombstone and the quorum state stay, because the node must remember the replica's
+// points. A tombstone and the quorum state stay, because the node must remember the replica's
 // votes after its data is gone.
 struct BuryReplica {
   PartitionId partition;

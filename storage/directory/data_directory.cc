@@ -9,7 +9,9 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
 namespace quorum::storage {
@@ -53,6 +55,19 @@ std::optional<StoreError> ReadDiskSpace(const std::string& path, DiskSpace* spac
   space->size = uint64_t{info.f_blocks} * info.f_frsize;
   space->free = uint64_t{info.f_bavail} * info.f_frsize;
   return std::nullopt;
+}
+
+uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix) {
+  uint64_t bytes = 0;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator file(folder, error), end;
+       !error && file != end; file.increment(error)) {
+    if (!absl::EndsWith(file->path().native(), suffix)) continue;
+    std::error_code gone;
+    const uint64_t size = file->file_size(gone);
+    if (!gone) bytes += size;
+  }
+  return bytes;
 }
 
 std::optional<StoreError> InspectDirectory(const std::string& directory, DirectoryState* state) {

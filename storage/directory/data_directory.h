@@ -60,6 +60,25 @@ struct DiskSpace {
 
 std::optional<StoreError> ReadDiskSpace(const std::string& path, DiskSpace* space);
 
+// The bytes of a data directory, by what holds them.
+struct DiskUse {
+  uint64_t wal = 0;
+  // The keys of the batches, and all state of the replicas.
+  uint64_t tables = 0;
+  // The batches. Deleted ones count as live until the collector has seen them, and then as garbage
+  // until their file goes.
+  uint64_t blobs_live = 0;
+  uint64_t blobs_garbage = 0;
+  // The files of images. Small images lie in the tables.
+  uint64_t images = 0;
+  // See disk_reserve.h.
+  uint64_t reserve = 0;
+};
+
+// The total size of the files in and below `folder` whose names end with `suffix`. Files that
+// cannot be examined count as empty.
+uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix);
+
 // IO_ERROR with `action`, `path` and the text of `errno`.
 StoreError ErrnoError(const std::string& action, const std::string& path);
 

@@ -43,7 +43,7 @@ std::optional<StoreError> ReadFormatted(const std::string& directory, const Form
                                         const Engine& engine, FormatResult* result) {
   std::unique_ptr<ReadOnlyStore> store;
   if (auto error = ReadOnlyStore::OpenUnderLock(directory, engine, &store)) return error;
-  RecoveredImage found;
+  FoundStore found;
   if (auto error = store->ReadNode(&found)) return error;
   const NodeIdentity& node = found.store.node;
   if (auto error = CheckIdentity(node, {request.cluster_id, request.node})) return error;

@@ -134,8 +134,16 @@ void LogWriterThread::Commit(const std::vector<Queued>& group) {
 void LogWriterThread::TellDeleted(const WriteSet& set) const {
   if (!options_.on_deleted) return;
   for (const Write& write : set.writes) {
-    const auto* bury = std::get_if<BuryReplica>(&write);
-    if (bury != nullptr) options_.on_deleted(bury->partition);
+    if (const auto* bury = std::get_if<BuryReplica>(&write)) {
+      options_.on_deleted({bury->partition});
+    } else if (const auto* replace = std::get_if<ReplaceLog>(&write)) {
+      options_.on_deleted({replace->partition});
+    } else if (const auto* forget = std::get_if<ForgetReplica>(&write)) {
+      options_.on_deleted({forget->partition});
+    } else if (const auto* trim = std::get_if<TrimLog>(&write)) {
+      const Offset start = trim->start.point().offset;
+      if (start > trim->from) options_.on_deleted({trim->partition, start, trim->bytes});
+    }
   }
 }
 

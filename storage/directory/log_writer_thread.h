@@ -47,6 +47,14 @@
 
 namespace quorum::storage {
 
+// A synced write has deleted the records of a partition below `end`, or its tombstone.
+struct Deletion {
+  PartitionId partition;
+  Offset end = kOffsetLimit;
+  // About how many bytes of batches. Only a trim knows it.
+  std::optional<uint64_t> bytes = std::nullopt;
+};
+
 class LogWriterThread : public LogWriter {
  public:
   struct Options {
@@ -64,7 +72,7 @@ class LogWriterThread : public LogWriter {
     size_t group_bytes_max = size_t{4} << 20;
     FatalHandler fatal = DieOf;
     // Called for each partition whose records a synced write has deleted. May be empty.
-    std::function<void(PartitionId)> on_deleted;
+    std::function<void(const Deletion&)> on_deleted;
   };
 
   struct Counts {

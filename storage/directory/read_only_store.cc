@@ -60,7 +60,7 @@ StoreError ReadOnlyStore::Judge(const StoreError& error) const {
   return error.reason == kCorrupt && IsUnfinished() ? Unfinished(directory_) : error;
 }
 
-std::optional<StoreError> ReadOnlyStore::CheckFloor(const RecoveredImage& found) const {
+std::optional<StoreError> ReadOnlyStore::CheckFloor(const FoundStore& found) const {
   if (floor_error_.has_value()) return floor_error_;
   if (floor_->directory() != found.store.node.directory) {
     return DamageError(kCorrupt, "The file acked_floor belongs to another data directory.");
@@ -82,8 +82,8 @@ void ReadOnlyStore::Release(std::unique_ptr<DirectoryLock>* lock,
   *floor = std::move(floor_);
 }
 
-std::optional<StoreError> ReadOnlyStore::ReadNode(RecoveredImage* result) const {
-  *result = RecoveredImage();
+std::optional<StoreError> ReadOnlyStore::ReadNode(FoundStore* result) const {
+  *result = FoundStore();
   const std::optional<StoreError> error = ReadNodeRecords(*database_, result);
   if (!error.has_value()) return std::nullopt;
   if (error->reason != kHalfFormatted) return Judge(*error);
@@ -96,7 +96,7 @@ std::optional<StoreError> ReadOnlyStore::ReadNode(RecoveredImage* result) const 
 
 std::optional<StoreError> ReadOnlyStore::Recover(const ExpectedIdentity& expected,
                                                  const RecoveryBudget& budget,
-                                                 RecoveredImage* result) const {
+                                                 FoundStore* result) const {
   if (auto error = ReadNode(result)) return error;
   if (auto error = CheckIdentity(result->store.node, expected)) return error;
   if (floor_ != nullptr && floor_->fence().has_value()) {
@@ -115,7 +115,7 @@ std::optional<StoreError> VerifyDirectory(const std::string& directory, const En
                                           DumpFormat format, const LineSink& sink) {
   std::unique_ptr<ReadOnlyStore> store;
   if (auto error = ReadOnlyStore::Open(directory, engine, &store)) return error;
-  RecoveredImage found;
+  FoundStore found;
   if (auto error = store->ReadNode(&found)) return error;
   if (auto error = store->CheckFloor(found)) return error;
   return VerifyImage(store->database(), format, sink);

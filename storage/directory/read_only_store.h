@@ -36,15 +36,15 @@ class ReadOnlyStore {
   const Database& database() const { return *database_; }
   // The error of an acked floor that cannot be used. BEHIND_ACKED_FLOOR if the newest write of
   // `found` is below the floor. CORRUPT if the floor belongs to another directory.
-  std::optional<StoreError> CheckFloor(const RecoveredImage& found) const;
+  std::optional<StoreError> CheckFloor(const FoundStore& found) const;
 
   // As ReadNodeRecords, except for a missing formatted marker under a floor above 0. Formatting has
   // finished there, so the database has lost the marker, and the error is BEHIND_ACKED_FLOOR.
-  std::optional<StoreError> ReadNode(RecoveredImage* result) const;
+  std::optional<StoreError> ReadNode(FoundStore* result) const;
 
   // Everything that a server checks before it writes: identity, fence, floor, then the replicas.
   std::optional<StoreError> Recover(const ExpectedIdentity& expected, const RecoveryBudget& budget,
-                                    RecoveredImage* result) const;
+                                    FoundStore* result) const;
 
   // Closes the database, and gives the lock and the floor to the caller.
   void Release(std::unique_ptr<DirectoryLock>* lock, std::unique_ptr<AckedFloor>* floor);

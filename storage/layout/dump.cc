@@ -62,6 +62,20 @@ FieldLine DamagedBatchLine(PartitionId partition, const Cursor& cursor, const ab
   return line;
 }
 
+// Adds nothing for a log that is kept whole.
+void AddStart(const RecoveredReplica& replica, FieldLine* line) {
+  const LogStart& start = replica.start;
+  if (start.state != nullptr) line->AddNumber("start_epoch", start.state->epoch.value());
+  if (start.image != ImageId()) {
+    line->AddNumber("image_end", start.image.end.value());
+    line->AddNumber("image_bytes", static_cast<int64_t>(start.image.size));
+  }
+  if (start.image.IsStored()) line->AddText("image_digest", start.image.digest.ToHex());
+  if (!replica.points.empty()) {
+    line->AddNumber("points", static_cast<int64_t>(replica.points.size()));
+  }
+}
+
 FieldLine ReplicaLine(const RecoveredReplica& replica, DumpFormat format) {
   FieldLine line(format);
   AddPartition(replica.partition, &line);
@@ -77,12 +91,13 @@ FieldLine ReplicaLine(const RecoveredReplica& replica, DumpFormat format) {
   line.AddText("voters", VoterText(replica.voters.Latest()));
   line.AddNumber("producers", static_cast<int64_t>(replica.producers.producers.size()));
   line.AddNumber("producers_at", replica.producers.summary.offset.value());
+  AddStart(replica, &line);
   if (replica.damage.has_value()) line.AddText("damage", *replica.damage);
   return line;
 }
 
-// Checks the values of `snapshots`. Recovery looks only at the keys of this family.
-std::optional<StoreError> CheckReservedFamily(const Image& image) {
+// Checks the values of `snapshots`. Recovery does not read the manifests.
+std::optional<StoreError> CheckSnapshots(const Image& image) {
   const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kSnapshots);
   for (cursor->Seek(""); cursor->Valid(); cursor->Next()) {
     const auto payload = OpenValue({ColumnFamily::kSnapshots, cursor->key()}, cursor->value());
@@ -107,7 +122,7 @@ std::optional<StoreError> CheckHeld(const Image& image, PartitionId partition) {
 }  // namespace
 
 std::optional<StoreError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink) {
-  RecoveredImage found;
+  FoundStore found;
   if (auto error = ReadNodeRecords(image, &found)) return error;
   const NodeIdentity& node = found.store.node;
   FieldLine line(format);
@@ -118,6 +133,7 @@ std::optional<StoreError> DumpNode(const Image& image, DumpFormat format, const 
   line.AddNumber("lanes", node.lanes);
   line.AddNumber("catalog_position", found.store.catalog_position.value());
   line.AddNumber("synced_number", static_cast<int64_t>(found.synced_number));
+  if (found.store.format_level > 0) line.AddNumber("format_level", found.store.format_level);
   sink(line.Finish());
   return std::nullopt;
 }
@@ -139,6 +155,10 @@ std::optional<StoreError> DumpQuorumState(const Image& image, std::optional<Part
     line.AddNumber("epoch", election->epoch.value());
     AddReplica("leader", election->leader, &line);
     AddReplica("voted", election->voted, &line);
+    if (election->promised_end.has_value()) {
+      line.AddNumber("promised_epoch", election->promised_end->epoch.value());
+      line.AddNumber("promised_offset", election->promised_end->offset.value());
+    }
     sink(line.Finish());
   }
   if (!cursor->status().ok()) return ErrorOfStatus(cursor->status());
@@ -148,7 +168,7 @@ std::optional<StoreError> DumpQuorumState(const Image& image, std::optional<Part
 
 std::optional<StoreError> DumpLog(const Image& image, const DumpLogRequest& request,
                                   DumpFormat format, const LineSink& sink) {
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kLog);
+  const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kLog, request.partition);
   const std::string from = OffsetKey(request.partition, request.from);
   // The batch that contains the first offset may start below it.
   cursor->SeekForPrev(from);
@@ -175,9 +195,8 @@ std::optional<StoreError> DumpLog(const Image& image, const DumpLogRequest& requ
 std::optional<StoreError> VerifyImage(const Image& image, DumpFormat format, const LineSink& sink) {
   RecoveryBudget everything;
   everything.replica_bytes_min = std::numeric_limits<size_t>::max();
-  RecoveredImage found;
+  FoundStore found;
   if (auto error = RecoverImage(image, everything, &found)) return error;
-  if (auto error = CheckReservedFamily(image)) return error;
   int64_t damaged = 0;
   for (const RecoveredReplica& replica : found.store.replicas) {
     if (replica.damage.has_value()) ++damaged;
@@ -189,7 +208,7 @@ std::optional<StoreError> VerifyImage(const Image& image, DumpFormat format, con
   line.AddNumber("synced_number", static_cast<int64_t>(found.synced_number));
   sink(line.Finish());
   if (damaged > 0) return DamageError(kCorrupt, absl::StrCat(damaged, " replicas are damaged."));
-  return std::nullopt;
+  return CheckSnapshots(image);
 }
 
 }  // namespace quorum::storage

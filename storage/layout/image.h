@@ -8,7 +8,7 @@
 //   leader_epochs  partition, start offset -> epoch
 //   voters         partition, offset -> voter set
 //   producers      partition -> up to which offset; partition, producer id -> producer state
-//   snapshots      reserved for snapshots
+//   snapshots      partition, point -> state; partition, image -> manifest
 //
 // Thread: an Image may be read by any number of threads; a Cursor belongs to one.
 
@@ -73,11 +73,23 @@ class Cursor {
   virtual absl::Status status() const = 0;
 };
 
+// The keys in [begin, end).
+struct KeyRange {
+  std::string begin;
+  std::string end;
+};
+
 class Image {
  public:
   virtual ~Image() = default;
 
   virtual std::unique_ptr<Cursor> NewCursor(ColumnFamily family) const = 0;
+  // A cursor for a caller that needs only the keys in `range`. It may show others too, but a
+  // damaged value outside of the range causes no error. `cold`: see ReadRequest.
+  virtual std::unique_ptr<Cursor> NewRangeCursor(ColumnFamily family, const KeyRange& /*range*/,
+                                                 bool /*cold*/) const {
+    return NewCursor(family);
+  }
   // NOT_FOUND, or an error as in Cursor::status.
   virtual absl::Status Get(ColumnFamily family, absl::string_view key,
                            std::string* value) const = 0;

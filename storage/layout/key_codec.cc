@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "service/base/check.h"
+#include "service/base/snapshot_codec.h"
 
 namespace quorum::storage {
 namespace {
@@ -78,6 +79,28 @@ std::string ProducerKey(PartitionId partition, int64_t producer_id) {
   return key;
 }
 
+std::string PointKey(PartitionId partition, Offset point) {
+  std::string key = PartitionKey(partition) + 'p';
+  AddBigEndian(static_cast<uint64_t>(point.value()), 8, &key);
+  return key;
+}
+
+std::string ManifestKey(PartitionId partition, const ImageId& image) {
+  return ManifestsOf(partition).begin + EncodeImageId(image);
+}
+
+KeyRange RangeOf(PartitionId partition) {
+  return {PartitionKey(partition), PartitionEndKey(partition)};
+}
+
+KeyRange ManifestsOf(PartitionId partition) {
+  return {PartitionKey(partition) + 'i', PartitionKey(partition) + 'j'};
+}
+
+KeyRange PointsOf(PartitionId partition) {
+  return {PartitionKey(partition) + 'p', PartitionEndKey(partition)};
+}
+
 std::optional<PartitionId> ParsePartitionKey(absl::string_view key) {
   if (key.size() != kPartitionKeySize) return std::nullopt;
   return ReadPartition(key);
@@ -104,6 +127,13 @@ std::optional<ParsedReplicaKey> ParseReplicaKey(absl::string_view key) {
   if (!IsReplicaField(key.back())) return std::nullopt;
   return ParsedReplicaKey{ReadPartition(key.substr(1, kPartitionKeySize)),
                           static_cast<ReplicaField>(key.back())};
+}
+
+std::optional<ParsedManifestKey> ParseManifestKey(absl::string_view key) {
+  if (key.size() <= kPartitionKeySize || key[kPartitionKeySize] != 'i') return std::nullopt;
+  const absl::StatusOr<ImageId> image = DecodeImageId(key.substr(kPartitionKeySize + 1));
+  if (!image.ok()) return std::nullopt;
+  return ParsedManifestKey{ReadPartition(key), *image};
 }
 
 }  // namespace quorum::storage

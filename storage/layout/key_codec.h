@@ -8,6 +8,8 @@
 //   log, leader_epochs, voters                  partition, offset (8)
 //   producers          partition                the offset up to which its producers are stored
 //                      partition, id (8)        a producer
+//   snapshots          partition 'i' image id   a manifest
+//                      partition 'p' offset (8) the state at a point
 //
 // Thread: pure functions.
 
@@ -18,6 +20,8 @@
 
 #include "absl/strings/string_view.h"
 #include "service/base/ids.h"
+#include "service/base/log_point.h"
+#include "storage/layout/image.h"
 
 namespace quorum::storage {
 
@@ -53,6 +57,13 @@ std::string PartitionEndKey(PartitionId partition);
 std::string OffsetKey(PartitionId partition, Offset offset);
 // `producer_id` is at least 0.
 std::string ProducerKey(PartitionId partition, int64_t producer_id);
+std::string PointKey(PartitionId partition, Offset point);
+std::string ManifestKey(PartitionId partition, const ImageId& image);
+// All keys of a partition, in every family except `default`.
+KeyRange RangeOf(PartitionId partition);
+// The two parts of that range in `snapshots`.
+KeyRange ManifestsOf(PartitionId partition);
+KeyRange PointsOf(PartitionId partition);
 
 struct ParsedOffsetKey {
   PartitionId partition;
@@ -64,6 +75,10 @@ struct ParsedProducerKey {
   int64_t producer_id = 0;
 };
 
+struct ParsedManifestKey {
+  PartitionId partition;
+  ImageId image;
+};
 struct ParsedReplicaKey {
   PartitionId partition;
   ReplicaField field;
@@ -73,6 +88,7 @@ struct ParsedReplicaKey {
 std::optional<PartitionId> ParsePartitionKey(absl::string_view key);
 std::optional<ParsedOffsetKey> ParseOffsetKey(absl::string_view key);
 std::optional<ParsedProducerKey> ParseProducerKey(absl::string_view key);
+std::optional<ParsedManifestKey> ParseManifestKey(absl::string_view key);
 std::optional<ParsedReplicaKey> ParseReplicaKey(absl::string_view key);
 
 }  // namespace quorum::storage

@@ -89,6 +89,12 @@ bool TakeSummaryField(const wire::Field& field, ProducerSummary* summary) {
       return TakeOffset(field, &summary->data_end);
     case 3:
       return TakeNumber(field, kNumberMax, &summary->timestamp_ms);
+    case 4:
+      summary->digest = field.value;
+      return field.type == wire::Type::kFixed64;
+    case 5:
+      return summary->digest.has_value() &&
+             TakeNumber(field, uint64_t{kNumberMax}, &summary->bytes);
     default:
       return false;
   }
@@ -118,6 +124,11 @@ std::string EncodeProducerSummary(ValuePlace place, const ProducerSummary& summa
   wire::AddSignedVarint(1, summary.offset.value(), &payload);
   wire::AddSignedVarint(2, summary.data_end.value(), &payload);
   wire::AddSignedVarint(3, summary.timestamp_ms, &payload);
+  // A program of format level 0 refuses these fields. No log has a digest at that level.
+  if (summary.digest.has_value()) {
+    wire::AddFixed64(4, *summary.digest, &payload);
+    wire::AddVarint(5, summary.bytes, &payload);
+  }
   return SealValue(place, payload);
 }
 

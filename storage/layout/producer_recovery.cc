@@ -19,9 +19,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/read_batches.h"
+#include "storage/layout/value_codec.h"
 
 namespace quorum::storage {
 namespace {
@@ -57,7 +59,8 @@ absl::Status ReadProducer(const Cursor& cursor, RecoveredReplica* replica) {
 }
 
 absl::Status ReadStored(const Image& image, RecoveredReplica* replica) {
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kProducers);
+  const std::unique_ptr<Cursor> cursor =
+      CursorOf(image, ColumnFamily::kProducers, replica->partition);
   cursor->Seek(PartitionKey(replica->partition));
   if (!IsOf(*cursor, replica->partition)) {
     if (!cursor->status().ok() || replica->log_start == Offset(0)) return cursor->status();
@@ -92,11 +95,39 @@ void AddHeader(BatchHeader header, Offset committed, std::vector<BatchHeader>* h
   BatchHeader& last = headers->back();
   last.next_offset = header.next_offset;
   last.base_timestamp_ms = std::max(last.base_timestamp_ms, header.base_timestamp_ms);
+  last.max_timestamp_ms = header.max_timestamp_ms;
+  last.size += header.size;
+}
+
+absl::Status ReadPoints(const Image& image, RecoveredReplica* replica) {
+  const KeyRange range = PointsOf(replica->partition);
+  const std::unique_ptr<Cursor> cursor =
+      CursorOf(image, ColumnFamily::kSnapshots, replica->partition);
+  for (cursor->Seek(range.begin); IsOf(*cursor, replica->partition); cursor->Next()) {
+    const ValuePlace place{ColumnFamily::kSnapshots, cursor->key()};
+    const absl::StatusOr<std::string> payload = OpenValue(place, cursor->value());
+    if (!payload.ok()) return payload.status();
+    absl::StatusOr<PointState> state = DecodePointState(*payload);
+    if (!state.ok() || place.key != PointKey(replica->partition, state->offset())) {
+      return Malformed(place);
+    }
+    const Offset point = state->offset();
+    if (point > replica->log_end) {
+      return absl::DataLossError(absl::StrCat("The log ends at ", replica->log_end.value(),
+                                              " but had a point at ", point.value(), "."));
+    }
+    // The shard computes a point above the stored producers again, when it commits the headers.
+    if (point <= replica->log_start || point > replica->producers.summary.offset) continue;
+    replica->points.push_back(std::make_shared<const PointState>(*std::move(state)));
+  }
+  return cursor->status();
 }
 
 absl::Status ReadHeaders(const Image& image, RecoveredReplica* replica) {
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kLog);
+  const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kLog, replica->partition);
   Offset next = replica->producers.summary.offset;
+  // From the first point on, the running digest needs the checksum of each batch.
+  bool digested = replica->producers.summary.digest.has_value();
   for (cursor->Seek(OffsetKey(replica->partition, next)); AtPartition(*cursor, replica->partition);
        cursor->Next()) {
     const absl::StatusOr<RecordBatch> batch = BatchAt(*cursor, replica->partition);
@@ -105,7 +136,12 @@ absl::Status ReadHeaders(const Image& image, RecoveredReplica* replica) {
     absl::StatusOr<BatchHeader> header = HeaderOf(*batch);
     if (!header.ok()) return header.status();
     next = batch->next_offset();
-    AddHeader(*std::move(header), replica->high_watermark_bound, &replica->batches_above);
+    digested = digested || header->point != nullptr;
+    if (digested) {
+      replica->batches_above.push_back(*std::move(header));
+    } else {
+      AddHeader(*std::move(header), replica->high_watermark_bound, &replica->batches_above);
+    }
   }
   if (!cursor->status().ok()) return cursor->status();
   if (next == replica->log_end) return absl::OkStatus();
@@ -124,6 +160,7 @@ absl::Status RecoverProducers(const Image& image, RecoveredReplica* replica) {
     return absl::DataLossError(absl::StrCat("The producers are stored for offset ", stored.value(),
                                             ", which is not in the log."));
   }
+  if (absl::Status points = ReadPoints(image, replica); !points.ok()) return points;
   return ReadHeaders(image, replica);
 }
 

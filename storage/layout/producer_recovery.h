@@ -10,10 +10,10 @@
 
 namespace quorum::storage {
 
-// Fills in the stored producers, and the headers of the batches above them. log_start, log_end and
-// high_watermark_bound must be known already. If no producers are stored, the whole log is read.
-// DATA_LOSS if a value or a batch is damaged, or if the producers and the log contradict each
-// other; UNIMPLEMENTED for an unknown version.
+// Fills in the stored producers and points, and the headers of the batches above them. log_start,
+// log_end and high_watermark_bound must be known already. If no producers are stored, the whole log
+// is read. DATA_LOSS if a value or a batch is damaged, or if the producers and the log contradict
+// each other; UNIMPLEMENTED for an unknown version.
 absl::Status RecoverProducers(const Image& image, RecoveredReplica* replica);
 
 }  // namespace quorum::storage

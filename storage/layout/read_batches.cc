@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "storage/layout/key_codec.h"
+#include "storage/layout/value_codec.h"
 
 namespace quorum::storage {
 namespace {
@@ -17,6 +18,19 @@ void SeekToHolder(PartitionId partition, Offset from, Cursor* cursor) {
   cursor->SeekForPrev(OffsetKey(partition, from));
   if (AtPartition(*cursor, partition) || !cursor->status().ok()) return;
   cursor->Seek(OffsetKey(partition, from));
+}
+
+// A read that has found nothing may lie above the log end, or below the start.
+absl::Status CheckNotTrimmed(const Image& image, const ReadRequest& request) {
+  const std::string key = ReplicaKeyOf(request.partition, ReplicaField::kLogStart);
+  std::string value;
+  const absl::Status found = image.Get(ColumnFamily::kDefault, key, &value);
+  if (!found.ok()) return absl::IsNotFound(found) ? absl::OkStatus() : found;
+  const absl::StatusOr<LogStart> start = DecodeReplicaStart({ColumnFamily::kDefault, key}, value);
+  if (!start.ok() || request.from >= start->point().offset) return start.status();
+  return absl::DataLossError(absl::StrCat("Offset ", request.from.value(),
+                                          " lies below the log start ",
+                                          start->point().offset.value(), "."));
 }
 
 }  // namespace
@@ -47,11 +61,12 @@ absl::StatusOr<RecordBatch> BatchAt(const Cursor& cursor, PartitionId partition)
 ReadResult ReadBatches(const Image& image, const ReadRequest& request) {
   std::vector<RecordBatch> batches;
   if (request.from >= request.end) return batches;
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kLog);
+  const std::string end = OffsetKey(request.partition, request.end);
+  const std::unique_ptr<Cursor> cursor = image.NewRangeCursor(
+      ColumnFamily::kLog, {PartitionKey(request.partition), end}, request.cold);
   SeekToHolder(request.partition, request.from, cursor.get());
   Offset next = request.from;
   size_t bytes = 0;
-  const std::string end = OffsetKey(request.partition, request.end);
   while (AtPartition(*cursor, request.partition) && cursor->key() < end) {
     absl::StatusOr<RecordBatch> batch = BatchAt(*cursor, request.partition);
     if (!batch.ok()) return batch.status();
@@ -72,7 +87,14 @@ ReadResult ReadBatches(const Image& image, const ReadRequest& request) {
     batches.push_back(*std::move(batch));
   }
   if (!cursor->status().ok()) return cursor->status();
+  if (batches.empty()) {
+    if (absl::Status status = CheckNotTrimmed(image, request); !status.ok()) return status;
+  }
   return batches;
+}
+
+std::unique_ptr<Cursor> CursorOf(const Image& image, ColumnFamily family, PartitionId partition) {
+  return image.NewRangeCursor(family, RangeOf(partition), /*cold=*/false);
 }
 
 }  // namespace quorum::storage

@@ -4,6 +4,8 @@
 
 #pragma once
 
+#include <memory>
+
 #include "storage/api/log_reader.h"
 #include "storage/layout/image.h"
 
@@ -20,5 +22,8 @@ absl::StatusOr<RecordBatch> BatchAt(const Cursor& cursor, PartitionId partition)
 // True if the cursor is at a key of the partition, in a family that is keyed by partition and
 // offset.
 bool AtPartition(const Cursor& cursor, PartitionId partition);
+
+// A cursor for the keys of one partition. A damaged batch of a neighbour does not disturb it.
+std::unique_ptr<Cursor> CursorOf(const Image& image, ColumnFamily family, PartitionId partition);
 
 }  // namespace quorum::storage

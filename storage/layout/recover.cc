@@ -58,12 +58,20 @@ std::optional<StoreError> TakeReplicaRecord(const Cursor& cursor, Births* births
     records.birth = *std::move(birth);
     return std::nullopt;
   }
+  if (key->field == ReplicaField::kLogStart) {
+    absl::StatusOr<LogStart> start = DecodeReplicaStart(place, cursor.value());
+    if (absl::IsUnimplemented(start.status())) return ErrorOfStatus(start.status());
+    if (start.ok()) {
+      records.start = *std::move(start);
+    } else {
+      records.damage = std::string(start.status().message());
+    }
+    return std::nullopt;
+  }
   const absl::StatusOr<int64_t> number = DecodeNumber(place, cursor.value());
   if (absl::IsUnimplemented(number.status())) return ErrorOfStatus(number.status());
   if (!number.ok()) {
     records.damage = std::string(number.status().message());
-  } else if (key->field == ReplicaField::kLogStart) {
-    records.log_start = Offset(*number);
   } else if (key->field == ReplicaField::kEndBound) {
     records.end_bound = Offset(*number);
   } else {
@@ -126,6 +134,13 @@ std::optional<StoreError> CheckOwners(const Image& image, ColumnFamily family,
       return DamageError(kCorrupt, absl::StrCat("A key of ", NameOf(family), " is malformed."));
     }
     const PartitionId partition = *ParsePartitionKey(cursor->key().substr(0, kPartitionKeySize));
+    // A manifest may outlive its replica. The image store deletes it.
+    const KeyRange manifests = ManifestsOf(partition);
+    if (family == ColumnFamily::kSnapshots && cursor->key() >= manifests.begin &&
+        cursor->key() < manifests.end) {
+      cursor->Seek(manifests.end);
+      continue;
+    }
     const auto found = births.find(partition);
     if (found == births.end() || found->second.birth->tombstone) {
       return DamageError(
@@ -152,16 +167,20 @@ std::optional<StoreError> RecoverReplicas(const Image& image, const RecoveryBudg
 
 }  // namespace
 
-std::optional<StoreError> ReadNodeRecords(const Image& image, RecoveredImage* result) {
+std::optional<StoreError> ReadNodeRecords(const Image& image, FoundStore* result) {
   std::string value;
   const absl::Status marker = image.Get(ColumnFamily::kDefault, kFormattedKey, &value);
   if (absl::IsNotFound(marker)) {
     return IdentityError(kHalfFormatted, "Formatting was interrupted. Format the directory again.");
   }
-  NodeIdentity formatted;
+  uint32_t& level = result->store.format_level;
   NodeIdentity& node = result->store.node;
-  if (auto error = ReadRecord(image, kFormattedKey, DecodeIdentity, &formatted)) return error;
+  if (auto error = ReadRecord(image, kFormattedKey, DecodeFormatLevel, &level)) return error;
   if (auto error = ReadRecord(image, kIdentityKey, DecodeIdentity, &node)) return error;
+  NodeIdentity formatted = node;
+  if (level == 0) {
+    if (auto error = ReadRecord(image, kFormattedKey, DecodeIdentity, &formatted)) return error;
+  }
   if (formatted.directory != node.directory) {
     return DamageError(kCorrupt,
                        "The records `identity` and `formatted` name different directory ids.");
@@ -196,8 +215,8 @@ std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
 }
 
 std::optional<StoreError> RecoverImage(const Image& image, const RecoveryBudget& budget,
-                                       RecoveredImage* result) {
-  *result = RecoveredImage();
+                                       FoundStore* result) {
+  *result = FoundStore();
   if (auto error = ReadNodeRecords(image, result)) return error;
   Births births;
   if (auto error = ReadReplicaRecords(image, &births)) return error;

@@ -38,7 +38,7 @@ struct ExpectedIdentity {
   NodeId node;
 };
 
-struct RecoveredImage {
+struct FoundStore {
   RecoveredStore store;
   StoredStarts starts;
   // The number of the newest synced write that survived.
@@ -47,7 +47,7 @@ struct RecoveredImage {
 
 // Reads the identity, the incarnation, the known starts, the catalog position, and the number of
 // the newest synced write. HALF_FORMATTED if the formatted marker is absent.
-std::optional<StoreError> ReadNodeRecords(const Image& image, RecoveredImage* result);
+std::optional<StoreError> ReadNodeRecords(const Image& image, FoundStore* result);
 
 // CLUSTER_MISMATCH or NODE_MISMATCH.
 std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
@@ -56,6 +56,6 @@ std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
 // Fills `result` completely, with the replicas sorted by partition, or returns the reason why the
 // store is unusable.
 std::optional<StoreError> RecoverImage(const Image& image, const RecoveryBudget& budget,
-                                       RecoveredImage* result);
+                                       FoundStore* result);
 
 }  // namespace quorum::storage

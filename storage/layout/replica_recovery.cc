@@ -27,7 +27,8 @@ namespace {
 // version.
 
 absl::Status ReadLeaderEpochs(const Image& image, RecoveredReplica* replica) {
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kLeaderEpochs);
+  const std::unique_ptr<Cursor> cursor =
+      CursorOf(image, ColumnFamily::kLeaderEpochs, replica->partition);
   auto& epochs = replica->leader_epochs;
   for (cursor->Seek(PartitionKey(replica->partition)); AtPartition(*cursor, replica->partition);
        cursor->Next()) {
@@ -38,13 +39,18 @@ absl::Status ReadLeaderEpochs(const Image& image, RecoveredReplica* replica) {
     if (!key.has_value() || (!epochs.empty() && Epoch(*epoch) <= epochs.back().first)) {
       return absl::DataLossError(absl::StrCat("The leader epochs do not rise at ", *epoch, "."));
     }
+    if (key->offset < replica->log_start ||
+        (replica->start.state != nullptr && Epoch(*epoch) <= replica->start.state->epoch)) {
+      return absl::DataLossError(
+          absl::StrCat("Leader epoch ", *epoch, " lies below the log start."));
+    }
     epochs.emplace_back(Epoch(*epoch), key->offset);
   }
   return cursor->status();
 }
 
 absl::Status ReadVoters(const Image& image, RecoveredReplica* replica) {
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kVoters);
+  const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kVoters, replica->partition);
   for (cursor->Seek(PartitionKey(replica->partition)); AtPartition(*cursor, replica->partition);
        cursor->Next()) {
     absl::StatusOr<VoterSet> voters =
@@ -52,14 +58,17 @@ absl::Status ReadVoters(const Image& image, RecoveredReplica* replica) {
     if (!voters.ok()) return voters.status();
     const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor->key());
     if (!key.has_value()) return absl::DataLossError("A key of voters is malformed.");
+    if (key->offset < replica->log_start) {
+      return absl::DataLossError("A voter set lies below the log start.");
+    }
     replica->voters.Append(key->offset, *std::move(voters));
   }
   return cursor->status();
 }
 
-// The epoch of the record at `offset` according to the leader epochs; 0 before the first one.
+// The epoch of the record at `offset` according to the leader epochs and the start.
 Epoch EpochAt(const RecoveredReplica& replica, Offset offset) {
-  Epoch epoch;
+  Epoch epoch = replica.start.point().epoch;
   for (const auto& [candidate, start] : replica.leader_epochs) {
     if (start > offset) break;
     epoch = candidate;
@@ -88,14 +97,16 @@ absl::Status CheckBatch(const RecoveredReplica& replica, const RecordBatch& batc
 
 // Reads the log backwards from its end until `tail_bytes` are checked, and sets log_end.
 absl::Status CheckTail(const Image& image, size_t tail_bytes, RecoveredReplica* replica) {
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kLog);
+  const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kLog, replica->partition);
   replica->log_end = replica->log_start;
   std::optional<Offset> next;
   size_t bytes = 0;
-  for (cursor->SeekForPrev(PartitionEndKey(replica->partition));
+  for (cursor->SeekForPrev(OffsetKey(replica->partition, kOffsetLimit));
        AtPartition(*cursor, replica->partition) && bytes < tail_bytes; cursor->Prev()) {
     const absl::StatusOr<RecordBatch> batch = BatchAt(*cursor, replica->partition);
     if (!batch.ok()) return batch.status();
+    // The batch has a sound checksum, so the replica has been in that epoch.
+    if (batch->epoch() > replica->election.epoch) replica->election_damaged = true;
     if (!next.has_value()) {
       replica->log_end = batch->next_offset();
       replica->last_timestamp_ms = batch->max_timestamp_ms();
@@ -109,7 +120,7 @@ absl::Status CheckTail(const Image& image, size_t tail_bytes, RecoveredReplica* 
 }
 
 absl::Status CheckFirstBatch(const Image& image, const RecoveredReplica& replica) {
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kLog);
+  const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kLog, replica.partition);
   cursor->Seek(PartitionKey(replica.partition));
   if (!AtPartition(*cursor, replica.partition)) return cursor->status();
   const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor->key());
@@ -141,16 +152,37 @@ absl::Status CheckShape(const ReplicaRecords& records, const RecoveredReplica& r
   return absl::OkStatus();
 }
 
+absl::Status TakeStart(const ReplicaRecords& records, RecoveredReplica* replica) {
+  replica->start = records.start.value_or(LogStart());
+  if (const SharedPoint& state = replica->start.state; state != nullptr) {
+    replica->log_start = state->offset();
+    replica->last_timestamp_ms = state->max_timestamp_ms;
+    if (state->voters.has_value()) {
+      replica->voters.Append(state->voters->first, state->voters->second);
+    }
+  }
+  if (records.damage.has_value()) return absl::DataLossError(*records.damage);
+  if (!records.start.has_value()) return absl::DataLossError("The log start is missing.");
+  return absl::OkStatus();
+}
+
+// The shard opens a damaged replica too, in order to refill it. So the parts that were read must
+// not contradict each other.
+void DropContradictions(RecoveredReplica* replica) {
+  auto& epochs = replica->leader_epochs;
+  while (!epochs.empty() && epochs.back().second >= replica->log_end) epochs.pop_back();
+  replica->points.clear();
+  replica->batches_above.clear();
+  const SharedPoint& state = replica->start.state;
+  replica->producers =
+      state == nullptr ? StoredProducers() : StoredProducers{state->summary, state->producers};
+}
+
 absl::Status RebuildLog(const Image& image, const ReplicaRecords& records, size_t tail_bytes,
                         RecoveredReplica* replica) {
-  absl::Status status = ReadLeaderEpochs(image, replica);
+  absl::Status status = TakeStart(records, replica);
+  status.Update(ReadLeaderEpochs(image, replica));
   status.Update(ReadVoters(image, replica));
-  if (records.damage.has_value()) status.Update(absl::DataLossError(*records.damage));
-  if (records.log_start.has_value()) {
-    replica->log_start = *records.log_start;
-  } else {
-    status.Update(absl::DataLossError("The log start is missing."));
-  }
   status.Update(CheckTail(image, tail_bytes, replica));
   status.Update(CheckFirstBatch(image, *replica));
   status.Update(CheckShape(records, *replica));
@@ -170,20 +202,22 @@ std::optional<StoreError> RecoverReplica(const Image& image, PartitionId partiti
   const absl::Status status = RebuildLog(image, records, tail_bytes, result);
   if (absl::IsUnimplemented(status)) return ErrorOfStatus(status);
   if (!status.ok()) result->damage = std::string(status.message());
-  result->high_watermark_bound = std::min(records.high_watermark_bound, result->log_end);
+  result->log_end = std::max(result->log_end, result->log_start);
+  result->high_watermark_bound =
+      std::clamp(records.high_watermark_bound, result->log_start, result->log_end);
   if (status.ok()) {
     const absl::Status producers = RecoverProducers(image, result);
     if (absl::IsUnimplemented(producers)) return ErrorOfStatus(producers);
     if (!producers.ok()) result->damage = std::string(producers.message());
   }
-  if (!result->leader_epochs.empty() &&
-      result->leader_epochs.back().first > result->election.epoch) {
+  const Epoch last_epoch = EpochAt(*result, kOffsetLimit);
+  if (result->damage.has_value()) DropContradictions(result);
+  if (last_epoch > result->election.epoch) {
     return DamageError(
         kQuorumStateBehindLog,
         absl::StrCat("The log of replica ", partition.topic.value(), "-", partition.index,
-                     " holds epoch ", result->leader_epochs.back().first.value(),
-                     ", its quorum state only ", result->election.epoch.value(),
-                     ": votes may be forgotten."));
+                     " holds epoch ", last_epoch.value(), ", its quorum state only ",
+                     result->election.epoch.value(), ": votes may be forgotten."));
   }
   return std::nullopt;
 }

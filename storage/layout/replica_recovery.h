@@ -10,6 +10,7 @@
 
 #include "service/base/election_state.h"
 #include "service/base/ids.h"
+#include "service/base/log_start.h"
 #include "storage/api/recovery.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
@@ -21,10 +22,10 @@ namespace quorum::storage {
 struct ReplicaRecords {
   std::optional<BirthRecord> birth;
   std::optional<ElectionState> election;
-  std::optional<Offset> log_start;
+  std::optional<LogStart> start;
   Offset end_bound;
   Offset high_watermark_bound;
-  // The reason why one of the numbers above could not be read.
+  // The reason why one of the values above could not be read.
   std::optional<std::string> damage;
 };
 

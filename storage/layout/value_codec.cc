@@ -7,7 +7,9 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/crc32c.h"
+#include "service/base/format_level.h"
 #include "service/base/little_endian.h"
+#include "service/base/snapshot_codec.h"
 
 namespace quorum::storage {
 namespace {
@@ -24,6 +26,15 @@ uint32_t CrcOf(ValuePlace place, absl::string_view versioned) {
   uint32_t crc = Crc32c(absl::string_view(&family, 1));
   crc = Crc32cExtend(crc, place.key);
   return Crc32cExtend(crc, versioned);
+}
+
+std::string SealAs(uint32_t version, ValuePlace place, absl::string_view payload) {
+  std::string value;
+  value.reserve(1 + payload.size() + kCrcSize);
+  value.push_back(static_cast<char>(version));
+  value.append(payload.data(), payload.size());
+  AddLittleEndian(CrcOf(place, value), kCrcSize, &value);
+  return value;
 }
 
 std::string EncodeReplicaKey(const ReplicaKey& key) {
@@ -123,12 +134,39 @@ bool DecodeElectionField(const wire::Field& field, ElectionState* election,
   return true;
 }
 
+// `epoch` is the first of the two fields, and `reader` stands before the second one.
+bool DecodePromise(const wire::Field& epoch, wire::Reader* reader, ElectionState* election) {
+  wire::Field offset;
+  if (!reader->Next(&offset) || offset.number != 6) return false;
+  if (epoch.type != wire::Type::kVarint || offset.type != wire::Type::kVarint) return false;
+  const OffsetAndEpoch end{Offset(static_cast<int64_t>(offset.value)),
+                           Epoch(static_cast<int64_t>(epoch.value))};
+  election->promised_end = end;
+  return end.epoch >= Epoch(0) && end.offset >= Offset(0) && end.offset <= kOffsetLimit;
+}
+
+bool DecodeStartPayload(absl::string_view bytes, LogStart* start) {
+  wire::Reader reader(bytes);
+  wire::Field field;
+  if (!reader.Next(&field) || field.number != 1 || field.type != wire::Type::kVarint) return false;
+  const Offset offset(static_cast<int64_t>(field.value));
+  if (reader.Next(&field)) {
+    if (field.number != 2 || field.type != wire::Type::kLengthDelimited) return false;
+    absl::StatusOr<LogStart> decoded = DecodeLogStart(field.content);
+    if (!decoded.ok() || reader.Next(&field)) return false;
+    *start = *std::move(decoded);
+  }
+  return reader.ok() && start->point().offset == offset;
+}
+
 bool DecodeElectionPayload(absl::string_view bytes, ElectionState* election) {
   wire::Reader reader(bytes);
   wire::Field field;
   std::optional<Epoch> voted_epoch;
   while (reader.Next(&field)) {
-    if (!DecodeElectionField(field, election, &voted_epoch)) return false;
+    const bool sound = field.number == 5 ? DecodePromise(field, &reader, election)
+                                         : DecodeElectionField(field, election, &voted_epoch);
+    if (!sound) return false;
   }
   if (!reader.ok() || election->epoch.value() < 0) return false;
   // A vote always belongs to the epoch of the state. Anything else is damage.
@@ -179,13 +217,7 @@ absl::StatusOr<T> DecodeWith(ValuePlace place, absl::string_view value, Decode d
 }  // namespace
 
 std::string SealValue(ValuePlace place, absl::string_view payload) {
-  std::string value;
-  value.reserve(1 + payload.size() + kCrcSize);
-  value.push_back(static_cast<char>(kValueVersion));
-  value.append(payload.data(), payload.size());
-  const uint32_t crc = CrcOf(place, value);
-  AddLittleEndian(crc, kCrcSize, &value);
-  return value;
+  return SealAs(kValueVersion, place, payload);
 }
 
 absl::StatusOr<std::string> OpenValue(ValuePlace place, absl::string_view value) {
@@ -234,6 +266,10 @@ std::string EncodeElection(ValuePlace place, const ElectionState& election) {
     // The vote's epoch is stored a second time, so that a vote of another epoch is noticed.
     wire::AddVarint(4, static_cast<uint64_t>(election.epoch.value()), &payload);
   }
+  if (election.promised_end.has_value()) {
+    wire::AddSignedVarint(5, election.promised_end->epoch.value(), &payload);
+    wire::AddSignedVarint(6, election.promised_end->offset.value(), &payload);
+  }
   return SealValue(place, payload);
 }
 
@@ -274,6 +310,42 @@ std::string EncodeIdentity(ValuePlace place, const NodeIdentity& identity) {
 
 absl::StatusOr<NodeIdentity> DecodeIdentity(ValuePlace place, absl::string_view value) {
   return DecodeWith<NodeIdentity>(place, value, DecodeIdentityPayload);
+}
+
+std::string EncodeReplicaStart(ValuePlace place, const LogStart& start) {
+  std::string payload;
+  wire::AddSignedVarint(1, start.point().offset.value(), &payload);
+  if (start.state != nullptr || start.image != ImageId()) {
+    wire::AddBytes(2, EncodeLogStart(start), &payload);
+  }
+  return SealValue(place, payload);
+}
+
+absl::StatusOr<LogStart> DecodeReplicaStart(ValuePlace place, absl::string_view value) {
+  return DecodeWith<LogStart>(place, value, DecodeStartPayload);
+}
+
+std::string EncodeFormatLevel(ValuePlace place, uint32_t level) {
+  CHECK_GE(level, 1u);
+  std::string payload;
+  wire::AddVarint(1, level, &payload);
+  return SealAs(kValueVersion + level, place, payload);
+}
+
+absl::StatusOr<uint32_t> DecodeFormatLevel(ValuePlace place, absl::string_view value) {
+  const absl::Status opened = OpenValue(place, value).status();
+  if (opened.ok()) return 0u;
+  if (!absl::IsUnimplemented(opened)) return opened;
+  const uint32_t version = static_cast<unsigned char>(value.front());
+  if (version < kValueVersion) return opened;
+  const uint32_t level = version - kValueVersion;
+  if (level > kFormatLevelMax) {
+    return absl::UnimplementedError(absl::StrCat(
+        "The directory has format level ", level, ", but this program supports only levels up to ",
+        kFormatLevelMax, ". Start a newer version of quorumd."));
+  }
+  if (value != EncodeFormatLevel(place, level)) return Malformed(place);
+  return level;
 }
 
 }  // namespace quorum::storage

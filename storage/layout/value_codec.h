@@ -24,6 +24,7 @@
 #include "absl/strings/string_view.h"
 #include "service/base/election_state.h"
 #include "service/base/ids.h"
+#include "service/base/log_start.h"
 #include "service/base/voter_set.h"
 #include "service/base/wire.h"
 #include "storage/api/recovery.h"
@@ -86,5 +87,16 @@ absl::StatusOr<BirthRecord> DecodeBirth(ValuePlace place, absl::string_view valu
 // Everything of the identity except the incarnation, which has its own record.
 std::string EncodeIdentity(ValuePlace place, const NodeIdentity& identity);
 absl::StatusOr<NodeIdentity> DecodeIdentity(ValuePlace place, absl::string_view value);
+
+// The start of a whole log without an image has the same bytes as the number 0, so that a program
+// of format level 0 reads it.
+std::string EncodeReplicaStart(ValuePlace place, const LogStart& start);
+absl::StatusOr<LogStart> DecodeReplicaStart(ValuePlace place, absl::string_view value);
+
+// The record `formatted` from format level 1 on. Its version is the level plus 1, and every program
+// reads this record first. So a program refuses each level that it does not know.
+std::string EncodeFormatLevel(ValuePlace place, uint32_t level);
+// 0 if the record is still a copy of the identity.
+absl::StatusOr<uint32_t> DecodeFormatLevel(ValuePlace place, absl::string_view value);
 
 }  // namespace quorum::storage

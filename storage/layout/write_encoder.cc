@@ -3,6 +3,7 @@
 #include <string>
 
 #include "service/base/check.h"
+#include "service/base/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/starts_codec.h"
@@ -29,6 +30,22 @@ void PutElection(PartitionId partition, const ElectionState& election, Operation
 void PutBirth(PartitionId partition, const BirthRecord& birth, OperationSink* sink) {
   const std::string key = ReplicaKeyOf(partition, ReplicaField::kBirth);
   sink->Put(ColumnFamily::kDefault, key, EncodeBirth({ColumnFamily::kDefault, key}, birth));
+}
+
+void PutStart(PartitionId partition, const LogStart& start, OperationSink* sink) {
+  const std::string key = ReplicaKeyOf(partition, ReplicaField::kLogStart);
+  sink->Put(ColumnFamily::kDefault, key, EncodeReplicaStart({ColumnFamily::kDefault, key}, start));
+}
+
+// Deletes the log and all state that follows from it. Ranges also take damaged keys and values.
+void DeleteLog(PartitionId partition, OperationSink* sink) {
+  const KeyRange all = RangeOf(partition);
+  for (const ColumnFamily family : {ColumnFamily::kLog, ColumnFamily::kLeaderEpochs,
+                                    ColumnFamily::kVoters, ColumnFamily::kProducers}) {
+    sink->DeleteRange(family, all.begin, all.end);
+  }
+  const KeyRange points = PointsOf(partition);
+  sink->DeleteRange(ColumnFamily::kSnapshots, points.begin, points.end);
 }
 
 void Encode(const PutElectionState& write, OperationSink* sink) {
@@ -80,18 +97,12 @@ void Encode(const PutProducers& write, OperationSink* sink) {
 
 void Encode(const BirthReplica& write, OperationSink* sink) {
   PutBirth(write.partition, BirthRecord{false, write.initial_voters}, sink);
-  PutReplicaNumber(write.partition, ReplicaField::kLogStart, 0, sink);
+  PutStart(write.partition, LogStart(), sink);
   PutElection(write.partition, write.election, sink);
 }
 
 void Encode(const BuryReplica& write, OperationSink* sink) {
-  const std::string begin = PartitionKey(write.partition);
-  const std::string end = PartitionEndKey(write.partition);
-  sink->DeleteRange(ColumnFamily::kLog, begin, end);
-  sink->DeleteRange(ColumnFamily::kLeaderEpochs, begin, end);
-  sink->DeleteRange(ColumnFamily::kVoters, begin, end);
-  sink->DeleteRange(ColumnFamily::kProducers, begin, end);
-  sink->DeleteRange(ColumnFamily::kSnapshots, begin, end);
+  DeleteLog(write.partition, sink);
   for (const ReplicaField field :
        {ReplicaField::kLogStart, ReplicaField::kEndBound, ReplicaField::kHighWatermarkBound}) {
     sink->Delete(ColumnFamily::kDefault, ReplicaKeyOf(write.partition, field));
@@ -101,6 +112,64 @@ void Encode(const BuryReplica& write, OperationSink* sink) {
 
 void Encode(const PutCatalogPosition& write, OperationSink* sink) {
   PutNumber(ColumnFamily::kDefault, kCatalogPositionKey, write.offset.value(), sink);
+}
+
+void Encode(const PutFormatLevel& write, OperationSink* sink) {
+  if (write.level == 0) return;
+  const ValuePlace place{ColumnFamily::kDefault, kFormattedKey};
+  sink->Put(place.family, place.key, EncodeFormatLevel(place, write.level));
+}
+
+void Encode(const PutPoint& write, OperationSink* sink) {
+  const std::string key = PointKey(write.partition, write.state->offset());
+  const ValuePlace place{ColumnFamily::kSnapshots, key};
+  sink->Put(place.family, key, SealValue(place, EncodePointState(*write.state)));
+}
+
+void Encode(const DeletePoint& write, OperationSink* sink) {
+  sink->Delete(ColumnFamily::kSnapshots, PointKey(write.partition, write.offset));
+}
+
+// The start carries the epoch and the voter set that are in force there, so their rows can go.
+void Encode(const TrimLog& write, OperationSink* sink) {
+  PutStart(write.partition, write.start, sink);
+  const Offset start = write.start.point().offset;
+  if (start == write.from) return;
+  for (const ColumnFamily family :
+       {ColumnFamily::kLog, ColumnFamily::kLeaderEpochs, ColumnFamily::kVoters}) {
+    sink->DeleteRange(family, PartitionKey(write.partition), OffsetKey(write.partition, start));
+  }
+  sink->DeleteRange(ColumnFamily::kSnapshots, PointsOf(write.partition).begin,
+                    PointKey(write.partition, start + 1));
+}
+
+void Encode(const ReplaceLog& write, OperationSink* sink) {
+  DeleteLog(write.partition, sink);
+  PutStart(write.partition, write.start, sink);
+  // The old log may have been longer. With its end bound, recovery would call the new one damaged.
+  const Offset start = write.start.point().offset;
+  Encode(PutBounds{write.partition, start, start}, sink);
+  if (const SharedPoint& state = write.start.state; state != nullptr) {
+    Encode(PutProducers{write.partition, state->summary, state->producers, {}}, sink);
+  } else {
+    // Recovery would put the initial voters in force again, although the log may have changed them.
+    PutBirth(write.partition, BirthRecord(), sink);
+  }
+}
+
+void Encode(const PutManifest& write, OperationSink* sink) {
+  const std::string key = ManifestKey(write.partition, write.image);
+  const ValuePlace place{ColumnFamily::kSnapshots, key};
+  if (write.manifest.has_value()) {
+    sink->Put(place.family, key, SealValue(place, *write.manifest));
+  } else {
+    sink->Delete(place.family, key);
+  }
+}
+
+void Encode(const ForgetReplica& write, OperationSink* sink) {
+  sink->Delete(ColumnFamily::kDefault, ReplicaKeyOf(write.partition, ReplicaField::kBirth));
+  sink->Delete(ColumnFamily::kQuorumState, PartitionKey(write.partition));
 }
 
 }  // namespace

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <iterator>
+#include <memory>
 #include <utility>
+#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
@@ -12,6 +14,44 @@
 #include "storage/layout/starts_codec.h"
 
 namespace quorum::storage {
+namespace {
+
+void InstallWithOldEndBound(const ReplaceLog& install, MemoryImage* image) {
+  const std::string key = ReplicaKeyOf(install.partition, ReplicaField::kEndBound);
+  std::string bound;
+  const bool found = image->Get(ColumnFamily::kDefault, key, &bound).ok();
+  EncodeWriteSet(WriteSet{{install}}, image);
+  if (found) image->Put(ColumnFamily::kDefault, key, bound);
+}
+
+void TrimWithoutVoters(TrimLog trim, MemoryImage* image) {
+  auto state = std::make_shared<PointState>(*trim.start.state);
+  state->voters.reset();
+  trim.start.state = std::move(state);
+  EncodeWriteSet(WriteSet{{trim}}, image);
+  const KeyRange all = RangeOf(trim.partition);
+  image->DeleteRange(ColumnFamily::kVoters, all.begin, all.end);
+}
+
+// EncodeWriteSet with its planted bugs. They are here because storage/layout has only one flavour.
+void Apply(const WriteSet& set, MemoryImage* image) {
+  const bool keeps_bound = Planted(Plant::kInstallForgetsEndBound);
+  const bool deletes_voters = Planted(Plant::kTrimDeletesVoterSet);
+  if (!keeps_bound && !deletes_voters) return EncodeWriteSet(set, image);
+  for (const Write& write : set.writes) {
+    const auto* install = std::get_if<ReplaceLog>(&write);
+    const auto* trim = std::get_if<TrimLog>(&write);
+    if (keeps_bound && install != nullptr) {
+      InstallWithOldEndBound(*install, image);
+    } else if (deletes_voters && trim != nullptr && trim->start.state != nullptr) {
+      TrimWithoutVoters(*trim, image);
+    } else {
+      EncodeWriteSet(WriteSet{{write}}, image);
+    }
+  }
+}
+
+}  // namespace
 
 void MemoryDisk::SetObservers(std::function<void()> writes_pending,
                               std::function<void()> reads_pending) {
@@ -21,7 +61,7 @@ void MemoryDisk::SetObservers(std::function<void()> writes_pending,
 
 std::optional<StoreError> MemoryDisk::Format(const FormatPlan& plan) {
   if (!image_.empty()) {
-    RecoveredImage found;
+    FoundStore found;
     if (auto error = ReadNodeRecords(image_, &found)) return error;
     const NodeIdentity& node = found.store.node;
     if (auto error = CheckIdentity(node, {plan.identity.cluster_id, plan.identity.node})) {
@@ -54,12 +94,12 @@ std::optional<StoreError> MemoryDisk::Recover(const ExpectedIdentity& expected,
                                               RecoveredStore* result) {
   if (image_.empty()) return IdentityError(kNotFormatted, "The disk is blank.");
   MemoryImage recovered = image_;
-  RecoveredImage found;
+  FoundStore found;
   if (auto error = ReadNodeRecords(recovered, &found)) return error;
   // A restarted process also reads the writes that are only in the page cache.
   uint64_t number = found.synced_number;
   for (const WriteSet& set : page_cache_) {
-    EncodeWriteSet(set, &recovered);
+    Apply(set, &recovered);
     EncodeSyncedNumber(++number, &recovered);
   }
   if (auto error = RecoverImage(recovered, RecoveryBudget(), &found)) return error;
@@ -160,7 +200,7 @@ void MemoryDisk::PowerCut() {
   if (!platter_.has_value()) return;
   image_ = *std::move(platter_);
   platter_.reset();
-  RecoveredImage found;
+  FoundStore found;
   if (!ReadNodeRecords(image_, &found).has_value()) synced_number_ = found.synced_number;
 }
 
@@ -171,7 +211,7 @@ void MemoryDisk::RestoreDirectory(Directory directory) {
   image_ = std::move(directory.database);
   floor_ = directory.floor;
   fence_.reset();
-  RecoveredImage found;
+  FoundStore found;
   CHECK(!ReadNodeRecords(image_, &found).has_value());
   synced_number_ = found.synced_number;
 }
@@ -218,7 +258,7 @@ bool MemoryDisk::FlipBitOfLog(PartitionId partition, Prng* prng) {
 }
 
 void MemoryDisk::ApplyGroup(const std::vector<WriteSet>& sets) {
-  for (const WriteSet& set : sets) EncodeWriteSet(set, &image_);
+  for (const WriteSet& set : sets) Apply(set, &image_);
   if (starts_ != nullptr) EncodeKnownStarts(starts_.get(), &image_);
   EncodeSyncedNumber(++synced_number_, &image_);
   if (starts_ != nullptr) starts_->RaiseOwnWrite(synced_number_);

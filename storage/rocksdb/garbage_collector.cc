@@ -1,23 +1,109 @@
 #include "storage/rocksdb/garbage_collector.h"
 
-#include <rocksdb/metadata.h>
-#include <rocksdb/options.h>
-#include <rocksdb/table_properties.h>
-
 #include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
+#include "rocksdb/db.h"
+#include "rocksdb/metadata.h"
+#include "rocksdb/table_properties.h"
 #include "service/base/check.h"
 #include "storage/directory/data_directory.h"
 #include "storage/layout/key_codec.h"
 
 namespace quorum::storage {
+
 namespace {
 
 // A bound for one run of the collector. To empty all blob files once takes fewer moves.
 constexpr int kMovesMax = 1'000;
+// A small trim must not rewrite large tables again and again. So trims wait until they free as much
+// as they rewrite, and each run of the collector counts as so many freed bytes.
+constexpr uint64_t kCreditPerRun = uint64_t{16} << 20;
+// A move that frees this many times its cost is done even while deletions go on.
+constexpr double kCheapMove = 8;
+// A family is compacted if it has so many tombstones, and they are a tenth of its entries.
+constexpr uint64_t kTombstonesMin = 64;
+
+rocksdb::ColumnFamilyMetaData FilesOfLog(const RocksDatabase& database) {
+  rocksdb::ColumnFamilyMetaData files;
+  database.db()->GetColumnFamilyMetaData(database.handle(ColumnFamily::kLog), &files);
+  return files;
+}
+
+rocksdb::TablePropertiesCollection TablesOf(const RocksDatabase& database, ColumnFamily family) {
+  rocksdb::TablePropertiesCollection tables;
+  const rocksdb::Status status =
+      database.db()->GetPropertiesOfAllTables(database.handle(family), &tables);
+  LOG_IF(WARNING, !status.ok()) << "rocksdb: " << status.ToString();
+  return tables;
+}
+
+// Joins two ranges unless a whole table lies between them. Otherwise a table with a thousand
+// trimmed partitions would be rewritten a thousand times.
+std::vector<KeyRange> Join(const std::map<std::string, std::string>& ranges,
+                           const rocksdb::ColumnFamilyMetaData& files) {
+  std::map<std::string, std::string> tables;
+  for (const rocksdb::LevelMetaData& level : files.levels) {
+    if (level.level == 0) continue;
+    for (const rocksdb::SstFileMetaData& table : level.files) {
+      tables[table.smallestkey] = table.largestkey;
+    }
+  }
+  std::vector<KeyRange> joined;
+  for (const auto& [begin, end] : ranges) {
+    const auto next = joined.empty() ? tables.end() : tables.upper_bound(joined.back().end);
+    if (joined.empty() || (next != tables.end() && next->second < begin)) {
+      joined.push_back({begin, end});
+    } else {
+      joined.back().end = std::max(joined.back().end, end);
+    }
+  }
+  return joined;
+}
+
+// The size of the tables that reach into the ranges.
+uint64_t CostOf(const std::vector<KeyRange>& ranges, const rocksdb::ColumnFamilyMetaData& files) {
+  uint64_t bytes = 0;
+  for (const rocksdb::LevelMetaData& level : files.levels) {
+    for (const rocksdb::SstFileMetaData& table : level.files) {
+      for (const KeyRange& range : ranges) {
+        if (table.smallestkey <= range.end && range.begin <= table.largestkey) bytes += table.size;
+      }
+    }
+  }
+  return bytes;
+}
 
 }  // namespace
+
+size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, bool settled) {
+  const double allowance = settled ? 0 : GarbageCollector::kGarbageAllowance;
+  auto cost = static_cast<double>(key_bytes);
+  double freed = 0;
+  double best_gain = 0;
+  size_t best = 0;
+  for (size_t i = 0; i < files.size(); ++i) {
+    cost += static_cast<double>(files[i].live);
+    freed += static_cast<double>(files[i].garbage);
+    const double gain =
+        freed - std::min(kCheapMove * cost, GarbageCollector::kGarbageShare * cost + allowance);
+    if (gain <= best_gain) continue;
+    best_gain = gain;
+    best = i + 1;
+  }
+  return best;
+}
+
+void GarbageCollector::Backlog::Add(const KeyRange& range) {
+  std::string& end = ranges[range.begin];
+  end = std::max(end, range.end);
+}
 
 GarbageCollector::GarbageCollector(const Options& options, std::string path,
                                    RocksDatabase* database)
@@ -26,139 +112,153 @@ GarbageCollector::GarbageCollector(const Options& options, std::string path,
 }
 
 GarbageCollector::~GarbageCollector() {
-  cancelled_ = true;
   {
     MutexLock lock(&mutex_);
-    stopping_ = true;
+    cancelled_ = true;
     changed_.NotifyAll();
   }
   thread_.reset();
 }
 
-void GarbageCollector::OnDeleted(PartitionId partition) {
+void GarbageCollector::OnDeleted(const Deletion& deletion) {
   MutexLock lock(&mutex_);
-  // Each notification restarts the wait of `delay`. So only the first deletion notifies; otherwise
+  deleted_.credit += deletion.bytes.value_or(0);
+  deleted_.forced = deleted_.forced || !deletion.bytes.has_value();
+  // Each notification restarts the wait of `delay`. So not every deletion notifies; otherwise
   // frequent deletions would postpone the work endlessly.
-  if (deleted_.empty()) changed_.NotifyAll();
-  deleted_.insert(partition);
+  if (deleted_.ranges.empty() || deleted_.credit >= options_.urgent_bytes) changed_.NotifyAll();
+  deleted_.Add({PartitionKey(deletion.partition), OffsetKey(deletion.partition, deletion.end)});
 }
 
 void GarbageCollector::Run() {
-  std::vector<Range> ranges = RangesWithTombstones();
-  do {
-    const auto done = std::remove_if(ranges.begin(), ranges.end(),
-                                     [this](const Range& range) { return Drop(range); });
-    ranges.erase(done, ranges.end());
-    MoveLiveBatches();
-  } while (Wait(&ranges));
+  Backlog backlog = FindBacklog();
+  bool settled = true;
+  while (!cancelled_) {
+    Drop(&backlog);
+    for (const ColumnFamily family : kColumnFamilies) DropTombstones(family);
+    MoveLiveBatches(settled);
+    const bool soon = !settled || backlog.credit > 0;
+    settled = !Wait(soon ? 2 * options_.delay : options_.period, &backlog);
+  }
 }
 
-bool GarbageCollector::Wait(std::vector<Range>* ranges) {
+bool GarbageCollector::Wait(Duration time, Backlog* backlog) {
   MutexLock lock(&mutex_);
-  while (!stopping_ && deleted_.empty()) {
-    if (!changed_.WaitFor(&mutex_, options_.period)) break;
+  while (!cancelled_ && deleted_.ranges.empty()) {
+    if (!changed_.WaitFor(&mutex_, time)) break;
   }
+  if (deleted_.ranges.empty()) return false;
   // The partitions of a topic are deleted one after the other, so this waits for the rest of them.
-  if (!deleted_.empty()) {
-    while (!stopping_ && changed_.WaitFor(&mutex_, options_.delay)) {
-    }
+  while (!cancelled_ && deleted_.credit < options_.urgent_bytes) {
+    if (!changed_.WaitFor(&mutex_, options_.delay)) break;
   }
-  for (const PartitionId& partition : std::exchange(deleted_, {})) {
-    const std::string begin = PartitionKey(partition);
-    // Neighbouring ranges are merged into one.
-    if (!ranges->empty() && ranges->back().end == begin) {
-      ranges->back().end = PartitionEndKey(partition);
-    } else {
-      ranges->push_back(Range{begin, PartitionEndKey(partition)});
-    }
-  }
-  return !stopping_;
+  const Backlog added = std::exchange(deleted_, Backlog());
+  for (const auto& [begin, end] : added.ranges) backlog->Add({begin, end});
+  backlog->credit += added.credit;
+  backlog->forced = backlog->forced || added.forced;
+  return true;
 }
 
-std::vector<GarbageCollector::Range> GarbageCollector::RangesWithTombstones() const {
-  rocksdb::ColumnFamilyHandle* log = database_.handle(ColumnFamily::kLog);
-  std::vector<Range> ranges;
-  rocksdb::TablePropertiesCollection properties;
-  const rocksdb::Status status = database_.db()->GetPropertiesOfAllTables(log, &properties);
-  LOG_IF(WARNING, !status.ok()) << "rocksdb: " << status.ToString();
-  rocksdb::ColumnFamilyMetaData family;
-  database_.db()->GetColumnFamilyMetaData(log, &family);
-  for (const rocksdb::LevelMetaData& level : family.levels) {
+GarbageCollector::Backlog GarbageCollector::FindBacklog() const {
+  const rocksdb::TablePropertiesCollection properties = TablesOf(database_, ColumnFamily::kLog);
+  const rocksdb::ColumnFamilyMetaData files = FilesOfLog(database_);
+  Backlog backlog;
+  for (const rocksdb::LevelMetaData& level : files.levels) {
     for (const rocksdb::SstFileMetaData& table : level.files) {
       const auto found = properties.find(table.directory + "/" + table.relative_filename);
       if (found == properties.end() || found->second->num_range_deletions == 0) continue;
-      ranges.push_back(Range{table.smallestkey, table.largestkey});
+      backlog.Add({table.smallestkey, table.largestkey});
+      backlog.forced = true;
     }
   }
-  return ranges;
+  return backlog;
 }
 
-bool GarbageCollector::Drop(const Range& range) {
+void GarbageCollector::Drop(Backlog* backlog) {
+  if (backlog->ranges.empty()) return;
+  const rocksdb::ColumnFamilyMetaData files = FilesOfLog(database_);
+  const std::vector<KeyRange> ranges = Join(backlog->ranges, files);
+  backlog->credit += kCreditPerRun;
+  if (!backlog->forced && backlog->credit < CostOf(ranges, files)) return;
+  // The flush frees the WAL. A compaction of the log would skip it if only other families have new
+  // tombstones.
+  std::vector<rocksdb::ColumnFamilyHandle*> families;
+  for (const ColumnFamily family : kColumnFamilies) families.push_back(database_.handle(family));
+  rocksdb::FlushOptions flush;
+  // Otherwise the call could wait for a compaction that has no room, and nothing could cancel it.
+  flush.allow_write_stall = true;
+  const rocksdb::Status status = database_.db()->Flush(flush, families);
+  LOG_IF(WARNING, !status.ok()) << "rocksdb: " << status.ToString();
+  *backlog = Backlog();
+  for (const KeyRange& range : ranges) {
+    if (!Compact(ColumnFamily::kLog, &range, std::nullopt)) backlog->Add(range);
+  }
+}
+
+void GarbageCollector::DropTombstones(ColumnFamily family) {
+  uint64_t entries = 0;
+  uint64_t tombstones = 0;
+  for (const auto& [name, table] : TablesOf(database_, family)) {
+    entries += table->num_entries;
+    tombstones += table->num_deletions;
+  }
+  if (tombstones >= std::max(kTombstonesMin, entries / 10)) Compact(family, nullptr, std::nullopt);
+}
+
+void GarbageCollector::MoveLiveBatches(bool settled) {
+  for (int moves = 0; moves < kMovesMax; ++moves) {
+    const std::optional<double> cutoff = NextCutoff(settled);
+    if (!cutoff.has_value() || !Compact(ColumnFamily::kLog, nullptr, cutoff)) return;
+    // New trims come first, because they free space without moving anything.
+    MutexLock lock(&mutex_);
+    if (deleted_.credit >= std::max(options_.urgent_bytes, options_.move_bytes)) return;
+  }
+}
+
+std::optional<double> GarbageCollector::NextCutoff(bool settled) const {
+  if (database_.LogProperty(rocksdb::DB::Properties::kLiveBlobFileGarbageSize) == 0) {
+    return std::nullopt;
+  }
+  const rocksdb::ColumnFamilyMetaData log = FilesOfLog(database_);
+  std::vector<BlobFileUse> files;
+  for (const rocksdb::BlobMetaData& file : log.blob_files) {
+    files.push_back({file.total_blob_bytes - file.garbage_blob_bytes, file.garbage_blob_bytes});
+  }
+  const size_t worth = FilesToEmpty(files, log.size, settled);
+  DiskSpace space;
+  if (worth == 0 || ReadDiskSpace(path_, &space).has_value()) return std::nullopt;
+  // The old files stay until their last live batch has moved, and new records need room too.
+  const uint64_t room = space.free / 4;
+  const uint64_t wanted = std::max(options_.move_bytes, 4 * log.size);
+  size_t count = 0;
+  uint64_t moved = 0;
+  while (count < worth && moved < wanted && moved + files[count].live <= room) {
+    moved += files[count++].live;
+  }
+  if (count == 0) return std::nullopt;
+  // Half a file is added, because RocksDB rounds the number of files down.
+  return std::min((static_cast<double>(count) + 0.5) / static_cast<double>(files.size()), 1.0);
+}
+
+bool GarbageCollector::Compact(ColumnFamily family, const KeyRange* range,
+                               std::optional<double> cutoff) {
   if (cancelled_) return false;
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-  // Live batches stay where they are, because moving them needs free space. MoveLiveBatches does
-  // that.
-  options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kDisable;
   options.canceled = &cancelled_;
-  const rocksdb::Slice begin(range.begin);
-  const rocksdb::Slice end(range.end);
-  const rocksdb::Status status =
-      database_.db()->CompactRange(options, database_.handle(ColumnFamily::kLog), &begin, &end);
+  if (cutoff.has_value()) {
+    options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
+    options.blob_garbage_collection_age_cutoff = *cutoff;
+  }
+  const bool all = range == nullptr;
+  const rocksdb::Slice begin = all ? rocksdb::Slice() : range->begin;
+  const rocksdb::Slice end = all ? rocksdb::Slice() : range->end;
+  const rocksdb::Status status = database_.db()->CompactRange(
+      options, database_.handle(family), all ? nullptr : &begin, all ? nullptr : &end);
   LOG_IF(WARNING, !status.ok() && !cancelled_)
       << "Cannot free the space of deleted records yet, and will try again: " << status.ToString();
   return status.ok();
-}
-
-void GarbageCollector::MoveLiveBatches() {
-  for (int moves = 0; moves < kMovesMax && !cancelled_; ++moves) {
-    const std::optional<double> cutoff = NextCutoff();
-    if (!cutoff.has_value()) return;
-    rocksdb::CompactRangeOptions options;
-    options.exclusive_manual_compaction = false;
-    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-    options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
-    options.blob_garbage_collection_age_cutoff = *cutoff;
-    options.canceled = &cancelled_;
-    const rocksdb::Status status = database_.db()->CompactRange(
-        options, database_.handle(ColumnFamily::kLog), nullptr, nullptr);
-    if (status.ok()) continue;
-    LOG_IF(WARNING, !cancelled_) << "rocksdb: " << status.ToString();
-    return;
-  }
-}
-
-std::optional<double> GarbageCollector::NextCutoff() const {
-  const uint64_t files = Property(rocksdb::DB::Properties::kNumBlobFiles);
-  const uint64_t total = Property(rocksdb::DB::Properties::kLiveBlobFileSize);
-  const uint64_t garbage =
-      std::min(total, Property(rocksdb::DB::Properties::kLiveBlobFileGarbageSize));
-  const uint64_t live = total - garbage;
-  if (files == 0 || static_cast<double>(garbage) <= kGarbageShare * static_cast<double>(live)) {
-    return std::nullopt;
-  }
-  const uint64_t keys = Property(rocksdb::DB::Properties::kLiveSstFilesSize);
-  const uint64_t wanted = std::max(options_.move_bytes, 4 * keys);
-  const uint64_t file_size = total / files + 1;
-  DiskSpace space;
-  if (ReadDiskSpace(path_, &space).has_value()) return std::nullopt;
-  // The old files stay until their last live batch has moved, and new records need room too.
-  const uint64_t room = space.free / 4;
-  const uint64_t count = std::min(wanted, room) / file_size;
-  if (room < file_size) return std::nullopt;
-  // Half a file is added, because RocksDB rounds the number of files down.
-  const double part =
-      (static_cast<double>(std::max<uint64_t>(count, 1)) + 0.5) / static_cast<double>(files);
-  return std::min(part, 1.0);
-}
-
-uint64_t GarbageCollector::Property(const std::string& name) const {
-  uint64_t value = 0;
-  const bool known =
-      database_.db()->GetIntProperty(database_.handle(ColumnFamily::kLog), name, &value);
-  CHECK(known) << name;
-  return value;
 }
 
 }  // namespace quorum::storage

@@ -1,15 +1,15 @@
-// GarbageCollector: returns the space of deleted partitions to the file system.
+// GarbageCollector: returns the space of deleted records to the file system.
 //
-// Deleting a partition only writes a tombstone. RocksDB removes the records when a compaction reads
-// both, and without traffic there is no compaction. In addition, large batches are stored in blob
-// files. A blob file holds batches of many partitions, and RocksDB removes it only when all of them
-// are dead. So a deletion by itself may free no space at all.
+// A trim or a deletion only writes a tombstone. RocksDB removes the records when a compaction reads
+// both, and without traffic there is no compaction. In addition, batches are stored in blob files.
+// A blob file holds batches of many partitions, and RocksDB removes it only when all of them are
+// dead. So a deletion by itself may free no space at all.
 //
-// The collector has a thread of its own, which does two things:
-//   1. It compacts the key range of each deleted partition. This drops the records, and the blob
+// The collector has a thread of its own, which does three things:
+//   1. It compacts the deleted key ranges. This rewrites only keys. It drops the WAL, and the blob
 //      files that held no other batches.
-//   2. If the remaining dead batches are then larger than kGarbageShare of the live ones, it moves
-//      the live batches out of the oldest blob files, some files at a time, until they are not.
+//   2. It compacts each column family that is full of tombstones, because they slow down a start.
+//   3. It moves the live batches out of the oldest blob files, if that frees enough (FilesToEmpty).
 //
 // The collector stores nothing for a restart, because the tables show which of them still have
 // tombstones. Automatic compactions never move batches (rocks_options.cc). Moving needs free space,
@@ -20,10 +20,12 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -31,26 +33,44 @@
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
+#include "storage/directory/log_writer_thread.h"
 #include "storage/directory/worker_thread.h"
+#include "storage/layout/image.h"
 #include "storage/rocksdb/rocks_database.h"
 
 namespace quorum::storage {
 
+// The bytes of one blob file.
+struct BlobFileUse {
+  uint64_t live = 0;
+  uint64_t garbage = 0;
+};
+
+// How many of `files`, which begin with the oldest, are worth emptying. RocksDB can empty only the
+// oldest ones, and it rewrites `key_bytes` of tables for that. While deletions go on (`settled` is
+// false), a move must free more, because the next trim may free the same files at no cost.
+size_t FilesToEmpty(const std::vector<BlobFileUse>& files, uint64_t key_bytes, bool settled);
+
 class GarbageCollector {
  public:
-  // Dead batches in blob files stay below this share of the live ones, unless the disk has no room
-  // to move the live ones. Each byte that was deleted costs 1 / kGarbageShare written bytes at
-  // most.
+  // Dead batches in blob files stay below this share of the live ones and their keys, unless the
+  // disk has no room to move the live ones. Each byte that was deleted costs about 1 /
+  // kGarbageShare written bytes at most.
   static constexpr double kGarbageShare = 0.5;
+  // While deletions go on, so many dead bytes may stay in addition.
+  static constexpr uint64_t kGarbageAllowance = uint64_t{128} << 20;
 
   struct Options {
     // After a deletion the collector waits this long for further ones, and handles them together.
+    // Deletions have settled after twice this time without any.
     Duration delay = std::chrono::seconds(5);
     // Without deletions the collector runs at this interval. It then also repeats what has failed.
     Duration period = std::chrono::seconds(60);
     // The size of the live batches that are moved at a time. It is more if the tables with the keys
     // of the log are large, because each move rewrites these tables.
     uint64_t move_bytes = uint64_t{256} << 20;
+    // Trims of so many bytes end the delay, so that a fast writer cannot fill the disk meanwhile.
+    uint64_t urgent_bytes = uint64_t{48} << 20;
   };
 
   // `database`, open for writing at `path`, outlives the collector.
@@ -58,30 +78,36 @@ class GarbageCollector {
   // Interrupts a running compaction.
   ~GarbageCollector();
 
-  // A synced write has deleted the records of `partition`.
-  void OnDeleted(PartitionId partition);
+  void OnDeleted(const Deletion& deletion);
 
  private:
-  // Keys from `begin` to `end`, both included.
-  struct Range {
-    std::string begin;
-    std::string end;
+  // Deletions that the collector has not handled yet.
+  struct Backlog {
+    void Add(const KeyRange& range);
+
+    // From the first key of a range to its end. At most one entry for each partition or table.
+    std::map<std::string, std::string> ranges;
+    // The bytes of tables that may be rewritten for them.
+    uint64_t credit = 0;
+    // A deletion of unknown size is among them, so the credit is no limit.
+    bool forced = false;
   };
 
   void Run();
-  // Waits for deletions or for the next interval, and adds the ranges of deleted partitions. False
-  // if the collector must end.
-  bool Wait(std::vector<Range>* ranges) ABSL_LOCKS_EXCLUDED(mutex_);
-  // The key ranges of the tables that have tombstones.
-  std::vector<Range> RangesWithTombstones() const;
-  // Drops the deleted records of the range. False if that must be repeated.
-  bool Drop(const Range& range);
-  // Moves live batches while there is too much garbage.
-  void MoveLiveBatches();
+  // Waits for deletions for at most `time`, and adds them to `backlog`. False if there were none.
+  bool Wait(Duration time, Backlog* backlog) ABSL_LOCKS_EXCLUDED(mutex_);
+  // The key ranges of the log's tables that have tombstones.
+  Backlog FindBacklog() const;
+  // Drops the deleted records if the credit suffices. Ranges that have failed stay in `backlog`.
+  void Drop(Backlog* backlog);
+  void DropTombstones(ColumnFamily family);
+  void MoveLiveBatches(bool settled);
   // The share of the blob files, counted from the oldest, that must be emptied next. Absent if
   // there is too little garbage, or no room to move the live batches.
-  std::optional<double> NextCutoff() const;
-  uint64_t Property(const std::string& name) const;
+  std::optional<double> NextCutoff(bool settled) const;
+  // Compacts `range`, or everything if it is null. Batches move only with a `cutoff`. False if the
+  // compaction has failed.
+  bool Compact(ColumnFamily family, const KeyRange* range, std::optional<double> cutoff);
 
   const Options options_;
   const std::string path_;
@@ -90,8 +116,7 @@ class GarbageCollector {
 
   Mutex mutex_;
   CondVar changed_;
-  std::set<PartitionId> deleted_ ABSL_GUARDED_BY(mutex_);
-  bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
+  Backlog deleted_ ABSL_GUARDED_BY(mutex_);
 
   // Declared last, so that the thread ends before anything that it uses is destroyed.
   std::unique_ptr<WorkerThread> thread_;

@@ -2,7 +2,11 @@
 
 #include <rocksdb/file_system.h>
 
+#include <atomic>
+#include <cstdint>
 #include <utility>
+
+#include "rocksdb/system_clock.h"
 
 namespace quorum::storage {
 namespace {
@@ -15,21 +19,39 @@ Name& LastName() {
   return name;
 }
 
+constexpr uint64_t kCacheAgeSecondsMax = 600;
+
+thread_local int cold_readers = 0;
+
 class NamedFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
-  NamedFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, const std::string& name)
+  NamedFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, const std::string& name,
+            uint64_t written_at)
       : FSRandomAccessFileOwnerWrapper(std::move(file)),
-        name_(std::make_shared<const std::string>(name)) {}
+        name_(std::make_shared<const std::string>(name)),
+        cached_since_(written_at) {}
 
   rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
     LastName() = name_;
+    if (cold_readers > 0) DropOldCache();
     return FSRandomAccessFileOwnerWrapper::Read(offset, size, options, result, scratch, debug);
   }
 
  private:
+  void DropOldCache() const {
+    const uint64_t now = rocksdb::SystemClock::Default()->NowMicros() / 1'000'000;
+    // If the clock went back, the difference wraps around, and the cache goes too.
+    if (now - cached_since_ < kCacheAgeSecondsMax) return;
+    cached_since_ = now;
+    // After a failure the read still returns checked bytes.
+    target()->InvalidateCache(0, 0).PermitUncheckedError();
+  }
+
   const Name name_;
+  // In seconds since the Unix epoch.
+  mutable std::atomic<uint64_t> cached_since_;
 };
 
 class NamingFileSystem : public rocksdb::FileSystemWrapper {
@@ -44,7 +66,10 @@ class NamingFileSystem : public rocksdb::FileSystemWrapper {
                                         rocksdb::IODebugContext* debug) override {
     std::unique_ptr<rocksdb::FSRandomAccessFile> file;
     rocksdb::IOStatus status = FileSystemWrapper::NewRandomAccessFile(name, options, &file, debug);
-    if (status.ok()) *result = std::make_unique<NamedFile>(std::move(file), name);
+    if (!status.ok()) return status;
+    uint64_t written_at = 0;
+    if (!GetFileModificationTime(name, options.io_options, &written_at, debug).ok()) written_at = 0;
+    *result = std::make_unique<NamedFile>(std::move(file), name, written_at);
     return status;
   }
 };
@@ -56,5 +81,9 @@ std::unique_ptr<rocksdb::Env> NameReads(rocksdb::Env* env) {
 }
 
 std::string LastFileRead() { return LastName() == nullptr ? "" : *LastName(); }
+
+ColdReads::ColdReads() { ++cold_readers; }
+
+ColdReads::~ColdReads() { --cold_readers; }
 
 }  // namespace quorum::storage

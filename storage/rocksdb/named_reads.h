@@ -19,4 +19,15 @@ std::unique_ptr<rocksdb::Env> NameReads(rocksdb::Env* env);
 // The path of the file that this thread has read last; empty if it has read none.
 std::string LastFileRead();
 
+// While an object exists, the reads of its thread through such an Env see the disk as it was at
+// most ten minutes ago. Otherwise the page cache could hide damage from a scrub permanently. A fold
+// reads new files, so it still profits from the cache.
+class ColdReads {
+ public:
+  ColdReads();
+  ~ColdReads();
+  ColdReads(const ColdReads&) = delete;
+  ColdReads& operator=(const ColdReads&) = delete;
+};
+
 }  // namespace quorum::storage

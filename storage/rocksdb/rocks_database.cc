@@ -24,7 +24,22 @@ absl::string_view ViewOf(const rocksdb::Slice& slice) { return {slice.data(), sl
 
 class RocksCursor : public Cursor {
  public:
-  explicit RocksCursor(rocksdb::Iterator* iterator) : iterator_(iterator) {}
+  // An empty end of `range` means all keys.
+  RocksCursor(const RocksDatabase& database, ColumnFamily family, KeyRange range, bool cold)
+      : range_(std::move(range)), begin_(range_.begin), end_(range_.end) {
+    if (cold) cold_.emplace();
+    rocksdb::ReadOptions options;
+    options.verify_checksums = true;
+    // Logs are read once and in order. In the cache they would displace blocks that are read again.
+    options.fill_cache = family != ColumnFamily::kLog;
+    // An iterator reads each batch that it stops at. Without bounds it would fail at a damaged
+    // batch of the next partition.
+    if (!range_.end.empty()) {
+      options.iterate_lower_bound = &begin_;
+      options.iterate_upper_bound = &end_;
+    }
+    iterator_.reset(database.db()->NewIterator(options, database.handle(family)));
+  }
 
   bool Valid() const override { return iterator_->Valid(); }
   void Seek(absl::string_view key) override { iterator_->Seek(SliceOf(key)); }
@@ -40,7 +55,11 @@ class RocksCursor : public Cursor {
   }
 
  private:
-  const std::unique_ptr<rocksdb::Iterator> iterator_;
+  const KeyRange range_;
+  const rocksdb::Slice begin_;
+  const rocksdb::Slice end_;
+  std::optional<ColdReads> cold_;
+  std::unique_ptr<rocksdb::Iterator> iterator_;
 };
 
 // Blob files of the family that the database lists, but that are missing or too short on disk.
@@ -189,11 +208,12 @@ RocksDatabase::~RocksDatabase() {
 }
 
 std::unique_ptr<Cursor> RocksDatabase::NewCursor(ColumnFamily family) const {
-  rocksdb::ReadOptions options;
-  options.verify_checksums = true;
-  // Logs are read once and in order. In the cache they would displace blocks that are read again.
-  options.fill_cache = family != ColumnFamily::kLog;
-  return std::make_unique<RocksCursor>(db_->NewIterator(options, handle(family)));
+  return NewRangeCursor(family, KeyRange(), /*cold=*/false);
+}
+
+std::unique_ptr<Cursor> RocksDatabase::NewRangeCursor(ColumnFamily family, const KeyRange& range,
+                                                      bool cold) const {
+  return std::make_unique<RocksCursor>(*this, family, range, cold);
 }
 
 absl::Status RocksDatabase::Get(ColumnFamily family, absl::string_view key,
@@ -223,6 +243,13 @@ void RocksDatabase::LimitCompactions(uint64_t bytes) {
   const std::shared_ptr<rocksdb::SstFileManager> files = db_->GetDBOptions().sst_file_manager;
   files->SetMaxAllowedSpaceUsage(kAllowed);
   files->SetCompactionBufferSize(kAllowed - files->GetTotalSize() - std::min(bytes, kAllowed / 2));
+}
+
+uint64_t RocksDatabase::LogProperty(const std::string& name) const {
+  uint64_t value = 0;
+  const bool known = db_->GetIntProperty(handle(ColumnFamily::kLog), name, &value);
+  CHECK(known) << name;
+  return value;
 }
 
 }  // namespace quorum::storage

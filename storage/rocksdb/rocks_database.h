@@ -63,6 +63,8 @@ class RocksDatabase : public Database {
   RocksDatabase& operator=(const RocksDatabase&) = delete;
 
   std::unique_ptr<Cursor> NewCursor(ColumnFamily family) const override;
+  std::unique_ptr<Cursor> NewRangeCursor(ColumnFamily family, const KeyRange& range,
+                                         bool cold) const override;
   absl::Status Get(ColumnFamily family, absl::string_view key, std::string* value) const override;
 
   std::unique_ptr<AtomicWrite> NewWrite() override;
@@ -71,6 +73,8 @@ class RocksDatabase : public Database {
   // From now on a compaction waits if the tables that it reads hold more than `bytes`, because it
   // writes the same amount again before it removes them.
   void LimitCompactions(uint64_t bytes);
+  // A numeric property of the column family `log`, from rocksdb::DB::Properties.
+  uint64_t LogProperty(const std::string& name) const;
 
   rocksdb::ColumnFamilyHandle* handle(ColumnFamily family) const {
     return handles_[IndexOf(family)];

@@ -36,14 +36,29 @@ class GlogLogger : public rocksdb::Logger {
   }
 };
 
-// Any background error is fatal. Written data may be lost, and an automatic resume would hide that.
+// RocksDB reports the error of a compaction on the thread that began it, without the family.
+thread_local bool compacts_log = false;
+
+// A background error is fatal. Written data may be lost, and an automatic resume would hide that.
+// The exception is old damage that a compaction finds in the log. That compaction has changed
+// nothing, and the damage concerns only the replicas that read it.
 class FatalListener : public rocksdb::EventListener {
  public:
   explicit FatalListener(FatalHandler fatal) : fatal_(std::move(fatal)) {}
 
+  void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo& job) override {
+    compacts_log = job.cf_name == NameOf(ColumnFamily::kLog);
+  }
+
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
     // Closing the database has interrupted this job. The next opening repeats it.
     if (error->IsShutdownInProgress()) return;
+    if (reason == rocksdb::BackgroundErrorReason::kCompaction && compacts_log &&
+        (error->IsCorruption() || error->IsPathNotFound())) {
+      // Otherwise RocksDB would refuse all writes from now on.
+      *error = rocksdb::Status::OK();
+      return;
+    }
     fatal_(DamageError(kIoError, absl::StrCat("The database failed in the background (reason ",
                                               static_cast<int>(reason), "): ", error->ToString())));
   }
@@ -63,7 +78,7 @@ rocksdb::ColumnFamilyOptions MetadataFamily(const RocksTuning& tuning,
 }
 
 // The log is written once and in order, read in order, and removed by ranges. So it needs few
-// compactions, and its large batches are stored in blob files. Automatic compactions do not move
+// compactions, and its batches are stored in blob files. Automatic compactions do not move
 // batches to other blob files, because that needs free space and a compaction does not wait for it.
 // GarbageCollector moves them.
 rocksdb::ColumnFamilyOptions LogFamily(const RocksTuning& tuning,
@@ -73,6 +88,12 @@ rocksdb::ColumnFamilyOptions LogFamily(const RocksTuning& tuning,
   options.write_buffer_size = tuning.log_memtable_bytes;
   options.max_write_buffer_number = kMemtablesMax;
   options.level0_file_num_compaction_trigger = 8;
+  // The tables hold only keys, so compactions keep up unless a damaged table blocks them. Writes
+  // then go on for long enough to replace the disk.
+  options.level0_slowdown_writes_trigger = 4096;
+  options.level0_stop_writes_trigger = 4096;
+  // A trim rewrites whole tables, so they are small.
+  options.target_file_size_base = uint64_t{16} << 20;
   options.max_bytes_for_level_base = uint64_t{8} * tuning.log_memtable_bytes;
   options.compression = rocksdb::kNoCompression;
   options.bottommost_compression = rocksdb::kLZ4Compression;

@@ -27,11 +27,13 @@ struct RocksTuning {
   size_t wal_bytes_max = size_t{128} << 20;
   // Batches of at least this size are written to blob files, once. Smaller ones are written again
   // by each compaction.
-  size_t blob_bytes_min = size_t{1} << 10;
+  // By default all batches go there, because a compaction can drop a damaged blob without reading
+  // it, but it cannot pass a damaged block of a table.
+  size_t blob_bytes_min = 0;
   size_t block_cache_bytes = size_t{16} << 20;
 };
 
-// `fatal` is called on any background error.
+// `fatal` is called on any background error, except for damage that a compaction finds in the log.
 rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHandler& fatal);
 
 // In the order of kColumnFamilies.

@@ -13,8 +13,8 @@ namespace quorum::storage {
 namespace {
 
 // Writes and syncs the new start of the directory, and raises the floor to that write.
-std::optional<StoreError> WriteStart(uint64_t nonce, RecoveredImage* recovered,
-                                     RocksDatabase* database, AckedFloor* floor) {
+std::optional<StoreError> WriteStart(uint64_t nonce, FoundStore* recovered, RocksDatabase* database,
+                                     AckedFloor* floor) {
   NodeIdentity& node = recovered->store.node;
   node.incarnation = Incarnation(node.incarnation.value() + 1);
   BeginOwnStart(node.incarnation, nonce, recovered->synced_number, &recovered->starts);
@@ -44,7 +44,7 @@ std::optional<StoreError> RocksStore::Open(const StoreOptions& options,
   const RocksEngine engine(options.tuning, &torn_tails);
   std::unique_ptr<ReadOnlyStore> found;
   if (auto error = ReadOnlyStore::Open(options.directory, engine, &found)) return error;
-  RecoveredImage recovered;
+  FoundStore recovered;
   if (auto error = found->Recover(options.expected, options.recovery, &recovered)) return error;
 
   std::unique_ptr<RocksStore> opened(new RocksStore());
@@ -61,7 +61,7 @@ std::optional<StoreError> RocksStore::Open(const StoreOptions& options,
           RocksDatabase::Open(path, options.tuning, options.writer.fatal, &opened->database_)) {
     return error;
   }
-  RecoveredImage again;
+  FoundStore again;
   if (auto error = ReadNodeRecords(*opened->database_, &again)) return error;
   // The database must hold exactly what was checked before it was opened for writing.
   CHECK_EQ(again.synced_number, recovered.synced_number);
@@ -75,8 +75,8 @@ std::optional<StoreError> RocksStore::Open(const StoreOptions& options,
   opened->collector_ =
       std::make_unique<GarbageCollector>(options.collector, path, opened->database_.get());
   LogWriterThread::Options writer = options.writer;
-  writer.on_deleted = [collector = opened->collector_.get()](PartitionId partition) {
-    collector->OnDeleted(partition);
+  writer.on_deleted = [collector = opened->collector_.get()](const Deletion& deletion) {
+    collector->OnDeleted(deletion);
   };
   opened->recovered_.starts = std::make_shared<KnownStarts>(std::move(recovered.starts));
   opened->recovered_.starts->RaiseOwnWrite(recovered.synced_number);
@@ -97,6 +97,20 @@ std::optional<DiskSpace> RocksStore::WatchDisk() {
   if (ReadDiskSpace(directory_, &space).has_value()) return std::nullopt;
   database_->LimitCompactions(space.free / 2);
   return space;
+}
+
+DiskUse RocksStore::MeasureUse() const {
+  const std::string path = DatabasePath(directory_);
+  DiskUse use;
+  use.wal = SizeOfFiles(path, ".log");
+  use.tables = SizeOfFiles(path, ".sst");
+  const uint64_t blobs = database_->LogProperty(rocksdb::DB::Properties::kLiveBlobFileSize);
+  use.blobs_garbage =
+      std::min(blobs, database_->LogProperty(rocksdb::DB::Properties::kLiveBlobFileGarbageSize));
+  use.blobs_live = blobs - use.blobs_garbage;
+  use.images = SizeOfFiles(directory_ + "/images", "");
+  use.reserve = reserve_->held();
+  return use;
 }
 
 }  // namespace quorum::storage

@@ -86,6 +86,8 @@ class RocksStore {
   // from time to time. Absent if the space cannot be measured.
   std::optional<DiskSpace> WatchDisk();
 
+  // Lists folders on the disk, so it may block. Any thread may call it.
+  DiskUse MeasureUse() const;
   // As Database::LostFiles. Reads the sizes of files on the disk.
   std::vector<std::string> LostFiles() const { return database_->LostFiles(); }
 

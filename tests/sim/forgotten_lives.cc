@@ -21,8 +21,8 @@
 namespace quorum::sim {
 namespace {
 
-storage::RecoveredImage ReadNode(const storage::MemoryImage& image) {
-  storage::RecoveredImage found;
+storage::FoundStore ReadNode(const storage::MemoryImage& image) {
+  storage::FoundStore found;
   CHECK(!storage::ReadNodeRecords(image, &found).has_value());
   return found;
 }
@@ -32,7 +32,7 @@ storage::RecoveredImage ReadNode(const storage::MemoryImage& image) {
 StartChain NextStart(const storage::MemoryImage* image) {
   constexpr uint64_t kNonce = UINT64_MAX;
   if (image == nullptr) return StartChain{{}, StartId{Incarnation(1), kNonce}};
-  const storage::RecoveredImage found = ReadNode(*image);
+  const storage::FoundStore found = ReadNode(*image);
   StartChain chain = found.starts.own;
   const Incarnation number(found.store.node.incarnation.value() + 1);
   BeginStart(StartId{number, kNonce}, found.synced_number, found.starts.own_registered, &chain);

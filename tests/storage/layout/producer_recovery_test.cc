@@ -76,7 +76,7 @@ class ProducerRecoveryTest : public ::testing::Test {
   std::string Damage() { return Recover().damage.value_or("sound"); }
 
   MemoryImage image_;
-  RecoveredImage recovered_;
+  FoundStore recovered_;
   Offset end_;
 
  private:

@@ -55,7 +55,7 @@ class RecoverTest : public ::testing::Test {
   }
 
   MemoryImage image_;
-  RecoveredImage recovered_;
+  FoundStore recovered_;
 };
 
 TEST_F(RecoverTest, RebuildsAFoundedDirectory) {

@@ -102,7 +102,7 @@ class DamageTest : public ::testing::Test {
   // noticed.
   void Judge(const std::string& copy, const std::string& fault, Outcomes* outcomes) {
     std::unique_ptr<ReadOnlyStore> store;
-    RecoveredImage found;
+    FoundStore found;
     auto error = ReadOnlyStore::Open(copy, RocksEngine(), &store);
     if (!error.has_value()) error = store->Recover(MakeExpected(), RecoveryBudget(), &found);
     if (error.has_value()) {
@@ -117,8 +117,7 @@ class DamageTest : public ::testing::Test {
   }
 
   // False if a replica is damaged and recovery has noticed it.
-  bool IsComplete(const ReadOnlyStore& store, const RecoveredImage& found,
-                  const std::string& fault) {
+  bool IsComplete(const ReadOnlyStore& store, const FoundStore& found, const std::string& fault) {
     bool complete = true;
     for (const PartitionId partition : Partitions()) {
       const std::string text = Fingerprint(store.database(), found.store, partition);

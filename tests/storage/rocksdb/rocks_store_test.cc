@@ -383,7 +383,7 @@ TEST_F(RocksStoreTest, DumpAndVerifyReadAClosedStoreAndChangeNothing) {
     EXPECT_FALSE(DumpLog(store->database(), {kPartition, Offset(0)}, DumpFormat::kText, sink));
     EXPECT_FALSE(VerifyImage(store->database(), DumpFormat::kText, sink).has_value());
     EXPECT_EQ(lines.size(), 1u + 3u + 3u);
-    RecoveredImage found;
+    FoundStore found;
     ASSERT_FALSE(ReadNodeRecords(store->database(), &found).has_value());
     EXPECT_FALSE(store->CheckFloor(found).has_value());
   }
