@@ -1,5 +1,6 @@
 #include "service/server/disk_space.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -33,7 +34,13 @@ MonoTime DiskSpaceMonitor::Round() {
   if (space.has_value()) {
     size_ = space->size;
     free_ = space->free;
-    const shard::DiskRoom room = shard::JudgeRoom(room_, space->free, free_min_);
+    largest_fold_ = actions_.largest_fold();
+    const uint64_t after_fold = space->free - std::min(space->free, largest_fold_.load());
+    shard::DiskRoom room = shard::JudgeRoom(room_, space->free, free_min_);
+    if (room == shard::DiskRoom::kPlenty &&
+        shard::JudgeRoom(room_, after_fold, free_min_) != room) {
+      room = shard::DiskRoom::kLow;
+    }
     if (room != room_) {
       room_ = room;
       tell_at_ = now;
@@ -55,9 +62,9 @@ void DiskSpaceMonitor::Log(shard::DiskRoom room) const {
       return;
     case shard::DiskRoom::kLow:
       LOG(WARNING) << "the disk is nearly full: " << free << " of " << size
-                   << " MiB are free, below " << free_min_ / kMiB
-                   << " (--disk-free-min-bytes); this node hands over its leaderships "
-                   << "to nodes with room";
+                   << " MiB are free, below " << low_water_mark() / kMiB
+                   << " (--disk-free-min-bytes, and " << largest_fold_ / kMiB
+                   << " for a compaction); this node hands over its leaderships to nodes with room";
       return;
     case shard::DiskRoom::kNone:
       LOG(WARNING)

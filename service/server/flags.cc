@@ -117,7 +117,7 @@ DEFINE_validator(http_address, &quorum::server::IsAddressOrEmpty);
 
 QUORUM_NUMBER_FLAG(metrics_partitions_max, 100, 0, 10000,
                    "[stable] /metrics has rows for single partitions only if the node has no "
-                   "more replicas than this. 100 replicas make 600 rows, which any Prometheus "
+                   "more replicas than this. 100 replicas make 800 rows, which any Prometheus "
                    "can handle.");
 
 // --- serve: size of the node ---
@@ -158,6 +158,31 @@ QUORUM_NUMBER_FLAG(record_bytes_max, 1048576, 1024, 8388608,
 QUORUM_NUMBER_FLAG(batch_bytes_max, 4194304, 1024, 8388608,
                    "[stable] Largest size of the records in one batch. 4 MiB fit the receive "
                    "limit of a gRPC client with default settings.");
+
+// --- serve: snapshots and scrub ---
+
+QUORUM_NUMBER_FLAG(snapshot_rate, 67108864, 65536, 1099511627776,
+                   "[stable] Bytes a second at which this node loads snapshots, in equal parts for "
+                   "its shards. 64 MiB leave half of a gigabit link to live records.");
+QUORUM_NUMBER_FLAG(snapshot_memory, 16777216, 1048576, 1099511627776,
+                   "[advanced] Bytes of memory for the pieces of snapshots that this node loads. "
+                   "Pieces for other nodes may take as much again, and so may those for readers. "
+                   "16 MiB are enough for 16 downloads at a time.");
+QUORUM_NUMBER_FLAG(
+    fold_memory, 67108864, 1048576, 1099511627776,
+    "[advanced] Bytes of memory for the keys of a compaction. If the keys do not fit, the log is "
+    "read several times, with the same result. 64 MiB hold several hundred thousand short keys.");
+QUORUM_NUMBER_FLAG(
+    scrub_period_ms, 86400000, 0, 31536000000,
+    "[stable] The node reads and checks every batch and image once in this time; 0: never. With a "
+    "day, damage is repaired long before a second replica is likely to have some.");
+QUORUM_NUMBER_FLAG(scrub_rate, 16777216, 65536, 1099511627776,
+                   "[stable] The most bytes a second that the scrub reads, in equal parts for the "
+                   "shards. 16 MiB are enough for 1.3 TiB a day.");
+QUORUM_NUMBER_FLAG(
+    metadata_segment_bytes, 4194304, 1024, 1073741824,
+    "[advanced] The catalog is compacted after its log has grown by at least so many bytes. The "
+    "value of the controller counts. A node reads 4 MiB at its start in a fraction of a second.");
 
 // --- serve: time ---
 QUORUM_NUMBER_FLAG(election_timeout_ms, 1000, 20, 600000,
@@ -362,6 +387,12 @@ std::optional<StoreError> LoadServeConfig(ServeConfig* config) {
   config->unsynced_bytes_max = static_cast<size_t>(FLAGS_unsynced_bytes_max);
   config->disk_free_min = static_cast<uint64_t>(FLAGS_disk_free_min_bytes);
   config->memory_max = MemoryMax();
+  config->snapshot_rate = static_cast<uint64_t>(FLAGS_snapshot_rate);
+  config->snapshot_memory = static_cast<size_t>(FLAGS_snapshot_memory);
+  config->fold_memory = static_cast<size_t>(FLAGS_fold_memory);
+  config->metadata_segment_bytes = static_cast<uint64_t>(FLAGS_metadata_segment_bytes);
+  config->scrub_rate = static_cast<uint64_t>(FLAGS_scrub_rate);
+  config->scrub_period = std::chrono::milliseconds(FLAGS_scrub_period_ms);
   config->fetch_bytes_max = static_cast<size_t>(FLAGS_fetch_bytes_max);
   config->record_bytes_max = static_cast<size_t>(FLAGS_record_bytes_max);
   config->batch_bytes_max = static_cast<size_t>(FLAGS_batch_bytes_max);

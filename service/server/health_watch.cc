@@ -79,8 +79,9 @@ HealthWatch::HealthWatch(Self self, const Parts& parts)
 
 bool HealthWatch::Update(HealthInputs inputs) {
   const MonoTime now = parts_.clock.Now();
-  AddStanding(&inputs);
+  // This order matters: a replica whose quarantine ends in between counts as refilling already.
   AddQuarantined(now, &inputs);
+  AddStanding(&inputs);
   AddLostFiles(&inputs);
   AddMargin(now, &inputs);
   return parts_.health.Update(inputs);
@@ -91,6 +92,8 @@ void HealthWatch::AddStanding(HealthInputs* inputs) {
   inputs->in_step = standing.in_step;
   inputs->catching_up = standing.catching_up;
   inputs->lag = standing.lag;
+  inputs->loading = standing.loading;
+  inputs->refilling = standing.refilling;
   if (inputs->caught_up && !parts_.health.ready()) {
     inputs->assigned = CountAssigned(parts_.catalog, self_.key);
   }

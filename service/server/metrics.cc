@@ -9,11 +9,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <fstream>
+#include <functional>
 #include <optional>
 #include <sstream>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
 #include "service/server/version.h"
 
 namespace quorum::server {
@@ -147,6 +149,47 @@ void AddAppends(const NodeStats& stats, Page* page) {
   }
 }
 
+// Logs that begin above zero (docs/snapshots.md).
+void AddStarts(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_trims_total",
+                "Times that a replica has moved its start or adopted an image.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::trims)));
+  page->Counter("quorum_snapshot_installs_total", "Logs that were replaced by a snapshot.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::installs)));
+  page->Counter("quorum_snapshot_downloaded_bytes_total",
+                "Bytes of snapshots loaded from other nodes.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::downloaded_bytes)));
+  page->Counter("quorum_folds_total", "Images built by compaction.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::folds)));
+  page->Counter("quorum_folded_bytes_total", "Bytes of the images built by compaction.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::folded_bytes)));
+  page->Counter("quorum_refills_total",
+                "Quarantined replicas that gave up their log to load it again.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::refills)));
+  page->Gauge("quorum_loading_replicas", "Replicas that load a snapshot, or wait for their turn.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::loading)));
+  page->Gauge("quorum_refilling_replicas",
+              "Replicas that still lack records that they had acknowledged.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::refilling)));
+  page->Counter("quorum_scrubbed_bytes_total", "Bytes that the scrub has read and checked.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::scrubbed_bytes)));
+  page->Gauge("quorum_scrub_lag_seconds", "How far the scrub is behind --scrub-period-ms.");
+  uint64_t lag_ms = 0;
+  for (const ShardStats* shard : stats.shards) {
+    lag_ms = std::max(lag_ms, shard->scrub_lag_ms.load());
+  }
+  page->Row(static_cast<double>(lag_ms) / 1000);
+  page->Gauge("quorum_alarms", "Replicas whose start cannot move, by cause.");
+  for (size_t i = 0; i < kAlarms.size(); ++i) {
+    const auto raised = [i](const ShardStats& s) -> auto& { return s.alarms[i]; };
+    page->Row(Sum(stats, raised), {{"alarm", kAlarms[i].second}});
+  }
+  page->Gauge("quorum_format_level", "The format level of the cluster, as far as this node knows.");
+  page->Row(uint64_t{stats.format_level});
+  page->Gauge("quorum_format_level_max", "The highest format level that this program supports.");
+  page->Row(uint64_t{kFormatLevelMax});
+}
+
 uint64_t DiskRoomNumber(shard::DiskRoom room) {
   switch (room) {
     case shard::DiskRoom::kPlenty:
@@ -172,8 +215,13 @@ void AddDisk(const NodeStats& stats, Page* page) {
   page->Gauge("quorum_disk_free_bytes",
               "Free bytes of this file system, for a user that is not root.");
   page->Row(stats.disk_space.free);
+  page->Gauge("quorum_disk_low_water_bytes",
+              "--disk-free-min-bytes plus the largest image that this node may have to build.");
+  page->Row(stats.disk_low_water_mark);
+  page->Gauge("quorum_stored_bytes", "Bytes in the data directory, by what holds them.");
+  for (const auto& [holder, bytes] : stats.stored_bytes) page->Row(bytes, {{"holder", holder}});
   page->Gauge("quorum_disk_room",
-              "2: enough; 1: below --disk-free-min-bytes; 0: no records are taken.");
+              "2: enough; 1: below the low-water mark; 0: no records are taken.");
   page->Row(DiskRoomNumber(stats.disk_room));
   page->Counter("quorum_disk_stalls_total", "Syncs that took longer than the fetch timeout.");
   page->Row(stats.disk_stalls);
@@ -283,6 +331,16 @@ void AddPartitions(const NodeStats& stats, Page* page) {
       },
       page);
   AddPartitionGauge(
+      stats, "quorum_partition_log_start", "The start of this node's log (log-start-offset).",
+      [](const PartitionFacts& facts) -> Known {
+        return static_cast<double>(facts.log_start.value());
+      },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_image_bytes", "The size of the image that stands for older records.",
+      [](const PartitionFacts& facts) -> Known { return static_cast<double>(facts.image_bytes); },
+      page);
+  AddPartitionGauge(
       stats, "quorum_partition_lag_seconds",
       "How long this replica has been behind its leader's high watermark.",
       [](const PartitionFacts& facts) -> Known {
@@ -336,6 +394,7 @@ std::string MetricsPage(const NodeStats& stats) {
   AddErrors(stats, &page);
   AddAppends(stats, &page);
   AddDisk(stats, &page);
+  AddStarts(stats, &page);
   AddState(stats, &page);
   if (!stats.partitions.empty()) AddPartitions(stats, &page);
   AddProcess(stats, &page);

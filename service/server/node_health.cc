@@ -84,6 +84,12 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   JudgeServing(inputs, &why);
   const bool serves = why.empty();
   why.insert(why.end(), inputs.faults.begin(), inputs.faults.end());
+  if (inputs.loading > 0) {
+    why.push_back(absl::StrCat("replicas that are loading a snapshot: ", inputs.loading));
+  }
+  if (inputs.refilling > 0) {
+    why.push_back(absl::StrCat("replicas that are being refilled: ", inputs.refilling));
+  }
   JudgeStart(inputs, &why);
   const std::string keeps = JudgeStop(inputs);
   ready_ = why.empty();

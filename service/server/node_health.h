@@ -54,6 +54,10 @@ struct HealthInputs {
   size_t in_step = 0;
   // Voters that have not been in step with their leader yet.
   size_t catching_up = 0;
+  // Replicas that load a snapshot, and replicas below their promised end. They cannot take over
+  // from their leaders, so the node is not ready.
+  size_t loading = 0;
+  size_t refilling = 0;
   // How long the worst voter has been behind its leader.
   Duration lag = Duration::zero();
   bool catalog_failed = false;

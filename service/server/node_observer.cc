@@ -76,7 +76,10 @@ void NodeObserver::OnQuarantine(PartitionId partition, const std::string& reason
   });
 }
 
-void NodeObserver::OnReplicas(size_t open) { stats_.replicas = open; }
+void NodeObserver::OnReplicas(size_t open) {
+  stats_.replicas = open;
+  replicas_changed_ = true;
+}
 
 void NodeObserver::OnAppend(size_t records, size_t bytes) {
   Add(&stats_.appended_batches, 1);
@@ -92,8 +95,7 @@ void NodeObserver::OnRefusal(raft::RaftError error) {
 void NodeObserver::OnDamagedFetch(PartitionId partition, const ReplicaKey& leader) {
   Add(&stats_.damaged_fetches, 1);
   if (!AllowLine()) return;
-  LOG(ERROR) << "[p=" << outputs_.topic_name(partition.topic) << ":" << partition.index
-             << "] records from node " << leader.id
+  LOG(ERROR) << Prefix(partition) << " records from node " << leader.id
              << " arrived damaged; this node fetches them again";
 }
 
@@ -112,8 +114,78 @@ void NodeObserver::OnAppendJudged(shard::AppendRefusal refusal) {
   }
 }
 
+void NodeObserver::OnStart(PartitionId partition, shard::StartChange change,
+                           const LogStart& start) {
+  if (change == shard::StartChange::kRefillBegun) return EndQuarantine(partition);
+  const bool installed = change == shard::StartChange::kInstalled;
+  Add(installed ? &stats_.installs : &stats_.trims, 1);
+  if (!AllowLine()) return;
+  LOG(INFO) << Prefix(partition) << (installed ? " snapshot installed" : " log trimmed")
+            << ": start=" << start.point().offset << " image_end=" << start.image.end
+            << " image_bytes=" << start.image.size;
+}
+
+void NodeObserver::EndQuarantine(PartitionId partition) {
+  Add(&stats_.refills, 1);
+  // The gauge rises before the quarantine ends, so that the node never looks sound in between.
+  Add(&stats_.refilling, 1);
+  high_watermarks_.erase(partition);
+  std::string reason;
+  quarantined_.Update([&](std::vector<QuarantinedReplica>* replicas) {
+    const auto ended =
+        std::stable_partition(replicas->begin(), replicas->end(),
+                              [&](const auto& entry) { return entry.partition != partition; });
+    if (ended != replicas->end()) reason = ended->reason;
+    replicas->erase(ended, replicas->end());
+  });
+  // This line is never left out, because a short quarantine may have no line of its own.
+  LOG(WARNING) << Prefix(partition)
+               << " refill begun: the replica has given up its log, and loads that of its leader. "
+                  "It was quarantined: "
+               << reason;
+}
+
+void NodeObserver::OnFolded(PartitionId partition, const ImageId& image) {
+  Add(&stats_.folds, 1);
+  Add(&stats_.folded_bytes, image.size);
+  if (!AllowLine()) return;
+  LOG(INFO) << Prefix(partition) << " log folded: image_end=" << image.end
+            << " image_bytes=" << image.size << " digest=" << image.digest.ToHex();
+}
+
+void NodeObserver::OnDownloaded(size_t bytes) { Add(&stats_.downloaded_bytes, bytes); }
+
+void NodeObserver::OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) {
+  for (size_t i = 0; i < kAlarms.size(); ++i) {
+    if (kAlarms[i].first != alarm) continue;
+    const char* name = kAlarms[i].second;
+    if (!text.empty()) {
+      if (alarms_.emplace(partition, i).second) ++stats_.alarms[i];
+      LOG_IF(WARNING, AllowLine()) << Prefix(partition) << " alarm " << name << ": " << text;
+    } else if (alarms_.erase({partition, i}) > 0) {
+      --stats_.alarms[i];
+      LOG_IF(INFO, AllowLine()) << Prefix(partition) << " alarm " << name << " has ended";
+    }
+  }
+}
+
+void NodeObserver::OnScrubbed(size_t bytes, Duration behind) {
+  Add(&stats_.scrubbed_bytes, bytes);
+  stats_.scrub_lag_ms =
+      static_cast<uint64_t>(std::max(behind, Duration::zero()) / std::chrono::milliseconds(1));
+}
+
 void NodeObserver::Forget(const std::function<bool(PartitionId)>& open) {
+  replicas_changed_ = false;
   absl::erase_if(high_watermarks_, [&open](const auto& entry) { return !open(entry.first); });
+  for (auto alarm = alarms_.begin(); alarm != alarms_.end();) {
+    if (open(alarm->first)) {
+      ++alarm;
+    } else {
+      --stats_.alarms[alarm->second];
+      alarm = alarms_.erase(alarm);
+    }
+  }
   quarantined_.Update([&open](std::vector<QuarantinedReplica>* replicas) {
     const auto gone = std::remove_if(replicas->begin(), replicas->end(),
                                      [&open](const auto& entry) { return !open(entry.partition); });
@@ -128,6 +200,10 @@ std::string NodeObserver::Prefix(PartitionId partition, const raft::TraceEvent& 
   return absl::StrCat("[p=", outputs_.topic_name(partition.topic), ":", partition.index,
                       " e=", event.epoch.value(), " ", raft::Name(event.to), " hw=", watermark,
                       " leo=", event.offset.value(), "]");
+}
+
+std::string NodeObserver::Prefix(PartitionId partition) const {
+  return absl::StrCat("[p=", outputs_.topic_name(partition.topic), ":", partition.index, "]");
 }
 
 bool NodeObserver::AllowLine() {

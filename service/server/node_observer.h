@@ -12,7 +12,9 @@
 
 #include <cstddef>
 #include <functional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -63,6 +65,11 @@ class NodeObserver : public shard::ShardObserver {
   void OnDamagedFetch(PartitionId partition, const ReplicaKey& leader) override;
   void OnMisroutedAnswer(const ReplicaKey& asked, const ReplicaKey& responder) override;
   void OnAppendJudged(shard::AppendRefusal refusal) override;
+  void OnStart(PartitionId partition, shard::StartChange change, const LogStart& start) override;
+  void OnFolded(PartitionId partition, const ImageId& image) override;
+  void OnDownloaded(size_t bytes) override;
+  void OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) override;
+  void OnScrubbed(size_t bytes, Duration behind) override;
 
   // The replicas that are quarantined now. The caller logs them (health_watch.h), because this
   // class may not know the names of their topics yet when a process starts. Any thread.
@@ -70,9 +77,13 @@ class NodeObserver : public shard::ShardObserver {
 
   // Forgets the partitions for which `open` is false.
   void Forget(const std::function<bool(PartitionId)>& open);
+  // True if a replica was opened or closed since the last Forget.
+  bool replicas_changed() const { return replicas_changed_; }
 
  private:
   std::string Prefix(PartitionId partition, const raft::TraceEvent& event) const;
+  std::string Prefix(PartitionId partition) const;
+  void EndQuarantine(PartitionId partition);
   // True if one more line about a partition may be written.
   bool AllowLine();
   // The same for lines about ignored messages of peers. Their limit is separate, so that many of
@@ -88,6 +99,9 @@ class NodeObserver : public shard::ShardObserver {
   LineLimit refusal_limit_;
   absl::flat_hash_map<PartitionId, Offset> high_watermarks_;
   Board<std::vector<QuarantinedReplica>> quarantined_;
+  // The alarms that are up, by their index in kAlarms. Bounded by the replicas of the shard.
+  std::set<std::pair<PartitionId, size_t>> alarms_;
+  bool replicas_changed_ = false;
 };
 
 // The index of the counter for a refusal. kNone has no counter.

@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
@@ -28,6 +29,9 @@ struct PartitionFacts {
   Offset log_end;
   // How long the replica has been behind its leader's high watermark.
   Duration lag = Duration::zero();
+  Offset log_start = {};
+  // The size of the adopted image.
+  uint64_t image_bytes = 0;
 };
 
 // A replica that neither votes nor serves.

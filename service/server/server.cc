@@ -175,8 +175,10 @@ std::optional<StoreError> Server::Node::OpenStore() {
   // must never have the same nonce.
   options.start_nonce = DrawSeed();
   options.reader_threads = static_cast<int>(config.reader_threads);
+  options.images.fold_memory = config.fold_memory;
   if (auto error = storage::RocksStore::Open(options, &store)) return error;
   store_state = store->recovered();
+  store->KeepFreeOfImages(FloorOfImages(config.disk_free_min));
   if (trace != nullptr) trace->SetIncarnation(identity().incarnation);
   return std::nullopt;
 }
@@ -219,6 +221,11 @@ void Server::Node::MakeShards() {
   shard_config.fetched_unsynced_bytes_max = config.unsynced_bytes_max;
   shard_config.fetch_bytes_max = config.fetch_bytes_max;
   shard_config.disk_room = RoomAtStart(config.data_dir, config.disk_free_min);
+  shard_config.format_level = store_state.format_level;
+  shard_config.snapshots.rate = config.snapshot_rate;
+  shard_config.snapshots.memory = config.snapshot_memory;
+  shard_config.snapshots.scrub_period = config.scrub_period;
+  shard_config.snapshots.scrub_rate = config.scrub_rate;
   NodeObserver::Outputs outputs;
   // This uses the controller, which is made later. That is safe, because no shard runs before.
   outputs.topic_name = [this](TopicId id) { return NameTopic(id); };
@@ -226,8 +233,8 @@ void Server::Node::MakeShards() {
   outputs.trace = trace.get();
   shards = std::make_unique<ShardPool>(
       shard_config, config.shards,
-      ShardPool::Parts{clock, *store->writer(), *store->reader(), *peers, *store_state.starts,
-                       std::move(outputs), config.metrics_partitions_max});
+      ShardPool::Parts{clock, *store->writer(), *store->reader(), *store->images(), *peers,
+                       *store_state.starts, std::move(outputs), config.metrics_partitions_max});
   watchdog = std::make_unique<DiskWatchdog>(
       &clock, &syncs, DiskWatchdog::Limits{config.raft.fetch_timeout, config.disk_stuck_exit_after},
       DiskWatchdog::Actions{[this] {
@@ -242,7 +249,8 @@ void Server::Node::MakeShards() {
                                   return shards->PostAll([room] {
                                     return shard::ShardCall(shard::DiskRoomCall{room});
                                   });
-                                }});
+                                },
+                                [this] { return shards->LargestFold(); }});
 }
 
 void Server::Node::MakeController() {
@@ -406,6 +414,8 @@ NodeStats Server::Node::Stats() const {
   stats.disk_stalls = watchdog->stalls();
   stats.disk_space = disk_space->space();
   stats.disk_room = disk_space->room();
+  stats.disk_low_water_mark = disk_space->low_water_mark();
+  stats.stored_bytes = stored_bytes.Get();
   stats.bugs = BugCount().load();
   stats.ready = health.ready();
   if (front != nullptr) {
@@ -447,6 +457,7 @@ std::optional<StoreError> Server::Start(const ServeConfig& config,
             << " listen=" << config.listen_address << " advertised=" << config.advertised_address
             << " shards=" << config.shards << " lanes=" << identity.lanes
             << " replicas=" << replicas << " seed=" << config.seed
+            << " format_level=" << made->node_->store_state.format_level
             << " version=" << kSoftwareVersion;
   *server = std::move(made);
   return std::nullopt;

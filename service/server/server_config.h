@@ -51,6 +51,18 @@ struct ServeConfig {
   Duration client_wait_max = std::chrono::milliseconds(30'000);
   // The free bytes that the disk should keep. With fewer, leadership moves to nodes with room.
   uint64_t disk_free_min = 0;
+
+  // For the whole process: bytes a second, and bytes of memory, for snapshots that are loaded.
+  uint64_t snapshot_rate = uint64_t{64} << 20;
+  size_t snapshot_memory = size_t{16} << 20;
+  // Bytes of memory for the keys of folds.
+  size_t fold_memory = size_t{64} << 20;
+  // All data is read once in this time, with at most scrub_rate bytes a second. Zero: never.
+  Duration scrub_period = std::chrono::hours(24);
+  uint64_t scrub_rate = uint64_t{16} << 20;
+  // The `segment.bytes` of `__metadata`.
+  uint64_t metadata_segment_bytes = uint64_t{4} << 20;
+
   // If a sync takes longer, the process ends.
   Duration disk_stuck_exit_after = std::chrono::milliseconds(60'000);
   Duration shutdown_timeout = std::chrono::milliseconds(10'000);

@@ -28,6 +28,10 @@ constexpr size_t kReplicasPerSecond = 2'000;
 // The time between two walks while replicas catch up after a start.
 constexpr Duration kStartPeriod = std::chrono::milliseconds(100);
 
+// The largest fold grows with the records, which take steps. It also changes without a step when a
+// replica learns its policy, so an idle shard looks again after this time.
+constexpr Duration kIdleFoldPeriod = std::chrono::minutes(1);
+
 Duration WalkPeriod(size_t replicas) {
   return std::chrono::seconds(1) * static_cast<int64_t>(1 + replicas / kReplicasPerSecond);
 }
@@ -37,6 +41,8 @@ struct Gauges {
   uint64_t quarantined = 0;
   uint64_t in_step = 0;
   uint64_t catching_up = 0;
+  uint64_t loading = 0;
+  uint64_t refilling = 0;
   Duration lag = Duration::zero();
 };
 
@@ -50,7 +56,7 @@ struct ShardPool::Runner {
         observer(&stats, &parts.clock, parts.outputs),
         shard(config,
               shard::ShardSeams{parts.clock, parts.writer, parts.reader, parts.transport, observer,
-                                parts.starts, *pulse},
+                                parts.starts, *pulse, parts.images},
               [this] { waker.Wake(); }) {}
 
   MonoTime Round() {
@@ -67,6 +73,12 @@ struct ShardPool::Runner {
       CountGauges();
     }
     if (now >= count_voters_at) CountVoters(now);
+    if (now - fold_at >=
+        (shard.step_count() == fold_steps ? kIdleFoldPeriod : WalkPeriod(counted))) {
+      stats.largest_fold_bytes = shard.LargestFold();
+      fold_at = now;
+      fold_steps = shard.step_count();
+    }
     // The shard itself may have nothing to do until later, but the next walk must not wait for
     // that.
     return stats.catching_up > 0 ? std::min(next, gauges_at + kStartPeriod) : next;
@@ -95,6 +107,9 @@ struct ShardPool::Runner {
   // The number of replicas at the last walk, and the shard's steps until then.
   uint64_t counted = 0;
   uint64_t counted_steps = 0;
+  // When the largest fold was measured, and the shard's steps until then.
+  MonoTime fold_at;
+  uint64_t fold_steps = 0;
   std::unique_ptr<LoopThread> thread;
 };
 
@@ -110,6 +125,10 @@ void ShardPool::Runner::CountGauges() {
   });
   for (size_t i = 0; i < gauges.roles.size(); ++i) stats.roles[i] = gauges.roles[i];
   stats.quarantined = gauges.quarantined;
+  stats.loading = gauges.loading;
+  stats.refilling = gauges.refilling;
+  // Readiness also waits for the count of the voters, so that count must not wait for its period.
+  if (stats.catching_up > 0 && gauges.catching_up == 0) count_voters_at = gauges_at;
   // This order matters: a reader that finds a new replica in `in_step` must find the others that
   // were opened with it in `catching_up`.
   stats.catching_up = gauges.catching_up;
@@ -117,7 +136,7 @@ void ShardPool::Runner::CountGauges() {
       std::chrono::duration_cast<std::chrono::milliseconds>(gauges.lag).count());
   stats.in_step = gauges.in_step;
   facts.Set(std::move(shown));
-  if (counted != stats.replicas) {
+  if (observer.replicas_changed()) {
     observer.Forget([this](PartitionId id) { return shard.Find(id) != nullptr; });
   }
   counted = stats.replicas;
@@ -133,7 +152,12 @@ void ShardPool::Runner::Count(const raft::Replica& replica, bool is_catalog, Gau
   const bool counts = replica.is_voter() && !quarantined;
   const bool behind = counts && !replica.was_in_step();
   if (behind) ++gauges->catching_up;
-  if (!behind && !is_catalog) ++gauges->in_step;
+  // A blank replica knows no voters yet, so these two count without regard to its vote.
+  const bool loading = !quarantined && replica.loading().has_value();
+  const bool refilling = !quarantined && replica.election().promised_end.has_value();
+  if (loading) ++gauges->loading;
+  if (refilling) ++gauges->refilling;
+  if (!behind && !loading && !refilling && !is_catalog) ++gauges->in_step;
   if (counts) gauges->lag = std::max(gauges->lag, replica.Lag(clock.Now()));
 }
 
@@ -145,6 +169,8 @@ PartitionFacts ShardPool::Runner::FactsOf(PartitionId id, const raft::Replica& r
   row.epoch = replica.election().epoch;
   row.high_watermark = replica.high_watermark();
   row.log_end = replica.log().end();
+  row.log_start = replica.log().start();
+  row.image_bytes = shard.FindStart(id)->image.size;
   row.lag = replica.Lag(clock.Now());
   return row;
 }
@@ -167,6 +193,18 @@ void ShardPool::Runner::CountVoters(MonoTime now) {
   count_voters_at = now + WalkPeriod(stats.replicas);
 }
 
+shard::SnapshotConfig ShareOf(const shard::SnapshotConfig& node, size_t count) {
+  shard::SnapshotConfig part = node;
+  part.rate = std::max<uint64_t>(node.rate / count, 1);
+  part.memory = std::max<size_t>(node.memory / count, 1);
+  part.scrub_rate = std::max<uint64_t>(node.scrub_rate / count, 1);
+  // A piece takes at most a second of the rate. After longer pauses, the replica that serves the
+  // download would take it for abandoned.
+  part.piece_bytes_max = std::min<uint64_t>({node.piece_bytes_max, part.memory, part.rate});
+  part.request_cost_min = std::min<uint64_t>(node.request_cost_min, part.piece_bytes_max);
+  return part;
+}
+
 ShardPool::ShardPool(const shard::ShardConfig& config, size_t count, const Parts& parts)
     : parts_(parts), lane_count_(config.lane_count) {
   CHECK_GT(count, 0u);
@@ -177,6 +215,7 @@ ShardPool::ShardPool(const shard::ShardConfig& config, size_t count, const Parts
   part.cache_bytes_max = config.cache_bytes_max / count;
   part.unsynced_bytes_max = config.unsynced_bytes_max / count;
   part.fetched_unsynced_bytes_max = config.fetched_unsynced_bytes_max / count;
+  part.snapshots = ShareOf(config.snapshots, count);
   for (size_t i = 0; i < count; ++i) {
     part.seed = seeds.Fork(absl::StrCat("shard ", i)).Next();
     runners_.push_back(std::make_unique<Runner>(part, parts_, &pulse_));
@@ -256,9 +295,19 @@ ShardPool::Standing ShardPool::standing() const {
     const ShardStats& stats = runner->stats;
     standing.in_step += stats.in_step.load();
     standing.catching_up += stats.catching_up.load();
+    standing.loading += stats.loading.load();
+    standing.refilling += stats.refilling.load();
     standing.lag = std::max<Duration>(standing.lag, std::chrono::milliseconds(stats.lag_ms.load()));
   }
   return standing;
+}
+
+uint64_t ShardPool::LargestFold() const {
+  uint64_t largest = 0;
+  for (const auto& runner : runners_) {
+    largest = std::max(largest, runner->stats.largest_fold_bytes.load());
+  }
+  return largest;
 }
 
 std::vector<QuarantinedReplica> ShardPool::Quarantined() const {

@@ -38,14 +38,18 @@
 
 namespace quorum::server {
 
+// The part of the budgets of a node that each of `count` shards gets.
+shard::SnapshotConfig ShareOf(const shard::SnapshotConfig& node, size_t count);
+
 class ShardPool : public shard::ShardDirectory {
  public:
-  // All of them outlive the pool. Only the writer and the reader may be destroyed earlier, once
-  // Stop has returned.
+  // All of them outlive the pool. Only the writer, the reader and the images may be destroyed
+  // earlier, once Stop has returned.
   struct Parts {
     const Clock& clock;
     storage::LogWriter& writer;
     storage::LogReader& reader;
+    storage::ImageStore& images;
     shard::PeerTransport& transport;
     KnownStarts& starts;
     NodeObserver::Outputs outputs;
@@ -85,8 +89,12 @@ class ShardPool : public shard::ShardDirectory {
     size_t in_step = 0;
     size_t catching_up = 0;
     Duration lag = Duration::zero();
+    size_t loading = 0;
+    size_t refilling = 0;
   };
   Standing standing() const;
+  // The bytes of the largest image that a fold may have to build. Some seconds old.
+  uint64_t LargestFold() const;
   // Replicas that are quarantined now.
   std::vector<QuarantinedReplica> Quarantined() const;
   // The knowledge of the replicas here about the voters of their partitions. Some seconds old.

@@ -9,10 +9,12 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "service/raft/errors.h"
 #include "service/raft/trace.h"
 #include "service/shard/client_calls.h"
+#include "service/shard/shard_config.h"
 
 namespace quorum::server {
 
@@ -25,16 +27,25 @@ inline constexpr std::array<raft::RaftError, 11> kRefusals = {
     raft::RaftError::kRequestTimedOut,
 };
 
-inline constexpr std::array<shard::AppendRefusal, 5> kAppendRefusals = {
+inline constexpr std::array<shard::AppendRefusal, 6> kAppendRefusals = {
     shard::AppendRefusal::kProducerFenced,  shard::AppendRefusal::kOutOfOrderSequence,
     shard::AppendRefusal::kUnknownProducer, shard::AppendRefusal::kOffsetMismatch,
-    shard::AppendRefusal::kStorageFull,
+    shard::AppendRefusal::kStorageFull,     shard::AppendRefusal::kRestoring,
 };
 
 inline constexpr std::array<raft::RoleKind, 6> kRoles = {
     raft::RoleKind::kUnattached, raft::RoleKind::kProspective, raft::RoleKind::kCandidate,
     raft::RoleKind::kLeader,     raft::RoleKind::kFollower,    raft::RoleKind::kResigned,
 };
+
+// Each alarm with its name in the log and in /metrics.
+inline constexpr std::array<std::pair<shard::Alarm, const char*>, 5> kAlarms = {{
+    {shard::Alarm::kClocksDisagree, "clocks_disagree"},
+    {shard::Alarm::kDigestsDiffer, "digests_differ"},
+    {shard::Alarm::kFoldFailed, "fold_failed"},
+    {shard::Alarm::kImageMissing, "image_missing"},
+    {shard::Alarm::kNoRoom, "no_room"},
+}};
 
 using Counter = std::atomic<uint64_t>;
 
@@ -69,6 +80,15 @@ struct ShardStats {
   Counter damaged_fetches{0};
   // In the order of kRefusals.
   std::array<Counter, kRefusals.size()> refusals{};
+  // Changes of the start of a log (shard::StartChange).
+  Counter trims{0};
+  Counter installs{0};
+  Counter refills{0};
+  // Images that folds have built, and their sizes.
+  Counter folds{0};
+  Counter folded_bytes{0};
+  Counter downloaded_bytes{0};
+  Counter scrubbed_bytes{0};
 
   // --- Gauges ---
   Counter replicas{0};
@@ -84,6 +104,16 @@ struct ShardStats {
   Counter lag_ms{0};
   Counter unsynced_bytes{0};
   Counter waiters{0};
+  // Replicas that load a snapshot, and replicas below their promised end. One replica can be both.
+  // Neither is in step.
+  Counter loading{0};
+  Counter refilling{0};
+  // The number of replicas with each alarm, in the order of kAlarms.
+  std::array<Counter, kAlarms.size()> alarms{};
+  // How far the scrub is behind its plan.
+  Counter scrub_lag_ms{0};
+  // See Shard::LargestFold.
+  Counter largest_fold_bytes{0};
 };
 
 }  // namespace quorum::server

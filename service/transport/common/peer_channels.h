@@ -33,6 +33,8 @@ enum class ChannelUse {
   kControl,
   // Fetch.
   kFetch,
+  // FetchSnapshot: large, and never urgent.
+  kSnapshot,
   // Calls of clients that this node forwards.
   kForward,
 };

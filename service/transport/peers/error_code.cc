@@ -7,6 +7,7 @@ namespace {
 
 using raft::RaftError;
 using shard::SessionError;
+using shard::SnapshotError;
 
 constexpr std::pair<RaftError, v1::ErrorCode> kRaftErrors[] = {
     {RaftError::kNone, v1::ERROR_CODE_NONE},
@@ -21,6 +22,14 @@ constexpr std::pair<RaftError, v1::ErrorCode> kRaftErrors[] = {
     {RaftError::kInconsistentVoterSet, v1::ERROR_CODE_INCONSISTENT_VOTER_SET},
     {RaftError::kThrottled, v1::ERROR_CODE_THROTTLING_QUOTA_EXCEEDED},
     {RaftError::kRequestTimedOut, v1::ERROR_CODE_REQUEST_TIMED_OUT},
+};
+
+constexpr std::pair<SnapshotError, v1::ErrorCode> kSnapshotErrors[] = {
+    {SnapshotError::kNone, v1::ERROR_CODE_NONE},
+    {SnapshotError::kUnknownTopicOrPartition, v1::ERROR_CODE_UNKNOWN_TOPIC_OR_PARTITION},
+    {SnapshotError::kSnapshotNotFound, v1::ERROR_CODE_SNAPSHOT_NOT_FOUND},
+    {SnapshotError::kPositionOutOfRange, v1::ERROR_CODE_POSITION_OUT_OF_RANGE},
+    {SnapshotError::kThrottled, v1::ERROR_CODE_THROTTLING_QUOTA_EXCEEDED},
 };
 
 constexpr std::pair<SessionError, v1::ErrorCode> kSessionErrors[] = {
@@ -59,6 +68,20 @@ SessionError ToSessionError(v1::ErrorCode code) {
     if (known == code) return ours;
   }
   return SessionError::kInvalidRequest;
+}
+
+v1::ErrorCode ToErrorCode(SnapshotError error) {
+  for (const auto& [ours, code] : kSnapshotErrors) {
+    if (ours == error) return code;
+  }
+  return v1::ERROR_CODE_UNKNOWN_SERVER_ERROR;
+}
+
+SnapshotError ToSnapshotError(v1::ErrorCode code) {
+  for (const auto& [ours, known] : kSnapshotErrors) {
+    if (known == code) return ours;
+  }
+  return SnapshotError::kSnapshotNotFound;
 }
 
 }  // namespace quorum::transport

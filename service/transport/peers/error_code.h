@@ -1,4 +1,4 @@
-// Converts the errors in messages between nodes, RaftError and SessionError, to ErrorCode and back
+// Converts the errors in messages between nodes, such as RaftError, to ErrorCode and back
 // (proto/quorum/v1/error.proto).
 //
 // Thread: any.
@@ -19,5 +19,9 @@ raft::RaftError ToRaftError(v1::ErrorCode code);
 v1::ErrorCode ToErrorCode(shard::SessionError error);
 // An unknown code becomes kInvalidRequest, which ends the session.
 shard::SessionError ToSessionError(v1::ErrorCode code);
+
+v1::ErrorCode ToErrorCode(shard::SnapshotError error);
+// An unknown code becomes kSnapshotNotFound, so that the replica looks for the bytes elsewhere.
+shard::SnapshotError ToSnapshotError(v1::ErrorCode code);
 
 }  // namespace quorum::transport

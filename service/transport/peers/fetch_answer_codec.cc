@@ -25,6 +25,7 @@
 #include "service/transport/common/wire_rope.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/error_code.h"
+#include "service/transport/peers/point_codec.h"
 
 namespace quorum::transport {
 namespace {
@@ -50,9 +51,11 @@ v1::FetchResponse::Partition HeadOf(const FetchAnswerEntry& entry) {
   if (entry.header.error == raft::RaftError::kNone) {
     head.set_log_start_offset(entry.log_start.value());
   }
-  if (entry.diverging.has_value()) {
-    head.mutable_diverging_epoch()->set_epoch(entry.diverging->epoch.value());
-    head.mutable_diverging_epoch()->set_end_offset(entry.diverging->offset.value());
+  if (entry.diverging.has_value()) EncodePlace(*entry.diverging, head.mutable_diverging_epoch());
+  if (entry.snapshot.has_value()) EncodePlace(*entry.snapshot, head.mutable_snapshot_id());
+  if (entry.leader_end.has_value()) EncodePlace(*entry.leader_end, head.mutable_leader_end());
+  if (entry.majority_digest.has_value()) {
+    EncodeDigest(*entry.majority_digest, head.mutable_majority_digest());
   }
   return head;
 }
@@ -152,6 +155,24 @@ absl::Status DecodePositions(const v1::FetchResponse::Partition& head, FetchAnsw
   return absl::OkStatus();
 }
 
+// The fields that concern the start of the log.
+absl::Status DecodeStartFields(const v1::FetchResponse::Partition& head, bool has_records,
+                               FetchAnswerEntry* entry) {
+  entry->snapshot = DecodePlace(head.snapshot_id());
+  entry->leader_end = DecodePlace(head.leader_end());
+  entry->majority_digest = DecodeDigest(head.majority_digest());
+  if (entry->snapshot.has_value() != head.has_snapshot_id() ||
+      entry->leader_end.has_value() != head.has_leader_end() ||
+      entry->majority_digest.has_value() != head.has_majority_digest()) {
+    return absl::InvalidArgumentError(
+        "a fetch answer has a snapshot, log end or digest that is incomplete or out of range");
+  }
+  if (head.has_snapshot_id() && (has_records || head.has_diverging_epoch())) {
+    return absl::InvalidArgumentError("an entry with a snapshot also has records or a divergence");
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<FetchAnswerEntry> DecodeEntry(TopicId topic, absl::string_view bytes) {
   std::vector<absl::string_view> batches;
   v1::FetchResponse::Partition head;
@@ -165,6 +186,7 @@ absl::StatusOr<FetchAnswerEntry> DecodeEntry(TopicId topic, absl::string_view by
   entry.header = {ToRaftError(head.error()), Epoch(head.leader_epoch()), *leader};
   entry.has_epoch = head.has_leader_epoch();
   status = DecodePositions(head, &entry);
+  if (status.ok()) status = DecodeStartFields(head, !batches.empty(), &entry);
   if (!status.ok()) return status;
   for (absl::string_view batch_bytes : batches) {
     absl::StatusOr<RecordBatch> batch = RecordBatch::Parse(entry.partition, batch_bytes);
@@ -204,6 +226,8 @@ grpc::ByteBuffer EncodeFetchAnswer(const shard::PeerIdentity& responder, const F
     session->set_answer_number(answer.session->answer_number);
     session->set_request_number(answer.session->request_number);
     session->set_error(ToErrorCode(answer.session->error));
+    // The wire says "complete", because the answer of an older leader must not confirm anything.
+    session->set_complete(!answer.session->incomplete);
   }
   WireRope rope;
   rope.AddBytes(head.SerializeAsString());
@@ -232,9 +256,9 @@ absl::StatusOr<LaneResponse> DecodeFetchAnswer(absl::string_view bytes) {
   FetchAnswer answer;
   if (head.has_session()) {
     const v1::FetchResponse::Session& session = head.session();
-    answer.session =
-        shard::SessionAnswerPlace{session.session_id(), session.answer_number(),
-                                  session.request_number(), ToSessionError(session.error())};
+    answer.session = shard::SessionAnswerPlace{
+        session.session_id(), session.answer_number(), session.request_number(),
+        ToSessionError(session.error()), !session.complete()};
   }
   for (absl::string_view topic : topics) {
     status = DecodeTopic(topic, &answer);

@@ -29,6 +29,12 @@ absl::StatusOr<shard::LaneResponse> DecodeAnswer(const Message& message) {
   return Decode(message);
 }
 
+ChannelUse UseOf(const shard::LaneRequestBody& body) {
+  if (std::holds_alternative<shard::FetchBatch>(body)) return ChannelUse::kFetch;
+  if (std::holds_alternative<shard::SnapshotBatch>(body)) return ChannelUse::kSnapshot;
+  return ChannelUse::kControl;
+}
+
 // An error that the peer itself has sent has details with a reason. UNAVAILABLE without details
 // comes from gRPC, because the connection broke.
 raft::PeerFailure FailureOf(const grpc::Status& status) {
@@ -130,15 +136,14 @@ void GrpcPeerTransport::ExplainRefusal(NodeId node, const shard::PeerDone& done)
 void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) {
   const shard::Envelope& envelope = request.envelope;
   const ReplicaKey& to = envelope.to.key;
-  const bool fetch = std::holds_alternative<shard::FetchBatch>(request.body);
-  std::shared_ptr<PeerRoute> route =
-      channels_.Find(to.id, fetch ? ChannelUse::kFetch : ChannelUse::kControl);
+  const ChannelUse use = UseOf(request.body);
+  std::shared_ptr<PeerRoute> route = channels_.Find(to.id, use);
   const std::shared_ptr<grpc::Channel> channel = route == nullptr ? nullptr : route->channel;
   const auto own_address = [&] {
     return channels_.addresses().Find(envelope.from.key.id).value_or("");
   };
   const auto context = std::make_shared<grpc::ClientContext>();
-  if (fetch) done = Explain(to.id, context, std::move(done));
+  if (use == ChannelUse::kFetch) done = Explain(to.id, context, std::move(done));
   std::visit(Overloaded{
                  [&](const shard::VoteBatch& batch) {
                    StartUnary<v1::VoteRequest, v1::VoteResponse>(
@@ -163,6 +168,12 @@ void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard
                        calls_, channel, "/quorum.v1.ObserverService/Fetch",
                        Signed(EncodeFetch(envelope, batch)), timeout,
                        Answer<grpc::ByteBuffer>(to, std::move(route), std::move(done)), context);
+                 },
+                 [&](const shard::SnapshotBatch& batch) {
+                   StartUnary<v1::FetchSnapshotRequest, v1::FetchSnapshotResponse>(
+                       calls_, channel, "/quorum.v1.ObserverService/FetchSnapshot",
+                       Signed(EncodeFetchSnapshot(envelope, batch)), timeout,
+                       Answer<v1::FetchSnapshotResponse>(to, std::move(route), std::move(done)));
                  },
              },
              request.body);

@@ -28,6 +28,7 @@ std::vector<KnownAddress> LeaderAddresses(const AddressBook& addresses,
       Overloaded{
           [&](const shard::HeaderAnswer& body) { return LeadersIn(body.entries, responder); },
           [&](const shard::FetchAnswer& body) { return LeadersIn(body.entries, responder); },
+          [](const shard::SnapshotAnswer&) { return std::set<ReplicaKey>(); },
           [](const shard::RefusedRequest&) { return std::set<ReplicaKey>(); }},
       answer.body);
   std::vector<KnownAddress> found;

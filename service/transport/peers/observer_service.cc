@@ -13,6 +13,7 @@
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/endpoint_codec.h"
+#include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/fetch_answer_codec.h"
 #include "service/transport/peers/leader_addresses.h"
@@ -31,10 +32,6 @@ constexpr Duration kRegistrationTimeout = std::chrono::seconds(30);
 grpc::ServerUnaryReactor* Finish(grpc::ServerUnaryReactor* reactor, const grpc::Status& status) {
   reactor->Finish(status);
   return reactor;
-}
-
-grpc::Status NotImplemented(const char* sentence) {
-  return CallError(v1::ERROR_REASON_NOT_IMPLEMENTED, sentence).ToGrpc();
 }
 
 void EncodeTopic(const controller::TopicView& topic, const LeaderHints& hints,
@@ -148,11 +145,26 @@ grpc::ServerUnaryReactor* ObserverService::Fetch(grpc::CallbackServerContext* co
   return reactor;
 }
 
-grpc::ServerUnaryReactor* ObserverService::FetchSnapshot(
-    grpc::CallbackServerContext* context, const v1::FetchSnapshotRequest* /*request*/,
-    v1::FetchSnapshotResponse* /*response*/) {
-  return Finish(context->DefaultReactor(),
-                NotImplemented("This version keeps whole logs and makes no snapshots."));
+grpc::ServerUnaryReactor* ObserverService::FetchSnapshot(grpc::CallbackServerContext* context,
+                                                         const v1::FetchSnapshotRequest* request,
+                                                         v1::FetchSnapshotResponse* response) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  absl::StatusOr<shard::LaneRequest> decoded = Decode(*request, self_);
+  if (!decoded.ok()) return Finish(reactor, RefusalOf(decoded.status(), self_));
+
+  shard::ShardApi& owner = parts_.shards.ForLane(decoded->envelope.lane);
+  const bool taken = owner.Post(*std::move(decoded), [=](shard::LaneResponse answer) {
+    if (const auto* refused = std::get_if<shard::RefusedRequest>(&answer.body)) {
+      reactor->Finish(RefusalOf(refused->error, self_));
+      return;
+    }
+    snapshot_workers_.Post([=, shared = Share(std::move(answer))] {
+      Encode(shared->responder, std::get<shard::SnapshotAnswer>(shared->body), *request, response);
+      reactor->Finish(grpc::Status::OK);
+    });
+  });
+  if (!taken) return Finish(reactor, RefusalOf(shard::EnvelopeError::kThrottled, self_));
+  return reactor;
 }
 
 grpc::ServerUnaryReactor* ObserverService::Metadata(grpc::CallbackServerContext* context,

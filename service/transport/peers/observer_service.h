@@ -67,6 +67,8 @@ class ObserverService : public ObserverServiceBase {
   const Incarnation incarnation_;
   const Parts parts_;
   Workers workers_{1};
+  // Copies the pieces of snapshots, so that neither a shard nor a Fetch waits for that.
+  Workers snapshot_workers_{1};
 };
 
 }  // namespace quorum::transport

@@ -4,8 +4,12 @@
 #include <limits>
 #include <optional>
 #include <utility>
+#include <variant>
 
+#include "absl/strings/str_cat.h"
 #include "service/shard/shard_api.h"
+#include "service/transport/common/image_id_codec.h"
+#include "service/transport/peers/point_codec.h"
 
 namespace quorum::transport {
 namespace {
@@ -31,6 +35,79 @@ absl::StatusOr<ReplicaKey> DecodeKey(const v1::ReplicaKey& message) {
   return ReplicaKey{NodeId(message.node_id()), *directory};
 }
 
+using WireEntry = v1::FetchRequest::Partition;
+static_assert(static_cast<int>(raft::Refill::kNone) == WireEntry::REFILL_UNSPECIFIED);
+static_assert(static_cast<int>(raft::Refill::kAsking) == WireEntry::REFILL_ASKING);
+static_assert(static_cast<int>(raft::Refill::kDemanding) == WireEntry::REFILL_DEMANDING);
+static_assert(static_cast<int>(raft::Refill::kRefilling) == WireEntry::REFILL_REFILLING);
+
+// The fields that concern the start of the log.
+void EncodeStartFields(const shard::FetchEntry& entry, WireEntry* partition) {
+  if (entry.loading.has_value()) EncodePlace(*entry.loading, partition->mutable_loading_snapshot());
+  partition->set_refill(static_cast<WireEntry::Refill>(entry.refill));
+  const raft::ReplicaReport& report = entry.report;
+  if (report.log.has_value()) EncodeDigest(*report.log, partition->mutable_log_digest());
+  if (report.image.has_value()) EncodeImage(*report.image, partition->mutable_held_image());
+}
+
+absl::Status Malformed(const char* field) {
+  return absl::InvalidArgumentError(absl::StrCat(field, " is incomplete or out of range"));
+}
+
+absl::Status DecodeStartFields(const WireEntry& partition, shard::FetchEntry* entry) {
+  // An unknown step must not count as "none", because the entry would then acknowledge records.
+  if (!WireEntry::Refill_IsValid(partition.refill())) {
+    return absl::InvalidArgumentError("refill has a value that this node does not know");
+  }
+  entry->refill = static_cast<raft::Refill>(partition.refill());
+  if (partition.has_loading_snapshot()) {
+    entry->loading = DecodePlace(partition.loading_snapshot());
+    if (!entry->loading.has_value()) return Malformed("loading_snapshot");
+  }
+  if (partition.has_log_digest()) {
+    entry->report.log = DecodeDigest(partition.log_digest());
+    if (!entry->report.log.has_value()) return Malformed("log_digest");
+  }
+  if (partition.has_held_image()) {
+    entry->report.image = DecodeStoredImage(partition.held_image());
+    if (!entry->report.image.has_value()) return Malformed("held_image");
+  }
+  return absl::OkStatus();
+}
+
+void EncodeSnapshotEntry(const shard::SnapshotEntry& entry,
+                         v1::FetchSnapshotRequest::Partition* partition) {
+  if (const auto* image = std::get_if<ImageId>(&entry.wanted)) {
+    EncodeImage(*image, partition->mutable_image());
+  } else {
+    EncodePlace(std::get<OffsetAndEpoch>(entry.wanted), partition->mutable_snapshot_id());
+  }
+  partition->set_position(static_cast<int64_t>(entry.position));
+}
+
+absl::Status AddSnapshotEntry(PartitionId id, const v1::FetchSnapshotRequest::Partition& partition,
+                              shard::SnapshotBatch* batch) {
+  if (batch->entries.size() == kSnapshotEntriesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("a request has at most ", kSnapshotEntriesMax, " entries"));
+  }
+  if (partition.position() < 0) return absl::InvalidArgumentError("position is negative");
+  if (partition.has_image() == partition.has_snapshot_id()) {
+    return absl::InvalidArgumentError("an entry needs either snapshot_id or image");
+  }
+  const auto position = static_cast<uint64_t>(partition.position());
+  if (partition.has_image()) {
+    const std::optional<ImageId> image = DecodeStoredImage(partition.image());
+    if (!image.has_value()) return Malformed("image");
+    batch->entries.push_back({id, *image, position});
+  } else {
+    const std::optional<OffsetAndEpoch> start = DecodePlace(partition.snapshot_id());
+    if (!start.has_value()) return Malformed("snapshot_id");
+    batch->entries.push_back({id, *start, position});
+  }
+  return absl::OkStatus();
+}
+
 void EncodeFetchEntry(const shard::FetchEntry& entry, v1::FetchRequest::Partition* partition) {
   if (entry.withdraw) {
     partition->set_withdraw(true);
@@ -39,6 +116,7 @@ void EncodeFetchEntry(const shard::FetchEntry& entry, v1::FetchRequest::Partitio
   partition->set_current_leader_epoch(entry.current_leader_epoch.value());
   partition->set_fetch_offset(entry.fetch_offset.value());
   partition->set_last_fetched_epoch(entry.last_fetched_epoch.value());
+  EncodeStartFields(entry, partition);
   switch (entry.known_high_watermark) {
     case KnownHighWatermark::kNotAsked:
       return;
@@ -61,6 +139,8 @@ absl::StatusOr<shard::FetchEntry> DecodeFetchEntry(PartitionId id,
   entry.current_leader_epoch = Epoch(partition.current_leader_epoch());
   entry.fetch_offset = Offset(partition.fetch_offset());
   entry.last_fetched_epoch = Epoch(partition.last_fetched_epoch());
+  const absl::Status status = DecodeStartFields(partition, &entry);
+  if (!status.ok()) return status;
   if (partition.has_high_watermark()) {
     entry.known_high_watermark = KnownHighWatermark::kKnown;
     entry.high_watermark = Offset(partition.high_watermark());
@@ -96,32 +176,30 @@ v1::FetchRequest::Session::DiskRoom EncodeRoom(shard::DiskRoom room) {
 std::optional<shard::SessionRequestPlace> DecodeSession(const v1::FetchRequest& message) {
   if (!message.has_session()) return std::nullopt;
   const v1::FetchRequest::Session& session = message.session();
-  return shard::SessionRequestPlace{session.session_id(), session.request_number(),
-                                    session.newest_answer_seen(), session.lane_count(),
-                                    DecodeRoom(session.disk_room())};
+  shard::SessionRequestPlace place{session.session_id(), session.request_number(),
+                                   session.newest_answer_seen(), session.lane_count(),
+                                   DecodeRoom(session.disk_room())};
+  // A wrong clock must not stop replication, so a time out of range is only left out.
+  const int64_t time_ms = session.wall_time_ms();
+  if (session.has_wall_time_ms() && time_ms >= 0 && time_ms < int64_t{1} << 62) {
+    place.wall_time_ms = time_ms;
+  }
+  return place;
 }
 
 // Makes the envelope of a reader that does not name itself.
-absl::StatusOr<shard::Envelope> AnonymousEnvelope(const v1::FetchRequest& message,
-                                                  const shard::FetchBatch& batch,
+absl::StatusOr<shard::Envelope> AnonymousEnvelope(const v1::Envelope& message,
                                                   const Receiver& receiver) {
-  const std::string& cluster_id = message.envelope().cluster_id();
+  const std::string& cluster_id = message.cluster_id();
   if (!cluster_id.empty() && cluster_id != receiver.cluster_id) {
     return absl::FailedPreconditionError("this node belongs to another cluster");
   }
-  if (batch.session.has_value()) {
-    return absl::InvalidArgumentError("a fetch session needs an envelope with its sender");
-  }
-  const absl::Status founding = CheckFounding(message.envelope(), receiver);
+  const absl::Status founding = CheckFounding(message, receiver);
   if (!founding.ok()) return founding;
   shard::Envelope envelope;
   envelope.cluster_id = cluster_id;
   envelope.to.key = receiver.self;
-  if (message.envelope().has_lane()) {
-    envelope.lane = Lane(message.envelope().lane());
-  } else if (!batch.entries.empty()) {
-    envelope.lane = shard::LaneOf(batch.entries.front().partition, receiver.lane_count);
-  }
+  envelope.lane = Lane(message.lane());
   if (envelope.lane.value() >= receiver.lane_count) {
     return absl::InvalidArgumentError("envelope.lane is out of range");
   }
@@ -187,8 +265,22 @@ v1::FetchRequest EncodeFetch(const shard::Envelope& envelope, const shard::Fetch
     session->set_newest_answer_seen(batch.session->newest_answer_seen);
     session->set_lane_count(batch.session->lane_count);
     session->set_disk_room(EncodeRoom(batch.session->disk_room));
+    if (batch.session->wall_time_ms.has_value()) {
+      session->set_wall_time_ms(*batch.session->wall_time_ms);
+    }
   }
   EncodeEntries(batch.entries, &message, EncodeFetchEntry);
+  return message;
+}
+
+v1::FetchSnapshotRequest EncodeFetchSnapshot(const shard::Envelope& envelope,
+                                             const shard::SnapshotBatch& batch) {
+  v1::FetchSnapshotRequest message;
+  EncodeEnvelope(envelope, message.mutable_envelope());
+  if (batch.anonymous) message.mutable_envelope()->clear_from();
+  message.set_max_bytes(static_cast<int32_t>(
+      std::clamp<size_t>(batch.max_bytes, 1, std::numeric_limits<int32_t>::max())));
+  EncodeEntries(batch.entries, &message, EncodeSnapshotEntry);
   return message;
 }
 
@@ -268,10 +360,39 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
   if (!batch.session.has_value() && !head.has_lane() && !batch.entries.empty()) {
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
-  absl::StatusOr<shard::Envelope> envelope = batch.anonymous
-                                                 ? AnonymousEnvelope(message, batch, receiver)
-                                                 : DecodeEnvelope(head, receiver);
+  absl::StatusOr<shard::Envelope> envelope =
+      batch.anonymous ? AnonymousEnvelope(head, receiver) : DecodeEnvelope(head, receiver);
   if (!envelope.ok()) return envelope.status();
+  if (batch.anonymous && batch.session.has_value()) {
+    return absl::InvalidArgumentError("a fetch session needs an envelope with its sender");
+  }
+  return shard::LaneRequest{*std::move(envelope), std::move(batch)};
+}
+
+absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchSnapshotRequest& message,
+                                          const Receiver& receiver) {
+  if (message.max_bytes() < 1) return absl::InvalidArgumentError("max_bytes must be at least 1");
+  shard::SnapshotBatch batch;
+  batch.anonymous = !message.envelope().has_from();
+  batch.max_bytes = static_cast<size_t>(message.max_bytes());
+  const absl::Status status =
+      DecodeEntries(message, [&batch](PartitionId id, const auto& partition) {
+        return AddSnapshotEntry(id, partition, &batch);
+      });
+  if (!status.ok()) return status;
+
+  v1::Envelope head = message.envelope();
+  if (!head.has_lane() && !batch.entries.empty()) {
+    head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
+  }
+  absl::StatusOr<shard::Envelope> envelope =
+      batch.anonymous ? AnonymousEnvelope(head, receiver) : DecodeEnvelope(head, receiver);
+  if (!envelope.ok()) return envelope.status();
+  for (const shard::SnapshotEntry& entry : batch.entries) {
+    if (shard::LaneOf(entry.partition, receiver.lane_count) == envelope->lane) continue;
+    return absl::InvalidArgumentError(
+        "a partition belongs to another lane: ask for it in a request of its own");
+  }
   return shard::LaneRequest{*std::move(envelope), std::move(batch)};
 }
 
