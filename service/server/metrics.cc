@@ -219,7 +219,12 @@ void AddDisk(const NodeStats& stats, Page* page) {
               "--disk-free-min-bytes plus the largest image that this node may have to build.");
   page->Row(stats.disk_low_water_mark);
   page->Gauge("quorum_stored_bytes", "Bytes in the data directory, by what holds them.");
-  for (const auto& [holder, bytes] : stats.stored_bytes) page->Row(bytes, {{"holder", holder}});
+  page->Row(stats.disk_use.wal, {{"holder", "wal"}});
+  page->Row(stats.disk_use.tables, {{"holder", "tables"}});
+  page->Row(stats.disk_use.blobs_live, {{"holder", "log"}});
+  page->Row(stats.disk_use.blobs_garbage, {{"holder", "garbage"}});
+  page->Row(stats.disk_use.images, {{"holder", "images"}});
+  page->Row(stats.disk_use.reserve, {{"holder", "reserve"}});
   page->Gauge("quorum_disk_room",
               "2: enough; 1: below the low-water mark; 0: no records are taken.");
   page->Row(DiskRoomNumber(stats.disk_room));

@@ -34,8 +34,8 @@ struct NodeStats {
   shard::DiskRoom disk_room = shard::DiskRoom::kPlenty;
   // See DiskSpaceMonitor::low_water_mark.
   uint64_t disk_low_water_mark = 0;
-  // The bytes of the data directory, by the name of their holder.
-  std::vector<std::pair<std::string, uint64_t>> stored_bytes;
+  // Some seconds old.
+  storage::DiskUse disk_use;
   // The committed level in this node's copy of the catalog.
   uint32_t format_level = 0;
   // The number of suspicious states that were logged (QUORUM_BUG).

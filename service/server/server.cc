@@ -70,7 +70,7 @@ constexpr Duration kDrainGrace = std::chrono::milliseconds(1000);
 // The least time for a stop. A hand-over also leaves up to this much of the time-out to the later
 // steps.
 constexpr Duration kStopTimeMin = std::chrono::milliseconds(2000);
-// How often the node checks whether files of the store are lost.
+// How often the node checks whether files of the store are lost, and measures their sizes.
 constexpr Duration kFilesPeriod = std::chrono::seconds(10);
 
 }  // namespace
@@ -136,6 +136,7 @@ struct Server::Node {
   std::unique_ptr<DiskWatchdog> watchdog;
   std::unique_ptr<DiskSpaceMonitor> disk_space;
   transport::VoterMarginBoard margins;
+  Board<storage::DiskUse> disk_use;
   NodeHealth health;
   std::unique_ptr<HealthWatch> health_watch;
 
@@ -265,6 +266,7 @@ void Server::Node::MakeController() {
   controller_config.software_version = kSoftwareVersion;
   controller_config.fetch_timeout = config.raft.fetch_timeout;
   controller_config.request_timeout = config.raft.request_timeout;
+  controller_config.metadata_segment_bytes = config.metadata_segment_bytes;
   controller = std::make_unique<controller::NodeController>(
       controller_config,
       controller::ControllerSeams{clock, *shards, *peers, *link, *store_state.starts},
@@ -300,7 +302,7 @@ std::string Server::Node::NameTopic(TopicId id) const {
 void Server::Node::OpenReplicas() {
   for (const storage::RecoveredReplica& replica : store_state.replicas) {
     if (replica.partition != kMetadataPartition) continue;
-    early_names = ReadTopicNames(replica, clock, store->reader());
+    early_names = ReadTopicNames(replica, clock, store->reader(), store->images());
   }
   shards->Open(store_state.replicas);
   controller::LocalReplicas local;
@@ -347,6 +349,7 @@ void Server::Node::StartThreads() {
   files_thread = std::make_unique<LoopThread>("files", &clock, &files_waker, [this] {
     if (clock.Now() < look_at_files_at) return look_at_files_at;
     health_watch->NoteLostFiles(store->LostFiles());
+    disk_use.Set(store->MeasureUse());
     return look_at_files_at = clock.Now() + kFilesPeriod;
   });
 }
@@ -415,7 +418,8 @@ NodeStats Server::Node::Stats() const {
   stats.disk_space = disk_space->space();
   stats.disk_room = disk_space->room();
   stats.disk_low_water_mark = disk_space->low_water_mark();
-  stats.stored_bytes = stored_bytes.Get();
+  stats.disk_use = disk_use.Get();
+  stats.format_level = controller->view().FormatLevel();
   stats.bugs = BugCount().load();
   stats.ready = health.ready();
   if (front != nullptr) {

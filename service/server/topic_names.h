@@ -12,6 +12,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
+#include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/recovery.h"
 
@@ -19,9 +20,10 @@ namespace quorum::server {
 
 using TopicNames = std::map<TopicId, std::string>;
 
-// Reads the names from the committed records of `catalog`, the replica of `__metadata`. Skips
-// records that cannot be read, because other code reports the damage. Takes half a second at most.
+// Reads the names from the image and the committed records of `catalog`, the replica of
+// `__metadata`. Skips records that cannot be read, because other code reports the damage. Takes
+// half a second at most.
 TopicNames ReadTopicNames(const storage::RecoveredReplica& catalog, const Clock& clock,
-                          storage::LogReader* reader);
+                          storage::LogReader* reader, storage::ImageStore* images);
 
 }  // namespace quorum::server

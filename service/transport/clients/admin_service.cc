@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
+#include "service/controller/topic_config.h"
 #include "service/transport/clients/await_catalog.h"
 #include "service/transport/clients/call_options.h"
 #include "service/transport/clients/catalog_change.h"
@@ -18,12 +20,18 @@
 #include "service/transport/clients/init_producer.h"
 #include "service/transport/clients/partition_lookup.h"
 #include "service/transport/clients/partition_read.h"
+#include "service/transport/clients/refill_replica.h"
+#include "service/transport/clients/trim_topic.h"
 
 namespace quorum::transport {
 namespace {
 
 constexpr int32_t kPageSizeDefault = 100;
 constexpr int32_t kPageSizeMax = 1000;
+// The controller checks the content of a change. These limits bound what is copied for it before.
+constexpr size_t kSettingsMax = 100;
+constexpr uint32_t kOriginsMax = 10'000;
+constexpr int kLostNodesMax = 1000;
 
 grpc::ServerUnaryReactor* Finish(grpc::ServerUnaryReactor* reactor, const grpc::Status& status) {
   reactor->Finish(status);
@@ -42,6 +50,8 @@ void EncodeTopic(const controller::TopicView& view, v1::TopicDescription* topic)
   topic->set_partition_count(static_cast<uint32_t>(view.partitions.size()));
   topic->set_replica_count(view.replica_count);
   topic->set_internal(view.internal);
+  const controller::TopicConfig config = controller::FormatTopicConfig(view.policy);
+  topic->mutable_config()->insert(config.begin(), config.end());
 }
 
 void EncodePartitions(const controller::TopicView& view, const LeaderHints& hints,
@@ -55,7 +65,77 @@ void EncodePartitions(const controller::TopicView& view, const LeaderHints& hint
     if (hint.leader.has_value()) partition->set_leader_id(hint.leader->id.value());
     if (hint.epoch > Epoch(0)) partition->set_leader_epoch(hint.epoch.value());
     for (const ReplicaKey& key : from.assignment) EncodeName(key, partition->add_replicas());
+    if (!from.origin.has_value()) continue;
+    v1::PartitionOrigin* origin = topic->add_origins();
+    origin->set_partition(index);
+    origin->set_offset(from.origin->offset.value());
+    origin->set_epoch(from.origin->epoch.value());
   }
+}
+
+CallError TooManySettings() {
+  return InvalidField("config", absl::StrCat("at most ", kSettingsMax, " settings"));
+}
+
+std::optional<CallError> DecodeCreation(const v1::CreateTopicRequest& request,
+                                        controller::TopicCreation* creation) {
+  creation->name = request.name();
+  if (request.has_partitions()) creation->partitions = request.partitions();
+  if (request.has_replicas()) creation->replicas = request.replicas();
+  if (request.has_replace_topic_id()) creation->replaces = TopicId(request.replace_topic_id());
+  if (request.config().size() > kSettingsMax) return TooManySettings();
+  for (const auto& [name, value] : request.config()) creation->config[name] = value;
+  if (request.origins().empty()) return std::nullopt;
+  if (creation->partitions > kOriginsMax) {
+    return InvalidField("partitions", absl::StrCat("at most ", kOriginsMax));
+  }
+  creation->origins.resize(creation->partitions);
+  for (const v1::PartitionOrigin& origin : request.origins()) {
+    if (!origin.has_partition() || origin.partition() >= creation->partitions ||
+        creation->origins[origin.partition()].has_value()) {
+      return InvalidField("origins", "each must name a partition of the topic, and none twice");
+    }
+    creation->origins[origin.partition()] =
+        OffsetAndEpoch{Offset(origin.offset()), Epoch(origin.epoch())};
+  }
+  return std::nullopt;
+}
+
+std::optional<CallError> DecodeAlteration(const v1::AlterTopicRequest& request,
+                                          controller::TopicAlteration* alteration) {
+  alteration->name = request.name();
+  if (request.has_topic_id()) alteration->id = TopicId(request.topic_id());
+  if (request.config().size() + static_cast<size_t>(request.remove_config_size()) > kSettingsMax) {
+    return TooManySettings();
+  }
+  for (const auto& [name, value] : request.config()) alteration->config[name] = value;
+  for (const std::string& name : request.remove_config()) {
+    if (request.config().contains(name)) {
+      return InvalidField("remove_config", absl::StrCat(name, " is also in config: name it once"));
+    }
+    alteration->config[name] = "";
+  }
+  return std::nullopt;
+}
+
+// True if this node's catalog has the settings of `altered`, or has not the topic at all.
+bool ShowsSettings(const controller::CatalogView& catalog, const v1::TopicDescription& altered) {
+  const auto view = catalog.FindTopic(TopicId(altered.topic_id()));
+  controller::TopicConfig config;
+  for (const auto& [name, value] : altered.config()) config[name] = value;
+  return view == nullptr || controller::FormatTopicConfig(view->policy) == config;
+}
+
+// As CheckTopics, for calls that must name each of their partitions.
+template <typename Request>
+std::optional<CallError> CheckNamedPartitions(const ClientParts& parts, const Request& request) {
+  if (std::optional<CallError> error = CheckTopics(parts, request)) return error;
+  for (const auto& topic : request.topics()) {
+    if (topic.partitions().empty()) {
+      return InvalidField("topics.partitions", "at least one is required");
+    }
+  }
+  return std::nullopt;
 }
 
 // The page token is the last name of the page before.
@@ -96,17 +176,18 @@ grpc::ServerUnaryReactor* AdminService::CreateTopic(grpc::CallbackServerContext*
                                                     v1::CreateTopicResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
   CallOptions options;
-  const std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
   controller::TopicCreation creation;
-  creation.name = request->name();
-  if (request->has_partitions()) creation.partitions = request->partitions();
-  if (request->has_replicas()) creation.replicas = request->replicas();
+  if (!error.has_value()) error = DecodeCreation(*request, &creation);
+  if (error.has_value()) return Finish(reactor, error->ToGrpc());
   creation.deadline = options.deadline;
   using Change = CatalogChange<v1::CreateTopicRequest, v1::CreateTopicResponse>;
   Change::Steps steps;
   steps.topic = request->name();
   steps.method = "/quorum.v1.AdminService/CreateTopic";
+  if (!creation.config.empty() || !creation.origins.empty() || creation.replaces.has_value()) {
+    steps.level = kLevelOfPoints;
+  }
   steps.ask = [this, creation](controller::ControllerDone done) {
     parts_.controller.CreateTopic(creation, std::move(done));
   };
@@ -151,6 +232,51 @@ grpc::ServerUnaryReactor* AdminService::DeleteTopic(grpc::CallbackServerContext*
   };
   steps.done = FinishWith(reactor, response);
   Change::Run(parts_, *request, options, std::move(steps));
+  return reactor;
+}
+
+grpc::ServerUnaryReactor* AdminService::AlterTopic(grpc::CallbackServerContext* context,
+                                                   const v1::AlterTopicRequest* request,
+                                                   v1::AlterTopicResponse* response) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  CallOptions options;
+  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
+  controller::TopicAlteration alteration;
+  if (!error.has_value()) error = DecodeAlteration(*request, &alteration);
+  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+  alteration.deadline = options.deadline;
+
+  using Change = CatalogChange<v1::AlterTopicRequest, v1::AlterTopicResponse>;
+  Change::Steps steps;
+  steps.method = "/quorum.v1.AdminService/AlterTopic";
+  steps.level = kLevelOfPoints;
+  steps.ask = [this, alteration](controller::ControllerDone done) {
+    parts_.controller.AlterTopic(alteration, std::move(done));
+  };
+  steps.topic = request->name();
+  steps.shown = [this](const v1::AlterTopicResponse& made) {
+    return ShowsSettings(parts_.catalog, made.topic());
+  };
+  steps.encode = [this](const controller::ControllerResult& result, v1::AlterTopicResponse* made) {
+    if (result.topic == nullptr) return;
+    EncodeTopic(*result.topic, made->mutable_topic());
+    EncodePartitions(*result.topic, parts_.hints, made->mutable_topic());
+  };
+  steps.done = FinishWith(reactor, response);
+  Change::Run(parts_, *request, options, std::move(steps));
+  return reactor;
+}
+
+grpc::ServerUnaryReactor* AdminService::TrimTopic(grpc::CallbackServerContext* context,
+                                                  const v1::TrimTopicRequest* request,
+                                                  v1::TrimTopicResponse* response) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  CallOptions options;
+  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
+  if (!error.has_value()) error = CheckNamedPartitions(parts_, *request);
+  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+  transport::TrimTopic(parts_, *request, options, response,
+                       [reactor] { reactor->Finish(grpc::Status::OK); });
   return reactor;
 }
 
@@ -237,11 +363,7 @@ grpc::ServerUnaryReactor* AdminService::ElectLeader(grpc::CallbackServerContext*
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
   CallOptions options;
   std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (!error.has_value()) error = CheckTopics(parts_, *request);
-  for (const v1::ElectLeaderRequest::Topic& asked : request->topics()) {
-    if (error.has_value() || !asked.partitions().empty()) continue;
-    error = InvalidField("topics.partitions", "at least one is required");
-  }
+  if (!error.has_value()) error = CheckNamedPartitions(parts_, *request);
   if (error.has_value()) return Finish(reactor, error->ToGrpc());
   // All entries are added to the response before the first one can be filled. Other threads fill
   // them, and a message must not grow meanwhile.
@@ -278,6 +400,52 @@ grpc::ServerUnaryReactor* AdminService::DescribeCluster(grpc::CallbackServerCont
   if (error.has_value()) return Finish(reactor, error->ToGrpc());
   transport::DescribeCluster(parts_, options.may_forward, options.deadline, response,
                              [reactor] { reactor->Finish(grpc::Status::OK); });
+  return reactor;
+}
+
+grpc::ServerUnaryReactor* AdminService::UpgradeCluster(grpc::CallbackServerContext* context,
+                                                       const v1::UpgradeClusterRequest* request,
+                                                       v1::UpgradeClusterResponse* response) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  CallOptions options;
+  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
+  if (!error.has_value() && request->without_node_ids_size() > kLostNodesMax) {
+    error = InvalidField("without_node_ids", absl::StrCat("at most ", kLostNodesMax, " nodes"));
+  }
+  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+  controller::ClusterUpgrade upgrade;
+  if (request->has_format_level()) upgrade.level = request->format_level();
+  for (const int32_t node : request->without_node_ids()) upgrade.without.emplace_back(node);
+  upgrade.deadline = options.deadline;
+
+  using Change = CatalogChange<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>;
+  Change::Steps steps;
+  steps.method = "/quorum.v1.AdminService/UpgradeCluster";
+  steps.level = kLevelOfPoints;
+  steps.ask = [this, upgrade](controller::ControllerDone done) {
+    parts_.controller.UpgradeCluster(upgrade, std::move(done));
+  };
+  steps.shown = [this](const v1::UpgradeClusterResponse& made) {
+    return parts_.catalog.FormatLevel() >= made.format_level();
+  };
+  steps.encode = [](const controller::ControllerResult& result, v1::UpgradeClusterResponse* made) {
+    made->set_format_level(result.format_level);
+    made->set_previous_format_level(result.previous_format_level);
+  };
+  steps.done = FinishWith(reactor, response);
+  Change::Run(parts_, *request, options, std::move(steps));
+  return reactor;
+}
+
+grpc::ServerUnaryReactor* AdminService::RefillReplica(grpc::CallbackServerContext* context,
+                                                      const v1::RefillReplicaRequest* request,
+                                                      v1::RefillReplicaResponse* /*response*/) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  CallOptions options;
+  const std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
+  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+  transport::RefillReplica(parts_, *request, options,
+                           [reactor](const grpc::Status& status) { reactor->Finish(status); });
   return reactor;
 }
 

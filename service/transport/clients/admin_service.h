@@ -22,6 +22,12 @@ class AdminService : public v1::AdminService::CallbackService {
   grpc::ServerUnaryReactor* DeleteTopic(grpc::CallbackServerContext* context,
                                         const v1::DeleteTopicRequest* request,
                                         v1::DeleteTopicResponse* response) override;
+  grpc::ServerUnaryReactor* AlterTopic(grpc::CallbackServerContext* context,
+                                       const v1::AlterTopicRequest* request,
+                                       v1::AlterTopicResponse* response) override;
+  grpc::ServerUnaryReactor* TrimTopic(grpc::CallbackServerContext* context,
+                                      const v1::TrimTopicRequest* request,
+                                      v1::TrimTopicResponse* response) override;
   grpc::ServerUnaryReactor* ListTopics(grpc::CallbackServerContext* context,
                                        const v1::ListTopicsRequest* request,
                                        v1::ListTopicsResponse* response) override;
@@ -46,6 +52,12 @@ class AdminService : public v1::AdminService::CallbackService {
   grpc::ServerUnaryReactor* DescribeCluster(grpc::CallbackServerContext* context,
                                             const v1::DescribeClusterRequest* request,
                                             v1::DescribeClusterResponse* response) override;
+  grpc::ServerUnaryReactor* UpgradeCluster(grpc::CallbackServerContext* context,
+                                           const v1::UpgradeClusterRequest* request,
+                                           v1::UpgradeClusterResponse* response) override;
+  grpc::ServerUnaryReactor* RefillReplica(grpc::CallbackServerContext* context,
+                                          const v1::RefillReplicaRequest* request,
+                                          v1::RefillReplicaResponse* response) override;
   grpc::ServerUnaryReactor* AllocateProducerIds(grpc::CallbackServerContext* context,
                                                 const v1::AllocateProducerIdsRequest* request,
                                                 v1::AllocateProducerIdsResponse* response) override;

@@ -27,6 +27,8 @@
 //   Append, AppendBatch   leader                with a producer stamp    waits (*)
 //   InitProducer (name)   leader                no                       waits (*)
 //   change of catalog     controller            only to allocate ids     waits (*)
+//   TrimTopic             leader                yes                      waits (*)
+//   RefillReplica         the named node        no                       fails at once
 //   ElectLeader           leader                yes                      fails at once
 //   ListOffsets,          leader, or any        yes                      fails at once
 //   DescribeQuorum          with stale_ok

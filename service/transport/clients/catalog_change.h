@@ -7,11 +7,15 @@
 
 #pragma once
 
+#include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "service/transport/clients/client_parts.h"
 #include "service/transport/clients/controller_error.h"
@@ -32,6 +36,9 @@ class CatalogChange : public RoutedCall {
     const char* method;
     // Making the change twice is harmless.
     bool may_repeat = false;
+    // The format level that the program of the controller must support. An older one would ignore
+    // the fields that it does not know, and make another change than the client has asked for.
+    uint32_t level = 0;
     // Asks this node's controller.
     std::function<void(controller::ControllerDone)> ask;
     // Returns whether this node's catalog shows the change. If empty, the call does not wait for
@@ -90,7 +97,21 @@ class CatalogChange : public RoutedCall {
                                                                        : AttemptResult::kRefused);
   }
 
-  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+  bool Understands(NodeId target) const {
+    if (parts_.catalog.FormatLevel() >= steps_.level) return true;
+    const std::vector<controller::NodeView> nodes = parts_.catalog.Nodes();
+    return std::any_of(nodes.begin(), nodes.end(), [&](const controller::NodeView& node) {
+      return node.key.id == target && node.format_level >= steps_.level;
+    });
+  }
+
+  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
+    if (!Understands(target)) {
+      const std::optional<ReplicaKey> leader = parts_.hints.Find(kMetadataPartition).leader;
+      const bool certain = parts_.catalog.CaughtUp() && leader.has_value() &&
+                           leader == KeyOfNode(parts_.catalog, target);
+      return certain ? Refuse(OlderController(target)) : Ended(AttemptResult::kNotSent);
+    }
     ForwardCall<Response>(
         parts_, channel, steps_.method, request_, options().deadline,
         [this, self = shared_from_this()](const grpc::Status& status, Response response) {

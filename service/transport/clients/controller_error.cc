@@ -25,6 +25,18 @@ CallError NotController(const controller::ControllerResult& result) {
   return error;
 }
 
+CallError UpgradeBlocked(const controller::ControllerResult& result) {
+  std::string nodes;
+  for (const NodeId node : result.blocking_nodes) {
+    absl::StrAppend(&nodes, nodes.empty() ? "" : ",", node.value());
+  }
+  return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                   WordsOf(result, absl::StrCat(
+                                       "the nodes ", nodes,
+                                       " do not support the next format level: update them first")))
+      .With("node_ids", nodes);
+}
+
 CallError TopicExists(const controller::ControllerResult& result, const std::string& topic) {
   CallError error(v1::ERROR_REASON_TOPIC_ALREADY_EXISTS,
                   WordsOf(result, absl::StrCat("there is already a topic ", topic)));
@@ -66,7 +78,15 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
     case ControllerError::kOutcomeUnknown:
       return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
                        WordsOf(result, "the change may have been made: read it back"));
+    case ControllerError::kLevelTooLow:
+      return CallError(
+          v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+          WordsOf(result,
+                  "the change needs a higher format level: run `quorumctl cluster upgrade`"));
+    case ControllerError::kUpgradeBlocked:
+      return UpgradeBlocked(result);
     case ControllerError::kNone:
+    case ControllerError::kUnsupportedLevel:
     case ControllerError::kFencedIncarnation:
     case ControllerError::kDuplicateRegistration:
     case ControllerError::kInconsistentLaneCount:
@@ -76,6 +96,14 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
                    WordsOf(result,
                            "the controller did not make the change, for a reason that this node "
                            "does not know: report it with the server's log"));
+}
+
+CallError OlderController(NodeId node) {
+  return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                   absl::StrCat("the controller, node ", node.value(),
+                                ", has registered a program that does not know this change: update "
+                                "all nodes, and run `quorumctl cluster upgrade`"))
+      .With("node_ids", node.value());
 }
 
 }  // namespace quorum::transport

@@ -25,6 +25,7 @@ void EncodeNode(const controller::NodeView& view, v1::DescribeClusterResponse::N
   }
   if (view.live.has_value()) node->set_live(*view.live);
   node->set_software_version(view.software_version);
+  node->set_format_level_max(view.format_level);
 }
 
 void DescribeHere(const ClientParts& parts, v1::DescribeClusterResponse* response) {
@@ -37,6 +38,7 @@ void DescribeHere(const ClientParts& parts, v1::DescribeClusterResponse* respons
     EncodeNode(view, response->add_nodes());
   }
   response->set_lane_count(parts.self.lane_count);
+  response->set_format_level(parts.catalog.FormatLevel());
   const controller::CatalogCounts counts = parts.catalog.Counts();
   response->set_topic_count(counts.topics);
   response->set_partition_count(counts.partitions);

@@ -8,6 +8,7 @@
 #include "service/raft/trace.h"
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/endpoint_codec.h"
+#include "service/transport/common/image_id_codec.h"
 
 namespace quorum::transport {
 namespace {
@@ -51,11 +52,16 @@ void EncodeRow(const raft::ReplicaDescription& row, const ClientParts& parts,
     state->set_role(ToRole(own.role));
   } else if (!row.voter) {
     state->set_role(v1::REPLICA_ROLE_OBSERVER);
-  } else if (row.log_end.has_value()) {
+  } else if (row.log_end.has_value() || row.loading.has_value()) {
     state->set_role(v1::REPLICA_ROLE_FOLLOWER);
   }
   if (row.log_end.has_value()) state->set_log_end_offset(row.log_end->value());
   if (row.high_watermark.has_value()) state->set_high_watermark(row.high_watermark->value());
+  if (row.loading.has_value()) {
+    state->mutable_loading_snapshot()->set_end_offset(row.loading->offset.value());
+    state->mutable_loading_snapshot()->set_epoch(row.loading->epoch.value());
+  }
+  state->set_refilling(row.refilling);
   const int64_t wall_ms = parts.clock.WallTimeMs();
   if (row.last_fetch.has_value()) {
     EncodeInstant(*row.last_fetch, own.now, wall_ms, state->mutable_last_fetch_time(),
@@ -77,9 +83,25 @@ void EncodeOwnView(const ClientParts& parts, const shard::PartitionDescription& 
     if (voter.key == parts.self.self) {
       state->set_role(ToRole(own.role));
       state->set_log_end_offset(own.log_end.value());
+      state->set_refilling(own.promised_end.has_value());
     } else if (voter.key == own.hint.leader) {
       state->set_role(v1::REPLICA_ROLE_LEADER);
     }
+  }
+}
+
+void EncodeStart(const shard::PartitionDescription& own,
+                 v1::DescribeQuorumResponse::Partition* answer) {
+  if (own.log_bytes.has_value()) answer->set_log_bytes(static_cast<int64_t>(*own.log_bytes));
+  answer->set_alarm(own.alarm);
+  answer->set_loading(own.loading);
+  answer->set_restoring(own.image.IsAwaited());
+  if (own.image == ImageId()) return;
+  EncodeImage(own.image, answer->mutable_image());
+  if (own.image.kind == ImageKind::kFold) answer->set_compaction_horizon(own.image.end.value());
+  // A replica that has just installed a snapshot may know a watermark below the end of its image.
+  if (own.high_watermark.has_value()) {
+    answer->set_image_distance(std::max<int64_t>(*own.high_watermark - own.image.end, 0));
   }
 }
 
@@ -117,6 +139,7 @@ bool DescribeQuorumTraits::Fill(const ClientParts& parts, const shard::Partition
   answer->set_log_end_offset(own.log_end.value());
   answer->set_epoch_committed(own.ready_leader);
   answer->set_stale(stale);
+  EncodeStart(own, answer);
   if (stale) {
     EncodeOwnView(parts, own, answer);
   } else {

@@ -2,11 +2,24 @@
 
 #include <algorithm>
 
+#include "quorum/v1/log.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "service/transport/common/unary_client.h"
 #include "service/transport/peers/registration_codec.h"
 
 namespace quorum::transport {
+namespace {
+
+std::optional<Offset> ConfirmedOffset(const v1::ListOffsetsResponse& response) {
+  if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return std::nullopt;
+  const v1::ListOffsetsResponse::Partition& answer = response.topics(0).partitions(0);
+  if (answer.has_error() || answer.stale() || !answer.has_latest_offset()) return std::nullopt;
+  const Offset latest(answer.latest_offset());
+  if (latest < Offset(0) || latest >= kOffsetLimit) return std::nullopt;
+  return latest;
+}
+
+}  // namespace
 
 void GrpcControllerLink::Register(
     const ReplicaKey& leader, const controller::BrokerRegistration& registration, Duration timeout,
@@ -32,6 +45,24 @@ void GrpcControllerLink::Register(
         } else {
           done(std::nullopt);
         }
+      });
+}
+
+void GrpcControllerLink::ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
+                                        std::function<void(std::optional<Offset>)> done) {
+  v1::ListOffsetsRequest request;
+  request.set_cluster_id(self_.cluster_id);
+  request.set_linearizable(true);
+  request.set_no_forward(true);
+  v1::ListOffsetsRequest::Topic* topic = request.add_topics();
+  topic->set_topic("__metadata");
+  topic->add_partitions(kMetadataPartition.index);
+  StartUnary<v1::ListOffsetsRequest, v1::ListOffsetsResponse>(
+      calls_, parts_.channels.Get(leader.id, ChannelUse::kControl),
+      "/quorum.v1.LogService/ListOffsets", std::move(request), timeout,
+      [done = std::move(done)](const grpc::Status& status,
+                               const v1::ListOffsetsResponse& response) {
+        done(status.ok() ? ConfirmedOffset(response) : std::nullopt);
       });
 }
 

@@ -38,6 +38,9 @@ class GrpcControllerLink : public controller::ControllerLink {
   void Register(const ReplicaKey& leader, const controller::BrokerRegistration& registration,
                 Duration timeout,
                 std::function<void(std::optional<controller::ControllerResult>)> done) override;
+  // Asks by a linearizable ListOffsets.
+  void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
+                      std::function<void(std::optional<Offset>)> done) override;
   void OnNode(const controller::NodeView& node) override;
   void OnRegistrationRefused(const std::string& reason) override {
     LOG(WARNING) << "the cluster refuses to register this node, which will ask again: " << reason;

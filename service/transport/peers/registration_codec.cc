@@ -21,6 +21,7 @@ constexpr std::pair<ControllerError, v1::ErrorCode> kCodes[] = {
     {ControllerError::kFencedIncarnation, v1::ERROR_CODE_FENCED_INCARNATION},
     {ControllerError::kDuplicateRegistration, v1::ERROR_CODE_DUPLICATE_BROKER_REGISTRATION},
     {ControllerError::kInconsistentLaneCount, v1::ERROR_CODE_INCONSISTENT_LANE_COUNT},
+    {ControllerError::kUnsupportedLevel, v1::ERROR_CODE_UNSUPPORTED_VERSION},
 };
 
 }  // namespace
@@ -46,6 +47,7 @@ v1::RegisterBrokerRequest EncodeRegistration(const controller::BrokerRegistratio
   }
   message.set_lane_count(registration.lane_count);
   message.set_software_version(registration.software_version);
+  message.set_format_level_max(registration.format_level);
   return message;
 }
 
@@ -61,6 +63,7 @@ controller::BrokerRegistration DecodeRegistration(const v1::RegisterBrokerReques
   }
   registration.lane_count = message.lane_count();
   registration.software_version = message.software_version();
+  registration.format_level = message.format_level_max();
   return registration;
 }
 

@@ -92,8 +92,10 @@ class FakeCatalog : public controller::CatalogView {
   std::vector<controller::NodeView> Nodes() const override { return nodes; }
   controller::CatalogCounts Counts() const override;
   bool CaughtUp() const override { return unread_.load() == 0; }
+  uint32_t FormatLevel() const override { return format_level; }
 
   std::vector<controller::NodeView> nodes;
+  std::atomic<uint32_t> format_level{1};
   // The name of a topic that ReadSlowly does not hide.
   std::string known;
 
@@ -113,6 +115,8 @@ class FakeController : public controller::ControllerApi {
   controller::ControllerResult result;
   std::vector<controller::TopicCreation> creations;
   std::vector<controller::TopicRemoval> removals;
+  std::vector<controller::TopicAlteration> alterations;
+  std::vector<controller::ClusterUpgrade> upgrades;
   std::vector<controller::BrokerRegistration> registrations;
 
   void CreateTopic(controller::TopicCreation creation, controller::ControllerDone done) override {
@@ -121,6 +125,16 @@ class FakeController : public controller::ControllerApi {
   }
   void DeleteTopic(controller::TopicRemoval removal, controller::ControllerDone done) override {
     removals.push_back(std::move(removal));
+    done(result);
+  }
+  void AlterTopic(controller::TopicAlteration alteration,
+                  controller::ControllerDone done) override {
+    alterations.push_back(std::move(alteration));
+    done(result);
+  }
+  void UpgradeCluster(controller::ClusterUpgrade upgrade,
+                      controller::ControllerDone done) override {
+    upgrades.push_back(std::move(upgrade));
     done(result);
   }
   void RegisterBroker(controller::BrokerRegistration registration,

@@ -6,6 +6,8 @@
 #include <variant>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "service/base/digest.h"
 #include "service/base/overloaded.h"
 #include "service/base/record_codec.h"
 #include "service/base/wire.h"
@@ -26,6 +28,44 @@ int64_t RandomPosition(Prng* prng) {
   return static_cast<int64_t>(prng->Below(prng->Chance(500'000) ? 1000 : uint64_t{1} << 62));
 }
 
+OffsetAndEpoch RandomPlace(Prng* prng) {
+  return {Offset(RandomPosition(prng)), Epoch(RandomPosition(prng))};
+}
+
+raft::PointDigest RandomDigest(Prng* prng) {
+  return {Offset(RandomPosition(prng) | 1), prng->Next()};
+}
+
+ImageId RandomImage(Prng* prng) {
+  return {static_cast<ImageKind>(1 + prng->Below(3)), Offset(RandomPosition(prng)),
+          static_cast<uint64_t>(RandomPosition(prng)), DigestOf(std::to_string(prng->Next()))};
+}
+
+std::ostream& operator<<(std::ostream& out, const raft::PointDigest& digest) {
+  return out << digest.point << "/" << digest.digest;
+}
+
+std::string PrintImage(const ImageId& image) {
+  return absl::StrCat(" image ", static_cast<int>(image.kind), " ", image.end.value(), " ",
+                      image.size, " ", image.digest.ToHex());
+}
+
+void PrintSnapshots(const shard::SnapshotBatch& batch, std::ostream& out) {
+  out << "snapshots " << batch.anonymous << " " << batch.max_bytes;
+  for (const shard::SnapshotEntry& entry : batch.entries) {
+    out << "\n" << entry.partition << " " << entry.position;
+    if (const auto* image = std::get_if<ImageId>(&entry.wanted)) out << PrintImage(*image);
+    if (const auto* start = std::get_if<OffsetAndEpoch>(&entry.wanted)) out << " start " << *start;
+  }
+}
+
+void PrintPieces(const shard::SnapshotAnswer& answer, std::ostream& out) {
+  for (const shard::SnapshotPiece& piece : answer.entries) {
+    out << piece.partition << " " << static_cast<int>(piece.error) << " " << piece.digest.ToHex()
+        << " " << piece.size << " " << piece.position << " " << piece.bytes << "\n";
+  }
+}
+
 shard::FetchEntry RandomFetchEntry(Prng* prng, PartitionId partition) {
   shard::FetchEntry entry;
   entry.partition = partition;
@@ -34,6 +74,10 @@ shard::FetchEntry RandomFetchEntry(Prng* prng, PartitionId partition) {
   entry.current_leader_epoch = Epoch(RandomPosition(prng));
   entry.fetch_offset = Offset(RandomPosition(prng));
   entry.last_fetched_epoch = Epoch(RandomPosition(prng));
+  if (prng->Chance(300'000)) entry.loading = RandomPlace(prng);
+  entry.refill = static_cast<raft::Refill>(prng->Below(4));
+  if (prng->Chance(300'000)) entry.report.log = RandomDigest(prng);
+  if (prng->Chance(300'000)) entry.report.image = RandomImage(prng);
   entry.known_high_watermark = static_cast<KnownHighWatermark>(prng->Below(3));
   if (entry.known_high_watermark == KnownHighWatermark::kKnown) {
     entry.high_watermark = Offset(RandomPosition(prng));
@@ -48,6 +92,7 @@ shard::FetchBatch RandomFetch(Prng* prng) {
     batch.session = shard::SessionRequestPlace{prng->Next(), prng->Next(), prng->Next(),
                                                static_cast<uint32_t>(prng->Next()),
                                                static_cast<shard::DiskRoom>(prng->Below(3))};
+    if (prng->Chance(500'000)) batch.session->wall_time_ms = RandomPosition(prng);
   }
   batch.max_wait = std::chrono::milliseconds(prng->Below(10'000));
   batch.max_bytes = prng->Below(10'000'000);
@@ -110,21 +155,26 @@ void PrintFetch(const shard::FetchBatch& batch, std::ostream& out) {
   if (batch.session.has_value()) {
     out << " session " << batch.session->session_id << " " << batch.session->request_number << " "
         << batch.session->newest_answer_seen << " " << batch.session->lane_count << " "
-        << static_cast<int>(batch.session->disk_room);
+        << static_cast<int>(batch.session->disk_room) << " "
+        << batch.session->wall_time_ms.value_or(-1);
   }
   for (const shard::FetchEntry& entry : batch.entries) {
     out << "\n"
         << entry.partition << " " << entry.withdraw << " " << entry.current_leader_epoch << " "
         << entry.fetch_offset << " " << entry.last_fetched_epoch << " "
         << static_cast<int>(entry.known_high_watermark) << " " << entry.high_watermark << " "
-        << entry.watermark_may_wait;
+        << entry.watermark_may_wait << " " << static_cast<int>(entry.refill);
+    if (entry.loading.has_value()) out << " loading " << *entry.loading;
+    if (entry.report.log.has_value()) out << " digest " << *entry.report.log;
+    if (entry.report.image.has_value()) out << PrintImage(*entry.report.image);
   }
 }
 
 void PrintFetchAnswer(const shard::FetchAnswer& answer, std::ostream& out) {
   if (answer.session.has_value()) {
     out << "session " << answer.session->session_id << " " << answer.session->answer_number << " "
-        << answer.session->request_number << " " << static_cast<int>(answer.session->error);
+        << answer.session->request_number << " " << static_cast<int>(answer.session->error) << " "
+        << answer.session->incomplete;
   }
   for (const shard::FetchAnswerEntry& entry : answer.entries) {
     out << "\n"
@@ -133,6 +183,9 @@ void PrintFetchAnswer(const shard::FetchAnswer& answer, std::ostream& out) {
     if (entry.high_watermark.has_value()) out << " watermark " << *entry.high_watermark;
     if (entry.committed.has_value()) out << " committed " << *entry.committed;
     if (entry.diverging.has_value()) out << " diverging " << *entry.diverging;
+    if (entry.snapshot.has_value()) out << " snapshot " << *entry.snapshot;
+    if (entry.leader_end.has_value()) out << " leader_end " << *entry.leader_end;
+    if (entry.majority_digest.has_value()) out << " majority_digest " << *entry.majority_digest;
     for (const RecordBatch& batch : entry.batches) {
       out << "\n  " << absl::BytesToHexString(batch.bytes());
     }
@@ -208,7 +261,8 @@ shard::FetchAnswer RandomFetchAnswer(Prng* prng) {
   shard::FetchAnswer answer;
   if (prng->Chance(700'000)) {
     answer.session = shard::SessionAnswerPlace{prng->Next(), prng->Next(), prng->Next(),
-                                               static_cast<shard::SessionError>(prng->Below(5))};
+                                               static_cast<shard::SessionError>(prng->Below(5)),
+                                               prng->Chance(500'000)};
   }
   for (uint64_t i = prng->Below(6); i > 0; --i) {
     shard::FetchAnswerEntry entry;
@@ -228,6 +282,11 @@ shard::FetchAnswer RandomFetchAnswer(Prng* prng) {
       entry.batches.push_back(MakeBatch(entry.partition, Offset(static_cast<int64_t>(10 * j)),
                                         prng->Below(prng->Chance(500'000) ? 100 : 10'000)));
     }
+    if (entry.batches.empty() && !entry.diverging.has_value() && prng->Chance(500'000)) {
+      entry.snapshot = RandomPlace(prng);
+    }
+    if (prng->Chance(200'000)) entry.leader_end = RandomPlace(prng);
+    if (prng->Chance(200'000)) entry.majority_digest = RandomDigest(prng);
     answer.entries.push_back(entry);
   }
   return answer;
@@ -257,6 +316,7 @@ std::string Print(const shard::LaneRequest& request) {
                    }
                  },
                  [&out](const shard::FetchBatch& batch) { PrintFetch(batch, out); },
+                 [&out](const shard::SnapshotBatch& batch) { PrintSnapshots(batch, out); },
              },
              request.body);
   return out.str();
@@ -273,6 +333,7 @@ std::string Print(const shard::LaneResponse& response) {
                    }
                  },
                  [&out](const shard::FetchAnswer& answer) { PrintFetchAnswer(answer, out); },
+                 [&out](const shard::SnapshotAnswer& answer) { PrintPieces(answer, out); },
                  [&out](const shard::RefusedRequest& refused) {
                    out << "refused " << static_cast<int>(refused.error);
                  },
