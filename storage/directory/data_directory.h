@@ -3,6 +3,7 @@
 //   lock          locked by the process that uses the directory
 //   acked_floor   acked_floor.h; acked_floor.new while it is being made
 //   db/           the database
+//   images/       image_folder.h
 //   reserve       disk_reserve.h
 //
 // Durability rests on two operations only: the sync of a file, and the sync of a directory after a

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "storage/directory/image_folder.h"
+#include "storage/images/image_recovery.h"
 
 namespace quorum::storage {
 namespace {
@@ -118,7 +120,11 @@ std::optional<StoreError> VerifyDirectory(const std::string& directory, const En
   FoundStore found;
   if (auto error = store->ReadNode(&found)) return error;
   if (auto error = store->CheckFloor(found)) return error;
-  return VerifyImage(store->database(), format, sink);
+  // The images come first, so that the line for the whole store is the last one.
+  const std::optional<StoreError> images =
+      VerifyImages(store->database(), ImageFolder(directory), format, sink);
+  if (auto error = VerifyImage(store->database(), format, sink)) return error;
+  return images;
 }
 
 }  // namespace quorum::storage

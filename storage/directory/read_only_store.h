@@ -67,7 +67,8 @@ class ReadOnlyStore {
   std::unique_ptr<Database> database_;
 };
 
-// Checks the floor, and every value and batch of the store. Prints lines as VerifyImage does.
+// Checks the floor, and every image, value and batch of the store. Prints lines as VerifyImages and
+// VerifyImage do.
 std::optional<StoreError> VerifyDirectory(const std::string& directory, const Engine& engine,
                                           DumpFormat format, const LineSink& sink);
 

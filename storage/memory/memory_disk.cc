@@ -12,6 +12,7 @@
 #include "storage/layout/key_codec.h"
 #include "storage/layout/read_batches.h"
 #include "storage/layout/starts_codec.h"
+#include "storage/memory/simulated_images.h"
 
 namespace quorum::storage {
 namespace {
@@ -52,6 +53,15 @@ void Apply(const WriteSet& set, MemoryImage* image) {
 }
 
 }  // namespace
+
+MemoryDisk::MemoryDisk(const Clock* clock)
+    : clock_(*clock),
+      images_(std::make_unique<SimulatedImages>(
+          &image_, this, [this](std::function<void()> task) { QueueRead(std::move(task)); })) {}
+
+MemoryDisk::~MemoryDisk() = default;
+
+ImageStore& MemoryDisk::images() { return images_->keeper(); }
 
 void MemoryDisk::SetObservers(std::function<void()> writes_pending,
                               std::function<void()> reads_pending) {
@@ -120,6 +130,9 @@ std::optional<StoreError> MemoryDisk::Recover(const ExpectedIdentity& expected,
     RaiseFloor(synced_number_);
   }
   page_cache_.clear();
+  const absl::StatusOr<WriteSet> deletions = images_->keeper().Open(&found.store);
+  if (!deletions.ok()) return ErrorOfStatus(deletions.status());
+  EncodeWriteSet(*deletions, &image_);
   starts_ = std::make_shared<KnownStarts>(std::move(found.starts));
   starts_->RaiseOwnWrite(synced_number_);
   *result = std::move(found.store);
@@ -138,8 +151,12 @@ void MemoryDisk::Submit(WriteSet set, std::function<void()> on_durable) {
 }
 
 void MemoryDisk::Read(const ReadRequest& request, std::function<void(ReadResult)> done) {
+  QueueRead([this, request, done = std::move(done)] { done(ReadBatches(image_, request)); });
+}
+
+void MemoryDisk::QueueRead(std::function<void()> read) {
   const bool was_empty = reads_.empty();
-  reads_.push_back(PendingRead{request, std::move(done)});
+  reads_.push_back(std::move(read));
   if (was_empty && reads_pending_) reads_pending_();
 }
 
@@ -168,11 +185,11 @@ bool MemoryDisk::CompleteWrites(size_t count) {
 bool MemoryDisk::CompleteReads(size_t count) {
   count = std::min(count, reads_.size());
   if (stuck_ || count == 0) return false;
-  std::vector<PendingRead> reads(
+  std::vector<std::function<void()>> reads(
       std::make_move_iterator(reads_.begin()),
       std::make_move_iterator(reads_.begin() + static_cast<int64_t>(count)));
   reads_.erase(reads_.begin(), reads_.begin() + static_cast<int64_t>(count));
-  for (const PendingRead& read : reads) read.done(ReadBatches(image_, read.request));
+  for (const std::function<void()>& read : reads) read();
   return true;
 }
 
@@ -191,6 +208,7 @@ void MemoryDisk::Crash(const CrashOutcome& outcome) {
   for (size_t i = synced; i < written; ++i) page_cache_.push_back(std::move(queue_[i].set));
   queue_.clear();
   reads_.clear();
+  images_->Crash();
   watchdog_.End();
 }
 
@@ -204,12 +222,17 @@ void MemoryDisk::PowerCut() {
   if (!ReadNodeRecords(image_, &found).has_value()) synced_number_ = found.synced_number;
 }
 
+MemoryDisk::Directory MemoryDisk::SaveDirectory() const {
+  return Directory{image_, floor_, images_->SyncedFiles()};
+}
+
 void MemoryDisk::RestoreDirectory(Directory directory) {
   CHECK(queue_.empty()) << "End the process first.";
   page_cache_.clear();
   platter_.reset();
   image_ = std::move(directory.database);
   floor_ = directory.floor;
+  images_->RestoreFiles(directory.image_files);
   fence_.reset();
   FoundStore found;
   CHECK(!ReadNodeRecords(image_, &found).has_value());
@@ -230,6 +253,7 @@ void MemoryDisk::ForgetReplicas() {
 
 void MemoryDisk::Wipe() {
   image_ = MemoryImage();
+  images_->RestoreFiles({});
   fence_.reset();
   platter_.reset();
   page_cache_.clear();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "service/base/check.h"
+#include "storage/directory/image_threads.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/write_encoder.h"
 #include "storage/rocksdb/rocks_engine.h"
@@ -85,11 +86,33 @@ std::optional<StoreError> RocksStore::Open(const StoreOptions& options,
                                                       opened->recovered_.starts);
   opened->reader_ =
       std::make_unique<LogReaderThreads>(opened->database_.get(), options.reader_threads);
+  if (auto error = opened->OpenImages(options)) return error;
   *store = std::move(opened);
   return std::nullopt;
 }
 
-RocksStore::~RocksStore() = default;
+std::optional<StoreError> RocksStore::OpenImages(const StoreOptions& options) {
+  images_ =
+      std::make_unique<ImageThreads>(directory_, options.images, database_.get(), writer_.get());
+  // Until the owner names a limit, images leave as much free as the reserve does.
+  KeepFreeOfImages(OpeningBytesMax(options.tuning) / 2);
+  absl::StatusOr<WriteSet> deletions = images_->keeper().Open(&recovered_);
+  if (!deletions.ok()) return ErrorOfStatus(deletions.status());
+  if (!deletions->writes.empty()) writer_->Submit(*std::move(deletions), nullptr);
+  return std::nullopt;
+}
+
+RocksStore::RocksStore() = default;
+
+RocksStore::~RocksStore() {
+  if (images_ != nullptr) images_->Stop();
+}
+
+ImageStore* RocksStore::images() { return &images_->keeper(); }
+
+uint64_t RocksStore::ImageBytes() const { return images_->keeper().bytes(); }
+
+void RocksStore::KeepFreeOfImages(uint64_t bytes) { images_->folder().KeepFree(bytes); }
 
 std::optional<DiskSpace> RocksStore::WatchDisk() {
   reserve_->Restore();

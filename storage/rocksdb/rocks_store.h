@@ -93,6 +93,7 @@ class RocksStore {
 
  private:
   RocksStore();
+  std::optional<StoreError> OpenImages(const StoreOptions& options);
 
   std::string directory_;
   RecoveredStore recovered_;
