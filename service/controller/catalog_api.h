@@ -92,6 +92,8 @@ class CatalogView {
   virtual std::vector<NodeView> Nodes() const = 0;
 
   virtual CatalogCounts Counts() const = 0;
+  // This copy shows all records of `__metadata` below this offset. Control records count.
+  virtual Offset Position() const = 0;
 
   // False until this copy holds everything that was committed when this process started. Until then
   // it may lack topics that exist, so nobody may be told that there is no such topic. False

@@ -89,6 +89,7 @@ class FakeCatalog : public controller::CatalogView {
   std::shared_ptr<const controller::TopicView> FindTopic(TopicId id) const override;
   std::vector<std::shared_ptr<const controller::TopicView>> ListTopics(const std::string& after,
                                                                        size_t count) const override;
+  Offset Position() const override { return Offset(position.load()); }
   std::vector<controller::NodeView> Nodes() const override { return nodes; }
   controller::CatalogCounts Counts() const override;
   bool CaughtUp() const override { return unread_.load() == 0; }
@@ -98,6 +99,7 @@ class FakeCatalog : public controller::CatalogView {
   std::atomic<uint32_t> format_level{1};
   // The name of a topic that ReadSlowly does not hide.
   std::string known;
+  std::atomic<int64_t> position{0};
 
  private:
   mutable Mutex mutex_;
