@@ -81,6 +81,14 @@ void Appends::OnCall(AppendCall call, Steps& steps) {
   }
   const HostedReplica& hosted = *replicas_.Find(call.partition);
   const raft::Token token = Await(call.partition, bytes, call.deadline, std::move(call.done));
+  if (Leads(hosted.replica) && IsRestoring(hosted)) {
+    // A new leader may not know yet that the restore is committed.
+    const bool certain = hosted.points().Newest()->adopted.image.IsAwaited();
+    AppendResult result = Refused(certain ? raft::RaftError::kNone : raft::RaftError::kThrottled);
+    if (certain) result.refusal = AppendRefusal::kRestoring;
+    Settle(hosted, token, std::move(result));
+    return;
+  }
   // The batch is judged before the disk is asked for room, so that the retry of a batch in the log
   // succeeds even if the disk is full.
   std::optional<Judged> judged = Judge(hosted, call);
@@ -238,7 +246,8 @@ Appends::Judged Appends::Duplicate(const HostedReplica& hosted, const ProducerVe
   Judged judged = JudgedAt(hosted, verdict.rests_on);
   judged.if_committed.outcome = AppendResult::Outcome::kCommitted;
   judged.if_committed.base_offset = verdict.base_offset;
-  judged.if_committed.epoch = hosted.replica.log().epochs().EpochAt(verdict.base_offset);
+  judged.if_committed.epoch =
+      hosted.points().EpochOfBatch(verdict.base_offset, hosted.replica.log().epochs());
   judged.if_committed.duplicate = true;
   judged.if_lost.outcome = AppendResult::Outcome::kUnknown;
   if (Planted(Plant::kDuplicateIsToldBeforeCommit)) judged.rests_on = Offset(0);
@@ -297,6 +306,7 @@ void Appends::Add(const HostedReplica& hosted, Judged judged) {
 // Whether the judgement can no longer change, and was true when the call came in.
 bool Appends::IsCertain(const HostedReplica& hosted, Judged* judged) const {
   if (judged->rests_on > hosted.replica.committed()) return false;
+  if (judged->round.has_value()) FollowVoterChange(sessions_, hosted, &*judged->round);
   if (judged->round.has_value() &&
       IsProven(sessions_, context_.config.self, hosted, *judged->round)) {
     judged->round.reset();

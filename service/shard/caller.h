@@ -24,6 +24,8 @@ inline Caller CallerOf(PartitionId partition) {
 // The caller behind a peer request. A Fetch of a reader that is no replica counts as a client's
 // call.
 inline Caller CallerOf(const LaneRequest& request) {
+  const SnapshotBatch* pieces = std::get_if<SnapshotBatch>(&request.body);
+  if (pieces != nullptr && pieces->anonymous) return Caller::kClient;
   const FetchBatch* fetch = std::get_if<FetchBatch>(&request.body);
   return fetch != nullptr && fetch->anonymous ? Caller::kClient : Caller::kPeer;
 }

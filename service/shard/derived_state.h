@@ -1,12 +1,17 @@
 // DerivedState: everything that a replica computes from the batches of its log, outside of the
-// core. At present these are the states of the producers. Snapshots will add further members.
+// core: the states of the producers, and those at the points.
 //
 // Thread: a plain value.
 
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
+
 #include "service/base/ids.h"
-#include "service/base/record_batch.h"
+#include "service/base/log_start.h"
+#include "service/base/producer.h"
+#include "service/shard/log_points.h"
 #include "service/shard/producer_limits.h"
 #include "service/shard/producer_states.h"
 #include "storage/api/recovery.h"
@@ -16,19 +21,23 @@ namespace quorum::shard {
 
 class DerivedState {
  public:
-  // The state of an empty log.
-  explicit DerivedState(const ProducerLimits& limits) : producers_(limits) {}
+  // The state of an empty log above `start`.
+  explicit DerivedState(const ProducerLimits& limits, size_t points_max = kPointsMax,
+                        const LogStart& start = {});
+
   // The state of a log that was read from the disk. A damaged log gets the state of an empty one.
   // Its replica is quarantined, so nobody uses that state.
-  static DerivedState Recover(const ProducerLimits& limits,
+  static DerivedState Recover(const ProducerLimits& limits, size_t points_max,
                               const storage::RecoveredReplica& recovered);
 
   // Notes a batch that was appended at the log end.
-  void Note(const BatchHeader& batch) { producers_.Note(batch); }
+  void Note(const BatchHeader& batch, const LogIndexes& indexes);
   // Undoes the changes of all batches that a truncation to `end` has removed.
-  void TruncateTo(Offset end) { producers_.TruncateTo(end); }
+  void TruncateTo(Offset end);
   // Notes that everything below `end` is committed and synced, so it will never be truncated.
-  void Commit(Offset end) { producers_.Commit(end); }
+  void Commit(Offset end);
+  void MoveStart(const LogStart& start) { points_.MoveStart(start); }
+
   // Adds the changes of the committed state since the last call to `writes`. Returns the offset up
   // to which the stored state will then reach.
   Offset TakeUnwritten(PartitionId partition, storage::WriteSet* writes);
@@ -36,11 +45,13 @@ class DerivedState {
   // The offset up to which the state is committed.
   Offset committed() const { return producers_.committed(); }
   const ProducerStates& producers() const { return producers_; }
+  const LogPoints& points() const { return points_; }
+  // The bytes of the log above a point; of the whole log for null.
+  uint64_t BytesAbove(const PointState* point) const;
 
  private:
-  explicit DerivedState(ProducerStates producers);
-
   ProducerStates producers_;
+  LogPoints points_;
 };
 
 }  // namespace quorum::shard

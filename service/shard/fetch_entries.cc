@@ -18,6 +18,9 @@ raft::FetchRequest MakeFetchRequest(const Envelope& envelope, const FetchEntry& 
   request.high_watermark = entry.high_watermark;
   request.watermark_may_wait = entry.watermark_may_wait;
   request.may_wait = may_wait;
+  request.loading = entry.loading;
+  request.refill = entry.refill;
+  request.report = entry.report;
   return request;
 }
 
@@ -28,6 +31,10 @@ FetchAnswerEntry MakeAnswerEntry(PartitionId partition, const raft::ReplyFetch& 
   entry.high_watermark = reply.high_watermark;
   entry.committed = reply.committed;
   entry.log_start = reply.log_start;
+  entry.leader_end = reply.leader_end;
+  if (const auto* offer = std::get_if<raft::FetchedSnapshot>(&reply.payload)) {
+    entry.snapshot = offer->start;
+  }
   if (const auto* diverging = std::get_if<raft::FetchedDivergence>(&reply.payload)) {
     entry.diverging = diverging->point;
   }

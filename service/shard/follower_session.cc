@@ -50,6 +50,14 @@ void FollowerSession::HurryWatermark(PartitionId partition) {
   to_name_.insert(partition);
 }
 
+void FollowerSession::Report(PartitionId partition, const raft::ReplicaReport& report) {
+  const auto found = entries_.find(partition);
+  // Otherwise the replica sends a new Fetch soon, which has the report.
+  if (found == entries_.end() || !found->second.waiting || !found->second.vouched) return;
+  found->second.position.report = report;
+  to_name_.insert(partition);
+}
+
 bool FollowerSession::HasWork() const {
   if (in_flight_ >= kRequestsOutMax) return false;
   if (!to_name_.empty() || !to_withdraw_.empty() || asks_) return true;
@@ -59,7 +67,7 @@ bool FollowerSession::HasWork() const {
                      [](const auto& entry) { return entry.second.waiting; });
 }
 
-std::optional<FetchBatch> FollowerSession::NextRequest() {
+std::optional<FetchBatch> FollowerSession::NextRequest(MonoTime now) {
   if (!HasWork()) return std::nullopt;
   if (session_id_ == 0) {
     if (to_name_.empty()) return std::nullopt;
@@ -71,7 +79,10 @@ std::optional<FetchBatch> FollowerSession::NextRequest() {
     Entry& entry = entries_.at(*to_name_.begin());
     // If the partition is only named again at its old position (HurryWatermark), the answer to the
     // first naming counts too.
-    if (entry.named_in == 0) entry.named_in = last_request_;
+    if (entry.named_in == 0) {
+      entry.named_in = last_request_;
+      entry.named_at = now;
+    }
     batch.entries.push_back(entry.position);
     // The new position replaces the old claim, so no withdrawal is needed.
     to_withdraw_.erase(*to_name_.begin());
@@ -88,6 +99,7 @@ std::optional<FetchBatch> FollowerSession::NextRequest() {
   to_withdraw_.clear();
   asks_ = false;
   ++in_flight_;
+  sent_at_[last_request_] = now;
   return batch;
 }
 
@@ -145,6 +157,10 @@ void FollowerSession::Deliver(const FetchAnswer& answer, MonoTime now,
   for (const FetchAnswerEntry& entry : answer.entries) {
     DeliverEntry(entry, request_number, deliveries);
   }
+  const auto sent = sent_at_.extract(request_number);
+  if (sent.empty() || answer.session->incomplete || request_number < complete_request_) return;
+  complete_request_ = request_number;
+  complete_at_ = sent.mapped();
 }
 
 void FollowerSession::DeliverEntry(const FetchAnswerEntry& answered, uint64_t request_number,
@@ -157,7 +173,8 @@ void FollowerSession::DeliverEntry(const FetchAnswerEntry& answered, uint64_t re
   if (IsWithdrawal(answered)) return;
   entry.waiting = false;
   if (answered.has_epoch) {
-    deliveries->push_back(Delivery{answered.partition, entry.correlation, answered});
+    deliveries->push_back(Delivery{answered.partition, entry.correlation, answered,
+                                   std::max(entry.named_at, complete_at_)});
   } else {
     deliveries->push_back(Delivery{answered.partition, entry.correlation, std::nullopt});
   }
@@ -173,6 +190,8 @@ std::vector<FollowerSession::Delivery> FollowerSession::End() {
   to_name_.clear();
   to_withdraw_.clear();
   early_answers_.clear();
+  sent_at_.clear();
+  complete_request_ = 0;
   session_id_ = 0;
   last_request_ = 0;
   last_answer_ = 0;
@@ -193,6 +212,15 @@ std::optional<MonoTime> FollowerSession::LastSeen(PartitionId partition,
   }
   if (entry.named_in == 0 || entry.named_in > answered_request_) return std::nullopt;
   return answered_at_;
+}
+
+std::optional<MonoTime> FollowerSession::ConfirmedAt(PartitionId partition,
+                                                     uint64_t incarnation) const {
+  if (!LastSeen(partition, incarnation).has_value()) return std::nullopt;
+  const Entry& entry = entries_.at(partition);
+  const bool asks = entry.position.known_high_watermark == raft::KnownHighWatermark::kKnown;
+  if (!asks || entry.named_in > complete_request_) return std::nullopt;
+  return complete_at_;
 }
 
 }  // namespace quorum::shard

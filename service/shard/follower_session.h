@@ -44,6 +44,8 @@ class FollowerSession {
     raft::Correlation correlation;
     // Absent if the Fetch has failed.
     std::optional<FetchAnswerEntry> answer;
+    // The leader has made the answer after this time.
+    MonoTime answered_after = {};
   };
 
   // All sessions of the shard share `next_session_id`, so that each new session of this process
@@ -62,6 +64,8 @@ class FollowerSession {
   // waiting Fetch allows the leader to tell a new watermark later, the partition is named again at
   // the same position, without that permission.
   void HurryWatermark(PartitionId partition);
+  // Names a waiting Fetch again at the same position, with a new report.
+  void Report(PartitionId partition, const raft::ReplicaReport& report);
 
   // A leader without news may be silent for long. Ask makes the session send one more request, even
   // if nothing has changed. The leader then answers the one that waits, which shows that it is
@@ -74,7 +78,7 @@ class FollowerSession {
 
   // Returns the next request, if one is due and fewer than two are outstanding. The caller must
   // send it, and must pass the result to OnAnswer with the request's place in the session.
-  std::optional<FetchBatch> NextRequest();
+  std::optional<FetchBatch> NextRequest(MonoTime now = {});
 
   // Takes the answer to the request at `place`. `response` is absent if the request has failed.
   std::vector<Delivery> OnAnswer(const SessionRequestPlace& place,
@@ -86,6 +90,9 @@ class FollowerSession {
   // incarnation of the replica waits, or if its request was not answered yet.
   std::optional<MonoTime> LastSeen(PartitionId partition, uint64_t incarnation) const;
 
+  // When the newest request was sent whose answer has shown that the leader has no news for the
+  // partition. Absent if there is none.
+  std::optional<MonoTime> ConfirmedAt(PartitionId partition, uint64_t incarnation) const;
   // The incarnation of the leader's process. Absent until an answer has named it.
   const std::optional<Incarnation>& leader_incarnation() const { return leader_incarnation_; }
   bool open() const { return session_id_ != 0; }
@@ -105,6 +112,7 @@ class FollowerSession {
     bool vouched = true;
     // The number of the request that has named this entry first; 0 if none has yet.
     uint64_t named_in = 0;
+    MonoTime named_at = {};
   };
 
   bool HasWork() const;
@@ -135,6 +143,11 @@ class FollowerSession {
   // The newest request that was answered.
   uint64_t answered_request_ = 0;
   MonoTime answered_at_;
+  // When the requests without an answer were sent, by number.
+  std::map<uint64_t, MonoTime> sent_at_;
+  // The newest request whose answer carried all news of the leader, and when it was sent.
+  uint64_t complete_request_ = 0;
+  MonoTime complete_at_ = MonoTime::min();
 };
 
 }  // namespace quorum::shard

@@ -16,12 +16,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/cleanup_policy.h"
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
 #include "service/shard/client_calls.h"
 #include "service/shard/derived_state.h"
+#include "service/shard/log_points.h"
 
 namespace quorum::shard {
 
@@ -32,6 +34,8 @@ struct KeptLog {
   DerivedState derived;
   // The number of the newest write that contains a part of the log; 0 if there is none.
   uint64_t write = 0;
+  // The same for the start of the log.
+  uint64_t start_write = 0;
   // No batch of the log has a later timestamp.
   int64_t last_timestamp_ms = 0;
   // The high watermark that was stored last.
@@ -44,6 +48,12 @@ struct KeptLog {
   MonoTime bound_due = kNever;
 };
 
+// The leader had this watermark at some moment after `at`.
+struct NamedWatermark {
+  Offset watermark;
+  MonoTime at;
+};
+
 struct HostedReplica {
   HostedReplica(PartitionId partition, Lane partition_lane, uint64_t replica_life,
                 raft::Replica opened, Prng random, DerivedState derived)
@@ -53,6 +63,8 @@ struct HostedReplica {
         replica(std::move(opened)),
         prng(random),
         log(std::move(derived)) {}
+
+  const LogPoints& points() const { return log.derived.points(); }
 
   const PartitionId id;
   const Lane lane;
@@ -70,6 +82,19 @@ struct HostedReplica {
   // How the disk described the damage for which the replica was quarantined, with the name of the
   // file. Empty if there is no damage.
   std::string damage;
+  // See storage::RecoveredReplica.
+  bool election_damaged = false;
+  // The leader has allowed a refill. The replica is replaced at the end of the round.
+  std::optional<ElectionState> refill_with;
+  // From the last PolicyCall.
+  CleanupPolicy policy;
+  Offset fold_below;
+  // Goes into each Fetch of the replica.
+  raft::ReplicaReport report;
+  // Readers see all that was committed at `confirmed_at`. `unreached` is a newer watermark that
+  // they do not see yet.
+  std::optional<MonoTime> confirmed_at;
+  std::optional<NamedWatermark> unreached;
 
   // Changed by LogKeeper.
   KeptLog log;
@@ -127,6 +152,20 @@ inline std::optional<std::string> WhyQuarantined(const HostedReplica& hosted) {
   const std::optional<std::string>& reason = hosted.replica.quarantine();
   if (!reason.has_value() || hosted.damage.empty()) return reason;
   return absl::StrCat(*reason, ": ", hosted.damage);
+}
+
+// See ReadResult::loading.
+inline bool IsLoading(const HostedReplica& hosted) {
+  const ImageId& image = hosted.points().start().image;
+  return hosted.replica.loading().has_value() ||
+         hosted.replica.election().promised_end.has_value() || image.IsAwaited() ||
+         image.end > hosted.replica.exposed();
+}
+
+// Whether the partition still waits for the records of a restore.
+inline bool IsRestoring(const HostedReplica& hosted) {
+  const PointState* point = hosted.points().NewestCommitted();
+  return point != nullptr && point->adopted.image.IsAwaited();
 }
 
 }  // namespace quorum::shard

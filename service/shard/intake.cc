@@ -85,6 +85,7 @@ void Router::OnPeerRequest(PeerItem item) {
           [&](const BeginBatch& batch) { OnBatch(envelope, batch.entries, std::move(item.reply)); },
           [&](const EndBatch& batch) { OnBatch(envelope, batch.entries, std::move(item.reply)); },
           [&](FetchBatch& batch) { OnFetch(envelope, std::move(batch), std::move(item.reply)); },
+          [&](const SnapshotBatch& batch) { pieces_.OnRequest(batch, std::move(item.reply)); },
       },
       item.request.body);
 }
@@ -93,7 +94,7 @@ void Router::OnPeerRequest(PeerItem item) {
 // false if it counts.
 bool Router::RefuseStart(const PeerItem& item) {
   const FetchBatch* fetch = std::get_if<FetchBatch>(&item.request.body);
-  if (fetch != nullptr && fetch->anonymous) return false;
+  if (CallerOf(item.request) == Caller::kClient) return false;
   const bool in_session = fetch != nullptr && fetch->session.has_value();
   // Fetches refuses a session whose follower does not name its start.
   if (in_session && !item.request.envelope.from.incarnation.has_value()) return false;
@@ -186,6 +187,16 @@ void Router::OnCall(ShardCall call) {
           [&](ShutdownCall& c) { OnShutdown(std::move(c)); },
           [&](ResignAllCall&) { OnResignAll(); },
           [&](DiskRoomCall& c) { OnDiskRoom(c); },
+          [&](ReadImageCall& c) { pieces_.OnCall(std::move(c)); },
+          [&](TrimCall& c) { start_calls_.OnCall(std::move(c)); },
+          [&](UploadCall& c) { start_calls_.OnCall(std::move(c)); },
+          [&](ForgetCall& c) {
+            if (replicas_.Find(c.partition) != nullptr) return;
+            writer_.Add(storage::ForgetReplica{c.partition});
+          },
+          [&](PolicyCall& c) { OnPolicy(c); },
+          [&](CatalogViewCall& c) { OnCatalogView(c); },
+          [&](RefillCall& c) { refills_.OnCall(c); },
       },
       call);
 }
@@ -237,6 +248,14 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.voters = replica.voters().Latest();
   description.first_voters = replica.voters().First();
   description.quarantine = WhyQuarantined(hosted);
+  description.image = hosted.points().start().image;
+  description.loading = IsLoading(hosted);
+  description.as_of = follower_sessions_.AsOf(hosted);
+  if (hosted.points().Newest() != nullptr) {
+    description.log_bytes = hosted.log.derived.BytesAbove(hosted.points().start().state.get());
+  }
+  description.promised_end = replica.election().promised_end;
+  description.alarm = agenda_.Alarms(hosted.id);
   description.replicas = replica.Describe(context_.now);
   for (raft::ReplicaDescription& row : description.replicas) {
     leader_sessions_.Complete(hosted, &row);

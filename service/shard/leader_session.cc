@@ -65,6 +65,7 @@ std::optional<LeaderSession::Released> LeaderSession::Execute(const FetchBatch& 
   executed_at_ = now;
   newest_answer_seen_ = std::max(newest_answer_seen_, batch.session->newest_answer_seen);
   disk_room_ = batch.session->disk_room;
+  wall_time_ms_ = batch.session->wall_time_ms;
   if (disk_room_ != DiskRoom::kNone) bytes_without_room_ = 0;
   parked_ = Parked{executed_request_, batch.max_bytes, deadline, std::move(reply)};
   return released;
@@ -120,6 +121,12 @@ void LeaderSession::Withdraw(PartitionId partition) {
       partition, Ready{ErrorEntry(partition, raft::RaftError::kNotLeaderOrFollower), std::nullopt});
 }
 
+void LeaderSession::NoteTrim(PartitionId partition, Offset start) {
+  const auto ready = ready_.find(partition);
+  if (ready == ready_.end() || !ready->second.range.has_value()) return;
+  if (ready->second.range->from < start) Withdraw(partition);
+}
+
 std::optional<LeaderSession::Released> LeaderSession::Flush(MonoTime now,
                                                             const ReadCache& read_cache) {
   if (!parked_.has_value()) return std::nullopt;
@@ -134,6 +141,7 @@ LeaderSession::Released LeaderSession::AnswerParked(std::vector<FetchAnswerEntry
   released.answer.entries = std::move(entries);
   released.answer.session =
       SessionAnswerPlace{session_id_, ++last_answer_, parked_->request_number, SessionError::kNone};
+  released.answer.session->incomplete = !ready_.empty() || !from_disk_.empty();
   parked_.reset();
   hurried_ = false;
   return released;

@@ -126,6 +126,9 @@ class LeaderSession {
   bool Awaits(PartitionId partition, raft::Token token) const;
   // Withdraws the partition, because the replica has left its role or epoch.
   void Withdraw(PartitionId partition);
+  // Makes the follower ask again if its ready records lie below the new start. A follower without
+  // room would otherwise wait for them, and never get the snapshot that frees its disk.
+  void NoteTrim(PartitionId partition, Offset start);
 
   // Answers the waiting request, if an answer of a replica is ready or if the request has waited
   // long enough. Call TakeUncached afterwards.
@@ -143,6 +146,8 @@ class LeaderSession {
 
   // The room on the follower's disk, as its newest request says.
   DiskRoom disk_room() const { return disk_room_; }
+  // The follower's clock, as the request of executed_at() has named it.
+  std::optional<int64_t> wall_time_ms() const { return wall_time_ms_; }
 
   // The number of the newest answer that was sent; 0 if there is none.
   uint64_t last_answer() const { return last_answer_; }
@@ -226,6 +231,7 @@ class LeaderSession {
   // The newest answer that an executed request has named.
   uint64_t newest_answer_seen_ = 0;
   DiskRoom disk_room_ = DiskRoom::kPlenty;
+  std::optional<int64_t> wall_time_ms_;
   // Bytes of records that were sent since the follower has reported a full disk, those of the
   // catalog not counted.
   size_t bytes_without_room_ = 0;

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/format_level.h"
 #include "service/raft/on_resign.h"
 #include "service/shard/router.h"
 
@@ -31,17 +32,22 @@ void Router::OpenRecovered(const storage::RecoveredReplica& recovered) {
   raft::RecoveredState state;
   state.election = recovered.election;
   state.log_start = recovered.log_start;
+  state.start_epoch = recovered.start.point().epoch;
   state.log_end = recovered.log_end;
   state.leader_epochs = recovered.leader_epochs;
   state.voters = recovered.voters;
   state.high_watermark_bound = recovered.high_watermark_bound;
   if (recovered.damage.has_value()) state.damage = "what the disk holds of it is damaged";
-  HostedReplica& hosted = Open(recovered.partition, std::move(state),
-                               DerivedState::Recover(context_.config.producers, recovered));
+  HostedReplica& hosted =
+      Open(recovered.partition, std::move(state),
+           DerivedState::Recover(context_.config.producers, context_.config.snapshots.points_max,
+                                 recovered));
   hosted.log.last_timestamp_ms = recovered.last_timestamp_ms;
   hosted.log.noted_bound = recovered.high_watermark_bound;
   hosted.log.noted_derived = recovered.producers.summary.offset;
   hosted.damage = recovered.damage.value_or("");
+  hosted.election_damaged = recovered.election_damaged;
+  shelf_.Recover(hosted.id, recovered.images);
   Start(hosted);
 }
 
@@ -62,8 +68,15 @@ void Router::OnBirth(BirthCall call) {
         call.position, voters, context_.config.raft.election_backoff_max, prng_);
   }
   state.voters = VoterSetHistory(std::move(call.initial_voters));
+  if (call.origin.has_value()) {
+    state.log_start = state.log_end = call.origin->offset;
+    state.start_epoch = call.origin->epoch;
+  }
   HostedReplica& hosted =
-      Open(call.partition, std::move(state), DerivedState(context_.config.producers));
+      Open(call.partition, std::move(state),
+           DerivedState(context_.config.producers, context_.config.snapshots.points_max));
+  hosted.policy = call.policy;
+  if (call.origin.has_value()) log_.Replace(hosted, OriginStart(*call.origin));
   Start(hosted);
   Step(hosted, raft::DiscoveryPeers{std::move(call.discovery_peers)});
   if (context_.shutting_down) Step(hosted, raft::ShutdownRequested{});
@@ -78,19 +91,57 @@ void Router::OnBury(BuryCall call) {
                [done = std::move(call.done)] { done(std::nullopt); });
     return;
   }
-  // The replica must wake before the sessions forget it (replica_timers.h).
-  timers_.Wake(*hosted);
-  links_.Withdraw(*hosted);
-  leader_sessions_.Withdraw(*hosted);
-  FailWaiting(call.partition);
-  const ElectionState election = hosted->replica.election();
-  timers_.Arm(*hosted, kNever);
-  log_.Forget(*hosted);
-  replicas_.Remove(call.partition);
-  context_.seams.observer.OnReplicas(replicas_.size());
+  // The same directory may get the partition again, and must then defend what it has acknowledged.
+  // An older program could not read that promise.
+  ElectionState election = hosted->replica.election();
+  if (writer_.format_level() >= kLevelOfPoints) {
+    election = hosted->replica.ElectionWithPromise();
+    if (!hosted->election_damaged) writer_.Add(storage::PutElectionState{call.partition, election});
+  }
+  Close(*hosted);
+  shelf_.Clear(call.partition);
   writer_.AddExact(storage::BuryReplica{call.partition});
   AfterWrite(writer_.number(), call.partition,
              [done = std::move(call.done), election] { done(election); });
+}
+
+void Router::Close(HostedReplica& hosted) {
+  const PartitionId id = hosted.id;
+  // The replica must wake before the sessions forget it (replica_timers.h).
+  timers_.Wake(hosted);
+  links_.Withdraw(hosted);
+  leader_sessions_.Withdraw(hosted);
+  FailWaiting(id);
+  start_calls_.Forget(id);
+  cleaner_.Forget(id);
+  trimmer_.Forget(id);
+  downloads_.Forget(id);
+  refills_.Forget(id);
+  agenda_.EndAlarms(id);
+  timers_.Arm(hosted, kNever);
+  log_.Forget(hosted);
+  replicas_.Remove(id);
+  context_.seams.observer.OnReplicas(replicas_.size());
+}
+
+// The images stay. Each is checked against its own checksums, and the leader's snapshot may name it
+// again.
+void Router::Refill(HostedReplica& old) {
+  const PartitionId id = old.id;
+  const CleanupPolicy policy = old.policy;
+  // The blank replica has no voter set, so it must be told whom it can believe.
+  const raft::DiscoveryPeers peers{raft::Acquaintances(old.replica.state(), std::nullopt)};
+  raft::RecoveredState state;
+  state.election = *old.refill_with;
+  Close(old);
+  HostedReplica& hosted = Open(id, std::move(state), DerivedState(context_.config.producers));
+  hosted.policy = policy;
+  // Start adds the promised end to the same write.
+  log_.Replace(hosted, LogStart{});
+  AnnounceStart(hosted, StartChange::kRefillBegun);
+  Start(hosted);
+  Step(hosted, peers);
+  if (context_.shutting_down) Step(hosted, raft::ShutdownRequested{});
 }
 
 // Answers all callers that wait for a replica which is about to be removed, in the order in which

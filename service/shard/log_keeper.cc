@@ -5,6 +5,7 @@
 
 #include "service/base/check.h"
 #include "service/base/control_record.h"
+#include "service/base/format_level.h"
 
 namespace quorum::shard {
 namespace {
@@ -67,6 +68,32 @@ bool LogKeeper::TruncateTo(HostedReplica& hosted, Offset end, std::optional<Offs
   return true;
 }
 
+void LogKeeper::Trim(HostedReplica& hosted, const LogStart& start) {
+  // Recovery continues from the stored producers, so they must not lie below the start.
+  NoteWatermark(hosted);
+  NoteDerived(hosted);
+  DerivedState& derived = hosted.log.derived;
+  const LogStart& before = derived.points().start();
+  const uint64_t bytes =
+      derived.BytesAbove(before.state.get()) - derived.BytesAbove(start.state.get());
+  writer_.Add(storage::TrimLog{hosted.id, start, before.point().offset, bytes});
+  derived.MoveStart(start);
+  hosted.log.start_write = writer_.number();
+}
+
+void LogKeeper::Replace(HostedReplica& hosted, const LogStart& start) {
+  Forget(hosted);
+  KeptLog& log = hosted.log;
+  log =
+      KeptLog(DerivedState(context_.config.producers, context_.config.snapshots.points_max, start));
+  if (start.state != nullptr) log.last_timestamp_ms = start.state->max_timestamp_ms;
+  log.noted_bound = log.noted_derived = start.point().offset;
+  log.write = log.start_write = writer_.number();
+  writer_.RaiseFormatLevel(kLevelOfPoints);
+  writer_.Add(storage::ReplaceLog{hosted.id, start});
+  writer_.TouchLog(hosted.id);
+}
+
 // No timestamp of a batch is lower than that of the batch before it. Records may carry any time. So
 // only the base timestamp, which comes from the leaders' clocks, lets producers expire.
 void LogKeeper::Stamp(const HostedReplica& hosted, BatchDraft* draft) const {
@@ -81,7 +108,8 @@ void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {
   log.last_timestamp_ms = std::max(log.last_timestamp_ms, batch.max_timestamp_ms());
   const absl::StatusOr<BatchHeader> header = HeaderOf(batch);
   CHECK(header.ok()) << header.status();
-  log.derived.Note(*header);
+  if (header->point != nullptr) writer_.RaiseFormatLevel(kLevelOfPoints);
+  log.derived.Note(*header, LogIndexes{hosted.replica.log().epochs(), hosted.replica.voters()});
   cache_.Append(hosted.id, batch);
   writer_.Add(storage::AppendBatch{hosted.id, batch});
   writer_.TouchLog(hosted.id);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/log_start.h"
 #include "service/base/record_batch.h"
 #include "service/raft/effect.h"
 #include "service/shard/deadline_set.h"
@@ -42,6 +43,12 @@ class LogKeeper {
   // Truncates the log to `end`. Returns false and changes nothing if no batch is known to end
   // there. `border` is an offset at which a batch ends, if the caller knows one.
   [[nodiscard]] bool TruncateTo(HostedReplica& hosted, Offset end, std::optional<Offset> border);
+
+  // Deletes the log below a committed start. Nothing waits for this write, because a restart
+  // repeats a trim that was lost.
+  void Trim(HostedReplica& hosted, const LogStart& start);
+  // Replaces the whole log by an empty one above `start`.
+  void Replace(HostedReplica& hosted, const LogStart& start);
 
   // Call this after each step. It notes which records are final, and plans when the watermark is
   // stored.

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "service/shard/agreement.h"
 #include "service/shard/fetch_entries.h"
 #include "service/shard/fetches.h"
 #include "service/shard/starts.h"
@@ -130,8 +131,10 @@ bool Fetches::IsFull(const LooseFetch& fetch) const {
 void Fetches::Answer(const HostedReplica& hosted, const raft::ReplyFetch& reply) {
   const PartitionId id = hosted.id;
   const uint64_t incarnation = hosted.replica.incarnation();
+  // A fetcher may promise the named end, so no crash of this leader must take that end back.
+  const uint64_t log_write = reply.leader_end.has_value() ? hosted.log.write : 0;
   writer_.AfterWrite(
-      hosted.election_write,
+      std::max(hosted.election_write, log_write),
       DurableGate::Item{id, incarnation, [this, id, incarnation, reply](bool current) {
                           if (current) context_.seams.observer.OnMessageLeaves(id);
                           Deliver(id, incarnation, current, reply);
@@ -171,6 +174,10 @@ void Fetches::HandOver(const Waiting& waiting, raft::Token token, Ready ready) {
   const InSession& in_session = std::get<InSession>(waiting.request);
   LeaderSession* session = sessions_.Find(in_session.session);
   if (session == nullptr || session->session_id() != in_session.session_id) return;
+  const HostedReplica* hosted = replicas_.Find(waiting.partition);
+  if (hosted != nullptr && ready.entry.header.error == raft::RaftError::kNone) {
+    ready.entry.majority_digest = DigestAgainst(*hosted, session->follower().key);
+  }
   session->Answer(waiting.partition, token, std::move(ready));
 }
 
@@ -198,7 +205,7 @@ void Fetches::ReadFromDisk(const Waiting& waiting, raft::Token token, Ready read
                 answer.entry = ready.entry;
                 answer.entry.batches = *result;
               }
-              steps.NoteRead(waiting.partition, status);
+              steps.NoteRead(waiting.partition, ready.range->from, status);
             }
             HandOver(waiting, token, std::move(answer));
           });

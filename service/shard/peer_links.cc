@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "absl/strings/str_cat.h"
 #include "service/base/overloaded.h"
 #include "service/raft/on_fetch.h"
 #include "service/shard/liveness.h"
@@ -24,27 +25,31 @@ size_t RecordBytes(const LaneResponse& response) {
   return bytes;
 }
 
-// An answer counts only if it comes from the node that was asked. An address may lead to another
-// node, and even to this one, which would then take its own answer for that of a peer.
-std::optional<LaneResponse> FromAsked(const ShardContext& context, const ReplicaKey& asked,
-                                      std::optional<LaneResponse> response) {
-  if (!response.has_value() || response->responder.key == asked) return response;
-  // A refusal of the whole request says nothing of any partition.
-  if (std::holds_alternative<RefusedRequest>(response->body)) return response;
-  context.seams.observer.OnMisroutedAnswer(asked, response->responder.key);
-  return std::nullopt;
+// Whether the leader of this replica says that a majority holds another log below a point.
+bool IsOutvoted(const HostedReplica& hosted, const FollowerSession::Delivery& delivery) {
+  const std::optional<raft::PointDigest>& theirs = delivery.answer->majority_digest;
+  const ElectionState& election = hosted.replica.election();
+  if (!theirs.has_value() || election.leader != delivery.correlation.peer ||
+      election.epoch != delivery.answer->header.epoch) {
+    return false;
+  }
+  const SharedPoint own = hosted.points().Find(theirs->point);
+  return own != nullptr && own->summary.digest != theirs->digest;
 }
 
-FetchEntry MakeFetchEntry(PartitionId partition, const raft::FetchRequest& request,
+FetchEntry MakeFetchEntry(const HostedReplica& hosted, const raft::FetchRequest& request,
                           bool has_readers) {
   FetchEntry entry;
-  entry.partition = partition;
+  entry.partition = hosted.id;
   entry.current_leader_epoch = request.current_leader_epoch;
   entry.fetch_offset = request.fetch_offset;
   entry.last_fetched_epoch = request.last_fetched_epoch;
   entry.known_high_watermark = request.known_high_watermark;
   entry.high_watermark = request.high_watermark;
   entry.watermark_may_wait = !has_readers;
+  entry.loading = request.loading;
+  entry.refill = request.refill;
+  entry.report = hosted.report;
   return entry;
 }
 
@@ -61,7 +66,7 @@ void PeerLinks::Send(const HostedReplica& hosted, const raft::Send& send, bool h
             if (peer != fetch_peers_.end() && peer->second != send.to) Withdraw(hosted);
             fetch_peers_.insert_or_assign(hosted.id, send.to);
             sessions_.With(LinkKey{send.to, hosted.lane})
-                .Name(MakeFetchEntry(hosted.id, request, has_readers), correlation);
+                .Name(MakeFetchEntry(hosted, request, has_readers), correlation);
           },
           [&](const auto& request) { outbox_.Add(hosted.id, hosted.lane, correlation, request); },
       },
@@ -81,6 +86,13 @@ void PeerLinks::HurryWatermark(const HostedReplica& hosted) {
   if (peer == fetch_peers_.end()) return;
   FollowerSession* session = sessions_.Find(LinkKey{peer->second, hosted.lane});
   if (session != nullptr) session->HurryWatermark(hosted.id);
+}
+
+void PeerLinks::Report(const HostedReplica& hosted) {
+  const auto peer = fetch_peers_.find(hosted.id);
+  if (peer == fetch_peers_.end()) return;
+  FollowerSession* session = sessions_.Find(LinkKey{peer->second, hosted.lane});
+  if (session != nullptr) session->Report(hosted.id, hosted.report);
 }
 
 void PeerLinks::AskAll() {
@@ -132,7 +144,7 @@ void PeerLinks::SendRequests(DiskRoom disk_room) {
   FollowerSessions::Sessions& sessions = sessions_.all();
   for (auto link = sessions.begin(); link != sessions.end();) {
     FollowerSession& session = link->second;
-    while (std::optional<FetchBatch> batch = session.NextRequest()) {
+    while (std::optional<FetchBatch> batch = session.NextRequest(context_.now)) {
       SendFetch(link->first, session, *std::move(batch), disk_room);
     }
     // The session is removed if this node follows nothing there any longer.
@@ -169,6 +181,7 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
   const size_t trusted_bytes = fetch_sizes_.Next(link);
   batch.max_bytes = FetchBytes(trusted_bytes);
   batch.session->disk_room = disk_room;
+  batch.session->wall_time_ms = context_.seams.clock.WallTimeMs();
   const SentFetch sent{link, *batch.session, trusted_bytes, context_.now, idle};
   LaneRequest request{MakeEnvelope(link.peer, link.lane, session.leader_incarnation()),
                       std::move(batch)};
@@ -247,6 +260,13 @@ void PeerLinks::Deliver(const HostedReplica& hosted, const FollowerSession::Deli
     steps.Add({hosted.id, raft::PeerFailed{delivery.correlation, failure}});
     return;
   }
+  if (IsOutvoted(hosted, delivery)) {
+    const Offset point = delivery.answer->majority_digest->point;
+    steps.NoteDamage(
+        hosted.id, "a majority holds another log",
+        absl::DataLossError(absl::StrCat("the digests differ at offset ", point.value())));
+    return;
+  }
   std::optional<Offset> border;
   if (delivery.answer->diverging.has_value()) {
     const raft::LogShape& log = hosted.replica.log();
@@ -273,7 +293,8 @@ void PeerLinks::StepAnswer(const FollowerSession::Delivery& delivery, std::optio
              raft::FetchResponded{delivery.correlation, MakeFetchResponse(*delivery.answer)},
              {},
              delivery.answer->batches,
-             border});
+             border,
+             delivery.answered_after});
 }
 
 // A log is truncated only between batches. The disk stores whole batches, so a batch that was cut
@@ -287,7 +308,7 @@ void PeerLinks::AskForBorder(const HostedReplica& hosted, Offset cut,
           [this, delivery, cut, life = hosted.life](const storage::ReadResult& read, Steps& steps) {
             const HostedReplica* asked = replicas_.Find(delivery.partition);
             if (asked == nullptr || asked->life != life) return;
-            steps.NoteRead(delivery.partition, read.status());
+            steps.NoteRead(delivery.partition, cut + -1, read.status());
             if (!read.ok()) {
               steps.Add({delivery.partition, raft::PeerFailed{delivery.correlation}});
               return;

@@ -54,6 +54,8 @@ class PeerLinks {
   // Call this when a reader begins to wait for records here. The leader should then announce the
   // next watermark at once.
   void HurryWatermark(const HostedReplica& hosted);
+  // Call this when HostedReplica::report has changed.
+  void Report(const HostedReplica& hosted);
   // Makes all sessions send a request soon, for example to tell the leaders that this disk is full.
   void AskAll();
 

@@ -38,8 +38,9 @@ raft::Event MakeResponse(const LaneRequestBody& kind, const raft::Correlation& c
             return raft::EndQuorumEpochResponded{correlation,
                                                  raft::EndQuorumEpochResponse{entry.header}};
           },
-          // Fetches go through sessions.
+          // Fetches go through sessions, and the core asks for no pieces.
           [&](const FetchBatch&) -> raft::Event { return raft::PeerFailed{correlation}; },
+          [&](const SnapshotBatch&) -> raft::Event { return raft::PeerFailed{correlation}; },
       },
       kind);
 }
@@ -51,6 +52,11 @@ raft::FetchResponse MakeFetchResponse(const FetchAnswerEntry& answer) {
   response.header = answer.header;
   response.high_watermark = answer.high_watermark;
   response.committed = answer.committed;
+  response.leader_end = answer.leader_end;
+  if (answer.snapshot.has_value()) {
+    response.payload = raft::FetchedSnapshot{*answer.snapshot};
+    return response;
+  }
   if (answer.diverging.has_value()) {
     response.payload = raft::FetchedDivergence{*answer.diverging};
     return response;

@@ -6,6 +6,7 @@
 
 #include "service/base/check.h"
 #include "service/base/plant.h"
+#include "service/base/prng.h"
 
 namespace quorum::shard {
 namespace {
@@ -20,6 +21,20 @@ const ProducerBatch* FindBatch(const ProducerState& producer, const ProducerStam
                batch.record_count == record_count;
       });
   return found == producer.batches.end() ? nullptr : &*found;
+}
+
+// Continues the running digest and the count of bytes. Both begin with the first point of a log, so
+// that no replica has to read older batches again. The digest is a part of the format.
+void Measure(const BatchHeader& batch, ProducerSummary* summary) {
+  if (batch.point != nullptr && !summary->digest.has_value()) {
+    summary->digest = 0;
+    summary->bytes = batch.point->bytes_before;
+  }
+  summary->bytes += batch.size;
+  if (!summary->digest.has_value()) return;
+  const uint64_t placed =
+      Prng(*summary->digest ^ static_cast<uint64_t>(batch.base_offset.value())).Next();
+  summary->digest = Prng(placed ^ batch.crc).Next();
 }
 
 ProducerVerdict Duplicate(const ProducerBatch& batch) {
@@ -104,6 +119,7 @@ void ProducerStates::Note(const BatchHeader& batch) {
   end_.offset = batch.next_offset;
   end_.timestamp_ms = std::max(end_.timestamp_ms, batch.base_timestamp_ms);
   if (!batch.control) end_.data_end = batch.next_offset;
+  Measure(batch, &end_);
   Step step;
   step.control = batch.control;
   step.after = end_;

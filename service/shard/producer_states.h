@@ -106,6 +106,7 @@ class ProducerStates {
   // The offset of the committed state, at which the overlay begins.
   Offset committed() const { return committed_.offset; }
   Offset end() const { return end_.offset; }
+  const ProducerSummary& summary() const { return end_; }
   // At the end of the log: the offset after the last record of a client, and the time of the log.
   Offset data_end() const { return end_.data_end; }
   int64_t timestamp_ms() const { return end_.timestamp_ms; }

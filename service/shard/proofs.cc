@@ -54,6 +54,7 @@ bool Proofs::IsOver(Waiting* waiting, std::vector<DescribeCall>* proven) {
   // Only session requests prove anything.
   if (waiting->looked_at == sessions_.requests()) return false;
   waiting->looked_at = sessions_.requests();
+  FollowVoterChange(sessions_, *hosted, &waiting->round);
   if (IsProven(sessions_, context_.config.self, *hosted, waiting->round)) {
     proven->push_back(std::move(waiting->call));
     return true;

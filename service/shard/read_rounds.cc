@@ -27,13 +27,26 @@ bool HasFollowedSince(const HostedReplica& hosted, const ReadRound& round,
 ReadRound BeginReadRound(const LeaderSessions& sessions, const HostedReplica& hosted) {
   ReadRound round;
   round.epoch = hosted.replica.election().epoch;
-  for (const Voter& voter : hosted.replica.voters().Latest()) {
-    const LeaderSession* session = sessions.FindFollower(voter.key, hosted.lane);
-    if (session == nullptr) continue;
-    round.marks[voter.key.id] = ReadRound::Mark{session->follower().incarnation,
-                                                session->session_id(), session->last_answer()};
+  round.voters = hosted.replica.voters().LatestOffset();
+  // Observers get marks too, because they may become voters while the round is open.
+  for (const auto& [key, session] : sessions.all()) {
+    if (key.lane != hosted.lane) continue;
+    if (Planted(Plant::kReadRoundCreditsNewVoter) &&
+        !hosted.replica.voters().Latest().Contains(session.follower().key)) {
+      continue;
+    }
+    round.marks[key.node] = ReadRound::Mark{session.follower().incarnation, session.session_id(),
+                                            session.last_answer()};
   }
   return round;
+}
+
+void FollowVoterChange(const LeaderSessions& sessions, const HostedReplica& hosted,
+                       ReadRound* round) {
+  if (Planted(Plant::kReadRoundCreditsNewVoter)) return;
+  if (round->voters != hosted.replica.voters().LatestOffset()) {
+    *round = BeginReadRound(sessions, hosted);
+  }
 }
 
 bool IsProven(const LeaderSessions& sessions, const ReplicaKey& self, const HostedReplica& hosted,

@@ -33,12 +33,18 @@ struct ReadRound {
     uint64_t last_answer = 0;
   };
   Epoch epoch;
+  // The offset of the voter set that was in force.
+  std::optional<Offset> voters;
   // The sessions that were open. A session that is opened later sends all its answers after the
   // question, so it needs no mark.
   std::map<NodeId, Mark> marks;
 };
 
 ReadRound BeginReadRound(const LeaderSessions& sessions, const HostedReplica& hosted);
+
+// Begins the round again if the voter set has changed since. Call this before IsProven.
+void FollowVoterChange(const LeaderSessions& sessions, const HostedReplica& hosted,
+                       ReadRound* round);
 
 // Whether a majority of the voters, with this replica, has proved that it followed after the
 // question.

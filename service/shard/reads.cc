@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "service/base/plant.h"
 #include "service/shard/steps.h"
 
 namespace quorum::shard {
@@ -14,16 +15,17 @@ namespace {
 // Readers come back at once for more, so one that has just been answered still counts.
 constexpr Duration kReaderKept = std::chrono::seconds(1);
 
-ReadResult StatusOf(const raft::Replica& replica, Offset next) {
-  ReadResult result;
-  result.next = next;
-  result.exposed = replica.exposed();
-  result.high_watermark = replica.high_watermark();
-  result.watermark_named = replica.watermark_named();
-  result.log_start = replica.log().start();
-  result.log_end = replica.log().end();
-  result.hint = HintOf(replica);
-  return result;
+// Whether the reader must begin again with the image.
+bool NeedsImage(const LogStart& start, const ReadCall& call) {
+  const ImageId& image = start.image;
+  if (call.from >= image.end) return false;
+  if (Planted(Plant::kReaderSkipsTheImage) && call.from > Offset(0)) return false;
+  if (call.from < start.data_end()) return true;
+  // The log still holds all records that the reader lacks. But a new reader must not see trimmed
+  // ones, and gets an image instead of the records for which it stands.
+  if (call.continues) return false;
+  return call.from == Offset(0) ||
+         (image.kind != ImageKind::kFold && image.end > start.point().offset);
 }
 
 bool HasNews(const raft::Replica& replica, const ReadCall& call) {
@@ -79,49 +81,83 @@ bool Reads::OnCall(ReadCall call) {
   return true;
 }
 
+ReadResult Reads::StatusOf(const HostedReplica& hosted, Offset next) const {
+  const raft::Replica& replica = hosted.replica;
+  ReadResult result;
+  result.next = next;
+  result.exposed = replica.exposed();
+  result.high_watermark = replica.high_watermark();
+  result.watermark_named = replica.watermark_named();
+  result.log_start = replica.log().start();
+  result.log_end = replica.log().end();
+  result.hint = HintOf(replica);
+  result.image = hosted.points().start().image;
+  result.loading = IsLoading(hosted);
+  result.as_of = sessions_.AsOf(hosted);
+  return result;
+}
+
 // Answers the call if there is anything to say. False if it has to wait.
 bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
   const raft::Replica& replica = hosted.replica;
   if (replica.quarantine().has_value()) {
-    ReadResult result = StatusOf(replica, call.from);
+    ReadResult result = StatusOf(hosted, call.from);
     result.error = raft::RaftError::kBrokerNotAvailable;
     call.done(std::move(result));
     return true;
   }
-  if (call.from < replica.log().start()) {
-    ReadResult result = StatusOf(replica, replica.log().start());
+  const LogStart& start = hosted.points().start();
+  const bool needs_image = NeedsImage(start, call);
+  // Between the two offsets there were only control records.
+  const Offset from = std::max(call.from, replica.log().start());
+  if (IsLoading(hosted) && (needs_image || from >= replica.exposed())) {
+    ReadResult result = StatusOf(hosted, call.from);
+    result.error = raft::RaftError::kBrokerNotAvailable;
+    call.done(std::move(result));
+    return true;
+  }
+  if (needs_image) {
+    ReadResult result = StatusOf(hosted, start.image.end);
     result.below_log_start = true;
     call.done(std::move(result));
     return true;
   }
-  if (call.from < replica.exposed()) {
-    auto cached = cache_.Read(hosted.id, call.from, replica.exposed(), call.max_bytes);
+  if (from < replica.exposed()) {
+    auto cached = cache_.Read(hosted.id, from, replica.exposed(), call.max_bytes);
     if (cached.has_value()) {
-      Finish(call, StatusOf(replica, call.from), *std::move(cached));
+      Finish(call, StatusOf(hosted, from), *std::move(cached));
     } else {
-      ReadFromDisk(hosted, call);
+      ReadFromDisk(hosted, call, from);
     }
     return true;
   }
   if (!HasNews(replica, call) && context_.now < call.deadline) return false;
-  call.done(StatusOf(replica, call.from));
+  call.done(StatusOf(hosted, from));
   return true;
 }
 
 // The result counts only while the replica that was asked is open. Another replica of the same
 // partition has other records, and must not be quarantined for a read that was not its own.
-void Reads::ReadFromDisk(const HostedReplica& hosted, const ReadCall& call) {
-  const ReadResult status = StatusOf(hosted.replica, call.from);
-  const storage::ReadRequest request{hosted.id, call.from, status.exposed, call.max_bytes};
+void Reads::ReadFromDisk(const HostedReplica& hosted, const ReadCall& call, Offset from) {
+  const ReadResult status = StatusOf(hosted, call.from);
+  const storage::ReadRequest request{hosted.id, from, status.exposed, call.max_bytes};
   ReadLog(context_, request,
-          [this, call, status, life = hosted.life](const storage::ReadResult& read, Steps& steps) {
+          [this, call, status, from, life = hosted.life](const storage::ReadResult& read,
+                                                         Steps& steps) {
             const HostedReplica* asked = replicas_.Find(call.partition);
             if (asked == nullptr || asked->life != life) {
-              Refuse(call, raft::RaftError::kUnknownTopicOrPartition);
+              const bool refills = asked != nullptr && IsLoading(*asked);
+              Refuse(call, refills ? raft::RaftError::kBrokerNotAvailable
+                                   : raft::RaftError::kUnknownTopicOrPartition);
               return;
             }
             const absl::Status how = StatusOfRead(read);
-            steps.NoteRead(call.partition, how);
+            if (!how.ok() && from < asked->replica.log().start()) {
+              // The records were trimmed after the read began.
+              (void)OnCall(call);
+              return;
+            }
+            steps.NoteRead(call.partition, from, how);
             if (how.ok()) {
               Finish(call, status, *read);
               return;

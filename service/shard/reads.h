@@ -21,6 +21,7 @@
 #include "service/shard/hosted_replica.h"
 #include "service/shard/log_cache.h"
 #include "service/shard/round_writer.h"
+#include "service/shard/session_tables.h"
 #include "service/shard/shard_context.h"
 
 namespace quorum::shard {
@@ -28,8 +29,12 @@ namespace quorum::shard {
 class Reads {
  public:
   Reads(const ShardContext& context, const ReplicaTable& replicas, const LogCache& cache,
-        RoundWriter* writer)
-      : context_(context), replicas_(replicas), cache_(cache), writer_(*writer) {}
+        const FollowerSessions& sessions, RoundWriter* writer)
+      : context_(context),
+        replicas_(replicas),
+        cache_(cache),
+        sessions_(sessions),
+        writer_(*writer) {}
 
   // Answers the call, or parks it. True if it was parked.
   bool OnCall(ReadCall call);
@@ -56,14 +61,16 @@ class Reads {
     MonoTime due = kNever;
   };
 
+  ReadResult StatusOf(const HostedReplica& hosted, Offset next) const;
   bool TryRead(const HostedReplica& hosted, const ReadCall& call);
-  void ReadFromDisk(const HostedReplica& hosted, const ReadCall& call);
+  void ReadFromDisk(const HostedReplica& hosted, const ReadCall& call, Offset from);
   void WakeParked(PartitionId partition);
   void WakeAfterWrite(const HostedReplica& hosted, Parked* parked);
 
   const ShardContext& context_;
   const ReplicaTable& replicas_;
   const LogCache& cache_;
+  const FollowerSessions& sessions_;
   RoundWriter& writer_;
   // One entry for each partition that was ever read here.
   std::map<PartitionId, Parked> parked_;

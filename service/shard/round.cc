@@ -25,6 +25,7 @@ void Router::FinishRound() {
   for (const DescribeCall& call : proofs_.TakeProven()) {
     Describe(*replicas_.Find(call.partition), call);
   }
+  Upkeep();
   FinishFetches();
   FinishRequests();
   FinishWrites();
@@ -60,7 +61,8 @@ void Router::FinishWrites() {
 MonoTime Router::NextDeadline() const {
   return std::min({timers_.next_deadline(), links_.next_deadline(), fetches_.next_deadline(),
                    log_.next_deadline(), appends_.next_deadline(), reads_.next_deadline(),
-                   proofs_.next_deadline()});
+                   proofs_.next_deadline(), agenda_.next_deadline(), downloads_.next_deadline(),
+                   scrubber_.next_deadline()});
 }
 
 }  // namespace quorum::shard

@@ -12,6 +12,12 @@ void RoundWriter::AddExact(storage::Write write) {
   writes_.exact_floor = true;
 }
 
+void RoundWriter::RaiseFormatLevel(uint32_t level) {
+  if (level <= format_level_) return;
+  format_level_ = level;
+  Add(storage::PutFormatLevel{level});
+}
+
 void RoundWriter::CountAppended(size_t bytes) {
   round_.appended_bytes += bytes;
   appended_unsynced_ += bytes;

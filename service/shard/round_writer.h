@@ -34,6 +34,12 @@ class RoundWriter {
   // Adds a write that must never be forgotten once it has had an effect: an epoch, a vote, or the
   // creation or deletion of a replica (WriteSet::exact_floor in storage/api/write_set.h).
   void AddExact(storage::Write write);
+
+  // Stores a higher format level of the directory, before anything of that level is added. Nodes
+  // write something new only after the catalog has committed its level. So a record from a leader
+  // proves the level too.
+  void RaiseFormatLevel(uint32_t level);
+  uint32_t format_level() const { return format_level_; }
   // The writes of this round hold a part of the partition's log, or its election state.
   void TouchLog(PartitionId partition) { round_.logs.insert(partition); }
   void TouchElection(PartitionId partition) { round_.elections.push_back(partition); }
@@ -91,6 +97,7 @@ class RoundWriter {
   Round round_;
   uint64_t number_ = 1;
   uint64_t durable_ = 0;
+  uint32_t format_level_ = context_.config.format_level;
   // Oldest first. Bounded by ShardConfig::writes_in_flight_max, because beyond it IsBehind is true.
   std::deque<Round> in_flight_;
   Duration sync_time_ = Duration::zero();

@@ -13,6 +13,18 @@
 namespace quorum::shard {
 namespace {
 
+// Notes the watermark in an answer of the leader, for ReadResult::as_of. An earlier one that is not
+// reached yet stays. Otherwise a follower that is always a little behind would never reach any.
+void NoteNamedWatermark(const StepWanted& wanted, HostedReplica* hosted) {
+  const auto* answer = std::get_if<raft::FetchResponded>(&wanted.event);
+  if (answer == nullptr || !wanted.answered_after.has_value()) return;
+  const std::optional<Offset>& watermark = answer->response.high_watermark;
+  if (!watermark.has_value() || hosted->replica.election().leader != answer->correlation.peer)
+    return;
+  if (hosted->unreached.has_value() && hosted->unreached->watermark < *watermark) return;
+  hosted->unreached = NamedWatermark{*watermark, *wanted.answered_after};
+}
+
 AppendResult Unsettled(AppendResult::Outcome outcome, const raft::ResponseHeader& header) {
   AppendResult result;
   result.outcome = outcome;
@@ -32,20 +44,37 @@ Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<Mailb
       timers_(context_, &replicas_, leader_sessions_, follower_sessions_),
       rooms_(context_, leader_sessions_),
       log_(context_, &replicas_, &writer_),
+      agenda_(context_),
+      shelf_(context_, &agenda_),
+      points_(context_, leader_sessions_, writer_),
       answers_(context_, replicas_, &writer_),
       links_(context_, replicas_, log_.cache(), writer_, &follower_sessions_, &timers_),
-      reads_(context_, replicas_, log_.cache(), &writer_),
+      reads_(context_, replicas_, log_.cache(), follower_sessions_, &writer_),
       appends_(context_, replicas_, rooms_, &leader_sessions_, &writer_),
       fetches_(context_, replicas_, log_.cache(), rooms_, &leader_sessions_, &timers_, &writer_),
-      proofs_(context_, replicas_, &leader_sessions_) {}
+      proofs_(context_, replicas_, &leader_sessions_),
+      cleaner_(context_, leader_sessions_, points_, shelf_, &agenda_),
+      start_calls_(context_, replicas_, log_.cache(), points_, &shelf_, &agenda_),
+      trimmer_(context_, replicas_, leader_sessions_, rooms_, &shelf_, &agenda_),
+      downloads_(context_, replicas_, &shelf_, &agenda_),
+      pieces_(context_, replicas_, &shelf_),
+      refills_(context_, replicas_, writer_, &agenda_),
+      scrubber_(context_, replicas_, &shelf_) {}
 
 void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInput& input) {
   timers_.Wake(hosted);
   ++step_count_;
+  const bool was_loading = hosted.replica.loading().has_value();
   effects_.clear();
   raft::StepContext context{context_.now, hosted.prng, writer_.number(), effects_,
                             writer_.sync_time()};
   hosted.replica.Step(event, context);
+  // Before the effects, because they answer readers.
+  if (hosted.unreached.has_value() && hosted.unreached->watermark <= hosted.replica.exposed()) {
+    hosted.confirmed_at =
+        std::max(hosted.confirmed_at.value_or(MonoTime::min()), hosted.unreached->at);
+    hosted.unreached.reset();
+  }
   steps_.Close();
   for (const raft::Effect& effect : effects_) CarryOut(hosted, effect, input);
   steps_.Open();
@@ -56,6 +85,11 @@ void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInp
   }
   log_.NoteStep(hosted);
   appends_.Conclude(hosted);
+  PlanUpkeep(hosted);
+  if (was_loading != hosted.replica.loading().has_value()) {
+    agenda_.LookNow(hosted.id);
+    reads_.Wake(hosted);
+  }
 }
 
 void Router::Start(HostedReplica& hosted) {
@@ -65,6 +99,7 @@ void Router::Start(HostedReplica& hosted) {
   steps_.Close();
   for (const raft::Effect& effect : effects_) CarryOut(hosted, effect, StepInput());
   steps_.Open();
+  PlanUpkeep(hosted);
   // A replica that starts as a follower makes no transition, so the trace would not show its
   // leader.
   if (hosted.replica.role() != raft::RoleKind::kFollower) return;
@@ -85,9 +120,17 @@ void Router::RunSteps() {
     }
     StepWanted& wanted = std::get<StepWanted>(item);
     HostedReplica* hosted = replicas_.Find(wanted.partition);
-    if (hosted == nullptr) continue;
-    Step(*hosted, wanted.event, StepInput{&wanted.draft, &wanted.fetched, wanted.border});
+    if (hosted != nullptr) Run(*hosted, &wanted);
   }
+}
+
+void Router::Run(HostedReplica& hosted, StepWanted* wanted) {
+  NoteNamedWatermark(*wanted, &hosted);
+  const bool trims = std::holds_alternative<raft::StartMoved>(wanted->event);
+  if (trims) log_.Trim(hosted, wanted->start);
+  Step(hosted, wanted->event,
+       StepInput{&wanted->draft, &wanted->fetched, wanted->border, &wanted->start});
+  if (trims) AnnounceStart(hosted, StartChange::kTrimmed);
 }
 
 void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const StepInput& input) {
@@ -95,6 +138,8 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const S
   std::visit(
       Overloaded{
           [&](const raft::PersistElection& e) {
+            // A new quorum state would hide the damage, and a restart would refill the replica.
+            if (hosted.election_damaged) return;
             writer_.AddExact(storage::PutElectionState{hosted.id, e.election});
             writer_.TouchElection(hosted.id);
             if (!Planted(Plant::kVoteLeavesBeforeSync)) hosted.election_write = writer_.number();
@@ -134,6 +179,8 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const S
             leader_sessions_.Withdraw(hosted);
           },
           [&](const raft::Quarantined& e) { CarryOut(hosted, e); },
+          [&](const raft::InstallSnapshot&) { Install(hosted, *input.start); },
+          [&](const raft::BeginRefill& e) { hosted.refill_with = e.election; },
           [&](const raft::Trace& e) { context_.seams.observer.OnTrace(hosted.id, e.event); },
       },
       effect);
@@ -175,12 +222,13 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Quarantined& quarantine
 void Router::OnReadEnded(const ReadEnded& read) {
   HostedReplica* hosted = replicas_.Find(read.partition);
   if (hosted == nullptr) return;
+  if (hosted->replica.quarantine().has_value() || read.from < hosted->replica.log().start()) return;
   if (absl::IsResourceExhausted(read.status) || absl::IsCancelled(read.status)) return;
   hosted->failed_reads = read.status.ok() ? 0 : hosted->failed_reads + 1;
   const bool sound = !absl::IsDataLoss(read.status);
   if (sound && hosted->failed_reads < context_.config.failed_reads_max) return;
   hosted->damage = std::string(read.status.message());
-  Step(*hosted, raft::Damaged{"the log cannot be read"});
+  Step(*hosted, raft::Damaged{read.reason});
 }
 
 void Router::OnWriteDurable(uint64_t number) {

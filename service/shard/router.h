@@ -8,6 +8,7 @@
 //   router.cc     a step and its effects, the end of a write
 //   intake.cc     the items of the mailbox
 //   lifecycle.cc  replicas are opened, created, deleted, and shut down
+//   upkeep.cc     the starts of logs: policies, trims, installations, refills
 //   round.cc      timers, and the end of a round
 //
 // The router decides nothing about the protocol.
@@ -20,7 +21,8 @@
 //   4. after a sync, the replicas of that write are stepped first. Then the messages that have
 //      waited for the sync may leave. A message is dropped if its replica has changed its role by
 //      then;
-//   5. a round ends in this order: deadlines of clients, proofs, answers to Fetches, requests to
+//   5. a round ends in this order: deadlines of clients, proofs, upkeep, answers to Fetches,
+//   requests to
 //      peers, the write. Answers may step replicas, and their steps may send requests and add
 //      writes, so requests and the write come last.
 //
@@ -39,22 +41,32 @@
 #include "service/base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
+#include "service/shard/agenda.h"
 #include "service/shard/appends.h"
+#include "service/shard/cleaner.h"
 #include "service/shard/client_calls.h"
 #include "service/shard/disk_rooms.h"
+#include "service/shard/downloads.h"
 #include "service/shard/fetches.h"
 #include "service/shard/hosted_replica.h"
+#include "service/shard/image_shelf.h"
 #include "service/shard/log_keeper.h"
 #include "service/shard/peer_answers.h"
 #include "service/shard/peer_links.h"
 #include "service/shard/peer_messages.h"
+#include "service/shard/point_writer.h"
 #include "service/shard/proofs.h"
 #include "service/shard/reads.h"
+#include "service/shard/refills.h"
 #include "service/shard/replica_timers.h"
 #include "service/shard/round_writer.h"
+#include "service/shard/scrubber.h"
 #include "service/shard/session_tables.h"
 #include "service/shard/shard_context.h"
+#include "service/shard/snapshot_pieces.h"
+#include "service/shard/start_calls.h"
 #include "service/shard/steps.h"
+#include "service/shard/trimmer.h"
 #include "storage/api/recovery.h"
 
 namespace quorum::shard {
@@ -93,11 +105,13 @@ class Router {
     BatchDraft* draft = nullptr;
     const std::vector<RecordBatch>* fetched = nullptr;
     std::optional<Offset> border;
+    const LogStart* start = nullptr;
   };
   void Step(HostedReplica& hosted, const raft::Event& event) { Step(hosted, event, StepInput()); }
   void Step(HostedReplica& hosted, const raft::Event& event, const StepInput& input);
   void Start(HostedReplica& hosted);
   void RunSteps();
+  void Run(HostedReplica& hosted, StepWanted* wanted);
   void CarryOut(HostedReplica& hosted, const raft::Effect& effect, const StepInput& input);
   void CarryOut(HostedReplica& hosted, const raft::Send& send);
   void CarryOut(HostedReplica& hosted, const raft::AppendCommitted& committed);
@@ -128,9 +142,23 @@ class Router {
   HostedReplica& Open(PartitionId partition, raft::RecoveredState recovered, DerivedState derived);
   void OnBirth(BirthCall call);
   void OnBury(BuryCall call);
+  // Removes the replica from the memory of the shard. The disk does not change.
+  void Close(HostedReplica& hosted);
+  // Replaces a quarantined replica by a blank one.
+  void Refill(HostedReplica& old);
   void FailWaiting(PartitionId partition);
   void OnShutdown(ShutdownCall call);
   void CheckShutdown();
+
+  // --- upkeep.cc
+  void OnPolicy(const PolicyCall& call);
+  void OnCatalogView(const CatalogViewCall& call);
+  // Puts the replica on the agenda, unless it has nothing to do with starts.
+  void PlanUpkeep(const HostedReplica& hosted);
+  void Upkeep();
+  void Look(HostedReplica& hosted);
+  void Install(HostedReplica& hosted, const LogStart& start);
+  void AnnounceStart(HostedReplica& hosted, StartChange change);
 
   // --- round.cc
 
@@ -151,6 +179,9 @@ class Router {
   ReplicaTimers timers_;
   DiskRooms rooms_;
   LogKeeper log_;
+  Agenda agenda_;
+  ImageShelf shelf_;
+  PointWriter points_;
 
   // Parts: they know the tools, and never each other.
   PeerAnswers answers_;
@@ -159,6 +190,13 @@ class Router {
   Appends appends_;
   Fetches fetches_;
   Proofs proofs_;
+  Cleaner cleaner_;
+  StartCalls start_calls_;
+  Trimmer trimmer_;
+  Downloads downloads_;
+  SnapshotPieces pieces_;
+  Refills refills_;
+  Scrubber scrubber_;
 
   // The effects of the step that runs. They are a member, so that its memory is used again.
   std::vector<raft::Effect> effects_;
@@ -167,6 +205,8 @@ class Router {
   uint64_t step_count_ = 0;
   // Replicas that were opened since the start of the process.
   uint64_t replica_lives_ = 0;
+  // The highest format level that a CatalogViewCall has named.
+  uint32_t catalog_level_ = 0;
   // Callers that wait for the shutdown.
   std::vector<std::function<void()>> shutdown_done_;
 };

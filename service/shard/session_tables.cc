@@ -38,6 +38,12 @@ void LeaderSessions::Withdraw(const HostedReplica& hosted) {
   }
 }
 
+void LeaderSessions::NoteTrim(const HostedReplica& hosted) {
+  for (auto& [key, session] : sessions_) {
+    if (key.lane == hosted.lane) session.NoteTrim(hosted.id, hosted.replica.log().start());
+  }
+}
+
 void LeaderSessions::HurryAll() {
   for (auto& [key, session] : sessions_) session.Hurry();
 }
@@ -70,6 +76,12 @@ std::vector<std::pair<NodeId, bool>> LeaderSessions::HeardVoters(
       const auto seen = SeenAt(*session, hosted);
       live = seen.has_value() && context_.now - *seen <= context_.config.raft.fetch_timeout;
     }
+    // A voter that loads or refills cannot take the place of another one yet.
+    const auto& progress = std::get<raft::Leader>(hosted.replica.state().role).progress;
+    const auto known = progress.find(voter.key);
+    if (known != progress.end() && (known->second.refilling || known->second.loading.has_value())) {
+      live = false;
+    }
     heard.emplace_back(voter.key.id, live);
   }
   return heard;
@@ -82,7 +94,7 @@ void LeaderSessions::Complete(const HostedReplica& hosted, raft::ReplicaDescript
   if (!seen.has_value() || !row->last_fetch.has_value()) return;
   row->last_fetch = std::max(*row->last_fetch, *seen);
   // The leader's log end only rises. So a follower that holds all of it now held all of it then.
-  if (row->log_end != hosted.replica.log().end()) return;
+  if (row->refilling || row->log_end != hosted.replica.log().end()) return;
   row->last_caught_up = std::max(row->last_caught_up.value_or(*seen), *seen);
 }
 
@@ -110,6 +122,22 @@ std::vector<raft::PeerSeen> FollowerSessions::Seen(const HostedReplica& hosted) 
   if (session == nullptr) return {};
   if (!session->LastSeen(hosted.id, hosted.replica.incarnation()).has_value()) return {};
   return {raft::PeerSeen{*leader, HeardAt(context_, *leader, *session)}};
+}
+
+std::optional<Duration> FollowerSessions::AsOf(const HostedReplica& hosted) const {
+  const raft::Replica& replica = hosted.replica;
+  if (replica.is_ready_leader()) return Duration::zero();
+  std::optional<MonoTime> at = hosted.confirmed_at;
+  const auto& leader = replica.election().leader;
+  const FollowerSession* session =
+      leader.has_value() ? Find(LinkKey{*leader, hosted.lane}) : nullptr;
+  // A leader may keep a new watermark back. So its silence confirms only a log that is exposed to
+  // its end.
+  if (session != nullptr && !IsLoading(hosted) && replica.exposed() == replica.log().end()) {
+    at = std::max(at, session->ConfirmedAt(hosted.id, replica.incarnation()));
+  }
+  if (!at.has_value()) return std::nullopt;
+  return context_.now - *at;
 }
 
 }  // namespace quorum::shard

@@ -57,6 +57,8 @@ class LeaderSessions {
   // Call this when the replica has left its role or epoch: the claims of the sessions about it no
   // longer hold.
   void Withdraw(const HostedReplica& hosted);
+  // Call this when the start of the log has risen.
+  void NoteTrim(const HostedReplica& hosted);
   // Every request that waits is answered at once.
   void HurryAll();
 
@@ -93,6 +95,8 @@ class FollowerSessions {
 
   FollowerSession* Find(const LinkKey& link);
   const FollowerSession* Find(const LinkKey& link) const;
+  // See ReadResult::as_of.
+  std::optional<Duration> AsOf(const HostedReplica& hosted) const;
   // Creates the session if there is none.
   FollowerSession& With(const LinkKey& link);
 

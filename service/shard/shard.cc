@@ -1,5 +1,6 @@
 #include "service/shard/shard.h"
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -23,6 +24,10 @@ Caller CallerOf(const ShardCall& call) {
                         [](const ReadCall& c) { return shard::CallerOf(c.partition); },
                         [](const DescribeCall& c) { return shard::CallerOf(c.partition); },
                         [](const ResignCall& c) { return shard::CallerOf(c.partition); },
+                        [](const ReadImageCall& c) { return shard::CallerOf(c.partition); },
+                        [](const TrimCall&) { return Caller::kClient; },
+                        [](const UploadCall&) { return Caller::kClient; },
+                        [](const RefillCall&) { return Caller::kClient; },
                         [](const auto&) { return Caller::kPeer; },
                     },
                     call);
@@ -35,6 +40,7 @@ struct Shard::Impl {
       : mailbox(config.mailbox_max, wake),
         clients(config.mailbox_max, wake),
         round_items_max(config.round_items_max),
+        sleep_max(config.raft.fetch_timeout * 3 / 2),
         router(config, seams, &mailbox) {}
 
   bool PostFrom(Caller caller, MailboxItem item) {
@@ -47,6 +53,9 @@ struct Shard::Impl {
   Mailbox<MailboxItem> mailbox;
   Mailbox<MailboxItem> clients;
   const size_t round_items_max;
+  // A round that is later than this has slept for longer than a leader may be out of touch.
+  const Duration sleep_max;
+  MonoTime due = kNever;
   Router router;
   std::vector<MailboxItem> items;
 };
@@ -68,6 +77,9 @@ void Shard::Open(const std::vector<storage::RecoveredReplica>& replicas) {
 MonoTime Shard::RunOnce() {
   Router& router = impl_->router;
   const MonoTime now = router.BeginRound();
+  // After a long sleep the messages in the mailbox are old. They must not count as signs of life,
+  // so a leader resigns before it answers a reader.
+  if (impl_->due < now - impl_->sleep_max) router.FireTimers();
   impl_->items.clear();
   impl_->mailbox.Drain(impl_->round_items_max, &impl_->items);
   impl_->clients.Drain(impl_->round_items_max, &impl_->items);
@@ -75,7 +87,7 @@ MonoTime Shard::RunOnce() {
   router.FireTimers();
   router.FinishRound();
   const bool more = impl_->mailbox.size() > 0 || impl_->clients.size() > 0;
-  return more ? now : router.NextDeadline();
+  return impl_->due = more ? now : router.NextDeadline();
 }
 
 bool Shard::Post(LaneRequest request, PeerReply reply) {
@@ -122,6 +134,23 @@ size_t Shard::cached_bytes() const { return impl_->router.log().cache().bytes();
 size_t Shard::unsynced_bytes() const {
   const RoundWriter& writer = impl_->router.writer();
   return writer.appended_unsynced() + writer.fetched_unsynced();
+}
+
+const LogStart* Shard::FindStart(PartitionId partition) const {
+  const HostedReplica* found = impl_->router.replicas().Find(partition);
+  return found == nullptr ? nullptr : &found->points().start();
+}
+
+uint64_t Shard::LargestFold() const {
+  uint64_t largest = 0;
+  for (const auto& [id, hosted] : impl_->router.replicas()) {
+    if (hosted.policy.kind != CleanupPolicy::Kind::kCompact) continue;
+    // In the worst case each record of the log has a new key.
+    const LogStart& start = hosted.points().start();
+    largest =
+        std::max(largest, start.image.size + hosted.log.derived.BytesAbove(start.state.get()));
+  }
+  return largest;
 }
 
 }  // namespace quorum::shard

@@ -31,7 +31,8 @@ namespace quorum::shard {
 struct SnapshotConfig {
   // Bytes a second for all downloads. At least 1.
   uint64_t rate = uint64_t{64} << 20;
-  // Each request counts as at least so many bytes, because a small snapshot costs syncs too.
+  // The first request of a download counts as so many more bytes, because a small snapshot costs
+  // syncs too.
   uint64_t request_cost_min = 512 << 10;
   // The bytes of all pieces that are being loaded. Pieces for other replicas may take as much
   // again, and so may those for anonymous readers.

@@ -69,6 +69,8 @@ struct ShardContext {
   MonoTime now = {};
   // The process is going to stop.
   bool shutting_down = false;
+  // See CatalogViewCall.
+  MonoTime settings_fresh_until = MonoTime::min();
 };
 
 // How a read of records that are in the log has ended: DATA_LOSS if there were none.
@@ -78,14 +80,20 @@ inline absl::Status StatusOfRead(const storage::ReadResult& read) {
   return absl::OkStatus();
 }
 
+// Wraps `done`, which takes a result and Steps&, for a seam that answers on any thread.
+template <typename Done>
+auto OnShardThread(const ShardContext& context, Done done) {
+  return [&mailbox = context.mailbox, done = std::move(done)](auto result) {
+    mailbox.PostOwn(Completion([done, result = std::move(result)](Steps& steps) mutable {
+      done(std::move(result), steps);
+    }));
+  };
+}
+
 // Reads records of a log from the disk. `done` runs on the shard's thread.
 inline void ReadLog(const ShardContext& context, const storage::ReadRequest& request,
                     std::function<void(const storage::ReadResult&, Steps&)> done) {
-  context.seams.reader.Read(
-      request, [&mailbox = context.mailbox, done = std::move(done)](storage::ReadResult read) {
-        mailbox.PostOwn(
-            Completion([done, read = std::move(read)](Steps& steps) { done(read, steps); }));
-      });
+  context.seams.reader.Read(request, OnShardThread(context, std::move(done)));
 }
 
 }  // namespace quorum::shard

@@ -62,4 +62,13 @@ LaneResponse Respond(const ShardContext& context, LaneResponseBody body) {
   return LaneResponse{OwnIdentity(context, !known), std::move(body)};
 }
 
+std::optional<LaneResponse> FromAsked(const ShardContext& context, const ReplicaKey& asked,
+                                      std::optional<LaneResponse> response) {
+  if (!response.has_value() || response->responder.key == asked) return response;
+  // A refusal of the whole request says nothing of any partition.
+  if (std::holds_alternative<RefusedRequest>(response->body)) return response;
+  context.seams.observer.OnMisroutedAnswer(asked, response->responder.key);
+  return std::nullopt;
+}
+
 }  // namespace quorum::shard

@@ -33,4 +33,9 @@ std::optional<LaneResponse> TakeAnswer(const ShardContext& context,
 // An answer of this node.
 LaneResponse Respond(const ShardContext& context, LaneResponseBody body);
 
+// An answer counts only if it comes from the node that was asked. An address may lead to another
+// node, and even to this one, which would then take its own answer for that of a peer.
+std::optional<LaneResponse> FromAsked(const ShardContext& context, const ReplicaKey& asked,
+                                      std::optional<LaneResponse> response);
+
 }  // namespace quorum::shard

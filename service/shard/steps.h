@@ -22,7 +22,9 @@
 #include "absl/status/status.h"
 #include "service/base/check.h"
 #include "service/base/ids.h"
+#include "service/base/log_start.h"
 #include "service/base/record_batch.h"
+#include "service/base/time.h"
 #include "service/raft/event.h"
 
 namespace quorum::shard {
@@ -38,12 +40,20 @@ struct StepWanted {
   std::vector<RecordBatch> fetched = {};
   // With raft::FetchResponded: an offset at which a batch of the log is known to end.
   std::optional<Offset> border = std::nullopt;
+  // With raft::FetchResponded: the leader has made its answer after this time.
+  std::optional<MonoTime> answered_after = std::nullopt;
+  // With raft::StartMoved and raft::SnapshotLoaded: the new start.
+  LogStart start = {};
 };
 
 // A read of records that are in the log has ended. Damage quarantines the replica.
 struct ReadEnded {
   PartitionId partition;
   absl::Status status;
+  // The first offset of the read. Records that were trimmed meanwhile are not damaged.
+  Offset from;
+  // For the quarantine.
+  const char* reason = "the log cannot be read";
 };
 
 class Steps {
@@ -51,8 +61,12 @@ class Steps {
   using Item = std::variant<StepWanted, ReadEnded>;
 
   void Add(StepWanted step) { AddItem(std::move(step)); }
-  void NoteRead(PartitionId partition, absl::Status status) {
-    AddItem(ReadEnded{partition, std::move(status)});
+  void NoteRead(PartitionId partition, Offset from, absl::Status status) {
+    AddItem(ReadEnded{partition, std::move(status), from});
+  }
+  // The log is wrong although it can be read.
+  void NoteDamage(PartitionId partition, const char* reason, absl::Status status) {
+    AddItem(ReadEnded{partition, std::move(status), kOffsetLimit, reason});
   }
 
   bool empty() const { return items_.empty(); }
