@@ -3,9 +3,9 @@
 #   add_subdirectory(path/to/quorum/client quorum_client)
 #   target_link_libraries(my_program quorum_client)
 #
-# The library needs gRPC, Protocol Buffers, abseil and glog. On Debian 12 these are the packages
-# libgrpc++-dev protobuf-compiler-grpc libabsl-dev libgoogle-glog-dev. The other programs of this
-# repository are built with Bazel, from the same sources.
+# The library needs gRPC, Protocol Buffers, abseil, glog and OpenSSL. On Debian 12 these are the
+# packages libgrpc++-dev protobuf-compiler-grpc libabsl-dev libgoogle-glog-dev libssl-dev. The other
+# programs of this repository are built with Bazel, from the same sources.
 cmake_minimum_required(VERSION 3.22)
 project(quorum_client CXX)
 
@@ -13,6 +13,7 @@ find_package(PkgConfig REQUIRED)
 find_package(Protobuf REQUIRED)
 find_package(absl REQUIRED)
 find_package(glog REQUIRED)
+find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
 pkg_check_modules(GRPC REQUIRED IMPORTED_TARGET grpc++)
 find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
@@ -41,11 +42,12 @@ endforeach()
 
 file(GLOB SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 set(BASE ${QUORUM_ROOT}/service/base)
-add_library(quorum_client ${SOURCES} ${BASE}/ids.cc ${BASE}/system_clock.cc ${STUBS})
+add_library(quorum_client ${SOURCES} ${BASE}/digest.cc ${BASE}/ids.cc ${BASE}/system_clock.cc
+  ${STUBS})
 target_compile_features(quorum_client PUBLIC cxx_std_17)
 target_include_directories(quorum_client PUBLIC ${QUORUM_ROOT} ${GENERATED})
 target_link_libraries(quorum_client PUBLIC PkgConfig::GRPC protobuf::libprotobuf absl::base
-  absl::strings absl::status absl::statusor glog::glog Threads::Threads)
+  absl::strings absl::status absl::statusor glog::glog OpenSSL::Crypto Threads::Threads)
 # Without precompiled headers, the compiler spends most of its time on these.
 target_precompile_headers(quorum_client PRIVATE <functional> <map> <string> <variant> <vector>
   <absl/strings/str_cat.h> <glog/logging.h> <google/protobuf/reflection_ops.h>

@@ -9,10 +9,12 @@
 //     std::visit(Overloaded{
 //         [&](TailRecords& records) {
 //           for (TailRecord& record : records.records) Apply(record);
-//           Remember(records.next_offset);       // All that a restart needs.
+//           Remember(records.topic_id, records.next_offset);  // All that a restart needs.
 //         },
 //         [&](TailReplayed&) { BeginToAct(); },  // The state is up to date.
 //         [&](TailReset& reset) { if (reset.snapshot) ForgetEverything(); },
+//         [&](TailSnapshotPiece& piece) { Load(piece.data); },
+//         [&](TailSnapshotEnd& end) { Remember(end.topic_id, end.next_offset); },
 //         [&](TailProgress&) {},
 //         [&](TailEnd&) {},
 //         [&](TailFailure& failure) { Report(failure.error); },
@@ -29,14 +31,17 @@
 //   3. If records at the reader's position were removed, TailReset comes before the records that
 //      follow.
 //   4. TailEnd or TailFailure is the partition's last event. The other partitions go on.
+//   5. A snapshot is delivered whole, between TailReset and TailSnapshotEnd. After a broken stream
+//      the consumer continues in the same snapshot, or delivers another TailReset.
+//   6. All records belong to one topic id, even if the topic is restored or created again.
 //
 // Partitions take turns, so that a busy one does not delay the others. Events of different
 // partitions have no order. Memory is bounded: while the application does not call Next, the
 // streams stop reading, and gRPC's flow control stops the server.
 //
 // A partition fails if no node serves it for ConsumerOptions::timeout, or if another attempt cannot
-// help: UNKNOWN_TOPIC_OR_PARTITION, OFFSET_OUT_OF_RANGE, or the end of the client. To go on, call
-// Add again with the `next_offset` of the TailFailure.
+// help: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, RESTORING, or the end of the client. To go on, call
+// Add again with the `next_offset` and the `topic_id` of the TailFailure.
 //
 // Thread: Next from one thread at a time, Add and Remove from any. The consumer has no thread of
 // its own; its streams run on the client's. Ownership: it may outlive the client, whose end fails

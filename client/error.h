@@ -92,6 +92,8 @@ Error ErrorFromStatus(const google::rpc::Status& status);
 
 // The error of a call that never left this process.
 Error NotSentError(const std::string& message);
+// An error that this process has found, for example in an answer. It proves no refusal.
+Error ClientError(google::rpc::Code code, const std::string& message);
 
 // A value, or the error that explains why there is none.
 template <typename T>

@@ -25,6 +25,8 @@
 //      remembers the producer. It forgets a producer after a day without an append, or if 10,000
 //      others have appended since.
 //   3. The records of one append are in one batch.
+//   4. The first answer that names a topic id binds the producer to it. If the topic is restored or
+//      created again, all later appends are refused with TOPIC_REPLACED; make a new producer.
 //
 // Batches form without a timer: while the largest allowed number of batches is on its way, new
 // appends gather. They leave together as soon as one of these batches is answered.
@@ -53,6 +55,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <map>
 
 #include "client/append_outcome.h"
 #include "client/append_spec.h"
@@ -87,6 +90,8 @@ struct ProducerOptions {
 
   // Called on the client's thread before a batch is sent again; must not block. May be empty.
   std::function<void(const RetryNotice&)> on_retry = nullptr;
+// The ids that topics must have, by name, from the first append on. Name the id of a reader here if the appends depend on what it has read.
+std::map<std::string, uint64_t> topic_ids = {};
 };
 
 // The identity of a producer on one partition.
@@ -96,6 +101,8 @@ struct ProducerIdentity {
   // How long the partition remembers a producer that appends nothing; empty if the server does not
   // say.
   std::optional<Duration> expiry;
+// The id of the topic that the producer is bound to; empty if no answer has named it yet.
+std::optional<uint64_t> topic_id = {};
 };
 
 class Producer {

@@ -12,6 +12,8 @@
 //   3. The end is the same as on one unbroken stream: `max_records` counts the records of all
 //      streams, and `until_high_watermark` means the high watermark that the first stream told.
 //   4. TailReplayed comes once, after the last record below the end of the replay.
+//   5. A snapshot is continued only by its resume token, never by an offset.
+//   6. All streams read the same topic id.
 //
 // Thread: a plain value of one tail.
 
@@ -19,11 +21,14 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "client/tail_event.h"
 #include "client/tail_spec.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/ids.h"
+#include "client/error.h"
 
 namespace quorum::client {
 
@@ -54,7 +59,13 @@ class TailCursor {
   // The next offset to read; empty while the tail has only "latest" or "earliest" as its start.
   std::optional<Offset> next_offset() const { return next_; }
 
- private:
+ // Empty until the spec or a stream has told it.
+std::optional<uint64_t> topic_id() const { return topic_id_; }
+// Set if the tail is done because its server cannot do what the spec asks for.
+const std::optional<Error>& failure() const { return failure_; }
+
+private:
+std::optional<TailEvent> AcceptSnapshotEnd();
   std::optional<TailEvent> AcceptRecords(v1::TailResponse::Records message);
   std::optional<TailEvent> AcceptProgress(const v1::TailResponse::Progress& message);
   std::optional<TailEvent> AcceptReset(const v1::TailResponse::Reset& message);
@@ -73,6 +84,17 @@ class TailCursor {
   std::optional<Offset> replay_end_;
   bool told_replayed_ = false;
   bool done_ = false;
+std::optional<Error> failure_;
+std::optional<uint64_t> topic_id_;
+// The first high watermark that any stream has told.
+std::optional<Offset> first_high_watermark_;
+// Inside a snapshot: its end, and the token of the last message.
+std::optional<Offset> snapshot_end_;
+std::string resume_token_;
 };
+
+// Moves the records out of a batch, and gives each its position. Returns none for a control batch,
+// and for a batch without a valid offset.
+std::vector<TailRecord> TakeRecords(v1::RecordBatch* batch);
 
 }  // namespace quorum::client

@@ -52,9 +52,9 @@ void TailFlow::Finish(const Error* error) {
   over_ = true;
   // The last event may exceed the queue's limit, because nothing follows it.
   if (error != nullptr) {
-    queue_->Push(lane_, TailFailure{*error, cursor_.next_offset()}, 0, nullptr);
+    queue_->Push(lane_, TailFailure{*error, cursor_.next_offset(), cursor_.topic_id()}, 0, nullptr);
   } else {
-    queue_->Push(lane_, TailEnd{cursor_.next_offset()}, 0, nullptr);
+    queue_->Push(lane_, TailEnd{cursor_.next_offset(), cursor_.topic_id()}, 0, nullptr);
   }
 }
 
@@ -93,6 +93,7 @@ void TailFlow::OnBroken() {
 
 void TailFlow::OnStreamOver() {
   if (status_.ok()) cursor_.StreamEnded();
+if (cursor_.failure().has_value()) return Conclude(&*cursor_.failure());
   if (cursor_.done()) return Conclude(nullptr);
   if (heard_) Progressed();
   Error error =

@@ -20,7 +20,8 @@ WORKSPACE = os.path.join(generated_stubs.ROOT, "client", "examples", "bazel")
 # find it in the cache of this repository's own builds.
 BUILD_FLAGS = ["--disk_cache=~/.cache/quorum-bazel", "--symlink_prefix=/", "--noshow_progress"]
 PUBLIC = [f"@quorum//client:{name}"
-          for name in ("admin", "bootstrap", "consumer", "producer", "quorum_client")]
+          for name in ("admin", "bootstrap", "consumer", "keyed_table", "producer", "quorum_client",
+                       "read", "upload")]
 
 
 def bazel(verb, *words):
