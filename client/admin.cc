@@ -76,16 +76,20 @@ Result<Topic> Admin::CreateTopic(const TopicSpec& spec, CallOptions options) con
   request.set_name(spec.name);
   if (spec.partitions.has_value()) request.set_partitions(*spec.partitions);
   if (spec.replicas.has_value()) request.set_replicas(*spec.replicas);
-request.mutable_config()->insert(spec.config.begin(), spec.config.end());
-for (const v1::PartitionOrigin& origin : spec.origins) *request.add_origins() = origin;
-if (spec.replace_topic_id.has_value()) request.set_replace_topic_id(*spec.replace_topic_id);
+  request.mutable_config()->insert(spec.config.begin(), spec.config.end());
+  for (const v1::PartitionOrigin& origin : spec.origins) *request.add_origins() = origin;
+  if (spec.replace_topic_id.has_value()) request.set_replace_topic_id(*spec.replace_topic_id);
   auto result = Change<v1::CreateTopicRequest, v1::CreateTopicResponse>(core_, std::move(request),
                                                                         std::move(options));
   if (!result.ok()) return result.error();
   const Topic& topic = result.value().topic();
-if ((spec.config.count("cleanup.policy") > 0 && spec.config.at("cleanup.policy") != "none" && topic.config().empty()) || (!spec.origins.empty() && topic.origins().empty())) {
-return ClientError(google::rpc::UNIMPLEMENTED, "a node with an older program has created the topic as an empty one without settings; delete the topic, and update all nodes"); }
-return std::move(*result.value().mutable_topic());
+  if ((!spec.config.empty() && topic.config().empty()) ||
+      (!spec.origins.empty() && topic.origins().empty())) {
+    return ClientError(google::rpc::UNIMPLEMENTED,
+                       "a node with an older program has created the topic as an empty one without "
+                       "settings; delete the topic, and update all nodes");
+  }
+  return std::move(*result.value().mutable_topic());
 }
 
 Result<uint64_t> Admin::DeleteTopic(const std::string& name, std::optional<uint64_t> topic_id,
@@ -160,14 +164,18 @@ Result<PartitionQuorum> Admin::DescribeQuorum(const PartitionName& partition, Vi
 
 Result<TopicOffsets> Admin::ListOffsets(const std::string& topic, std::vector<uint32_t> partitions,
                                         CallOptions options) const {
-  return ListOffsetsAt(topic, std::move(partitions), std::nullopt, std::move(options)); }
+  return ListOffsetsAt(topic, std::move(partitions), std::nullopt, std::move(options));
+}
 
-Result<TopicOffsets> Admin::ListOffsetsAt(const std::string& topic, std::vector<uint32_t> partitions, std::optional<int64_t> timestamp_ms, CallOptions options) const {
-CallSettings settings{CallKind::kRead, std::nullopt, std::move(options)};
+Result<TopicOffsets> Admin::ListOffsetsAt(const std::string& topic,
+                                          std::vector<uint32_t> partitions,
+                                          std::optional<int64_t> timestamp_ms,
+                                          CallOptions options) const {
+  CallSettings settings{CallKind::kRead, std::nullopt, std::move(options)};
   if (partitions.size() == 1) settings.partition = PartitionName{topic, partitions.front()};
   v1::ListOffsetsRequest request;
   request.set_linearizable(true);
-if (timestamp_ms.has_value()) request.set_timestamp_ms(*timestamp_ms);
+  if (timestamp_ms.has_value()) request.set_timestamp_ms(*timestamp_ms);
   auto* asked = request.add_topics();
   asked->set_topic(topic);
   for (const uint32_t partition : partitions) asked->add_partitions(partition);
@@ -219,39 +227,56 @@ Result<std::vector<Result<Leadership>>> Admin::ElectPreferredLeaders(
   return leaderships;
 }
 
-Result<Topic> Admin::AlterTopic(const std::string& name, const TopicConfig& config, const std::vector<std::string>& remove, CallOptions options) const {
-v1::AlterTopicRequest request; request.set_name(name);
-request.mutable_config()->insert(config.begin(), config.end());
-for (const std::string& setting : remove) request.add_remove_config(setting);
-auto result = Change<v1::AlterTopicRequest, v1::AlterTopicResponse>(core_, std::move(request), std::move(options));
-if (!result.ok()) return result.error();
-return std::move(*result.value().mutable_topic());
+Result<Topic> Admin::AlterTopic(const std::string& name, const TopicConfig& config,
+                                const std::vector<std::string>& remove, CallOptions options) const {
+  v1::AlterTopicRequest request;
+  request.set_name(name);
+  request.mutable_config()->insert(config.begin(), config.end());
+  for (const std::string& setting : remove) request.add_remove_config(setting);
+  auto result = Change<v1::AlterTopicRequest, v1::AlterTopicResponse>(core_, std::move(request),
+                                                                      std::move(options));
+  if (!result.ok()) return result.error();
+  return std::move(*result.value().mutable_topic());
 }
 
-Result<Offset> Admin::Trim(const PartitionName& partition, Offset before, std::optional<uint64_t> topic_id, CallOptions options) const {
-v1::TrimTopicRequest request;
-auto* topic = request.add_topics(); topic->set_topic(partition.topic);
-auto* asked = topic->add_partitions(); asked->set_partition(partition.index); asked->set_before_offset(before.value());
-if (topic_id.has_value()) asked->set_topic_id(*topic_id);
-const auto result = Change<v1::TrimTopicRequest, v1::TrimTopicResponse>(core_, std::move(request), std::move(options));
-if (!result.ok()) return result.error();
-const v1::TrimTopicResponse& response = result.value();
-if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
-const auto& entry = response.topics(0).partitions(0);
-if (auto error = EntryErrorOf(entry)) return std::move(*error);
-if (!entry.has_earliest_offset()) return Incomplete();
-return Offset(entry.earliest_offset());
+Result<Offset> Admin::Trim(const PartitionName& partition, Offset before,
+                           std::optional<uint64_t> topic_id, CallOptions options) const {
+  v1::TrimTopicRequest request;
+  auto* topic = request.add_topics();
+  topic->set_topic(partition.topic);
+  auto* asked = topic->add_partitions();
+  asked->set_partition(partition.index);
+  asked->set_before_offset(before.value());
+  if (topic_id.has_value()) asked->set_topic_id(*topic_id);
+  const auto result = Change<v1::TrimTopicRequest, v1::TrimTopicResponse>(core_, std::move(request),
+                                                                          std::move(options));
+  if (!result.ok()) return result.error();
+  const v1::TrimTopicResponse& response = result.value();
+  if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
+  const auto& entry = response.topics(0).partitions(0);
+  if (auto error = EntryErrorOf(entry)) return std::move(*error);
+  if (!entry.has_earliest_offset()) return Incomplete();
+  return Offset(entry.earliest_offset());
 }
 
-Result<uint32_t> Admin::UpgradeCluster(CallOptions options) const {
-const auto result = Change<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>(core_, {}, std::move(options));
-if (!result.ok()) return result.error();
-return result.value().format_level();
+Result<uint32_t> Admin::UpgradeCluster(const std::vector<NodeId>& without,
+                                       CallOptions options) const {
+  v1::UpgradeClusterRequest request;
+  for (const NodeId node : without) request.add_without_node_ids(node.value());
+  const auto result = Change<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>(
+      core_, std::move(request), std::move(options));
+  if (!result.ok()) return result.error();
+  return result.value().format_level();
 }
 
-Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& partition, NodeId node, CallOptions options) const {
-v1::RefillReplicaRequest request; request.set_topic(partition.topic); request.set_partition(partition.index); request.set_node_id(node.value());
-return Change<v1::RefillReplicaRequest, v1::RefillReplicaResponse>(core_, std::move(request), std::move(options));
+Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& partition, NodeId node,
+                                                       CallOptions options) const {
+  v1::RefillReplicaRequest request;
+  request.set_topic(partition.topic);
+  request.set_partition(partition.index);
+  request.set_node_id(node.value());
+  return Change<v1::RefillReplicaRequest, v1::RefillReplicaResponse>(core_, std::move(request),
+                                                                     std::move(options));
 }
 
 }  // namespace quorum::client

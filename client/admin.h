@@ -23,11 +23,11 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
-#include <map>
 
 #include "client/client_options.h"
 #include "client/error.h"
@@ -60,12 +60,12 @@ struct TopicSpec {
   // Replicas of each partition. Range [1, number of live nodes]; empty: 3, or the number of live
   // nodes if that is smaller.
   std::optional<uint32_t> replicas = {};
-// Empty: the logs are kept whole. This member and the next two need format level 1.
-TopicConfig config = {};
-// For a restore: where the logs begin. These partitions then wait for UploadSnapshot.
-std::vector<v1::PartitionOrigin> origins = {};
-// If the topic of that name has this id, it is deleted in the same step.
-std::optional<uint64_t> replace_topic_id = {};
+  // Empty: the logs are kept whole. This member and the next two need format level 1.
+  TopicConfig config = {};
+  // For a restore: where the logs begin. These partitions then wait for UploadSnapshot.
+  std::vector<v1::PartitionOrigin> origins = {};
+  // If the topic of that name has this id, it is deleted in the same step.
+  std::optional<uint64_t> replace_topic_id = {};
 };
 
 // The leader of a partition, and the epoch in which it leads.
@@ -144,22 +144,36 @@ class Admin {
   Result<std::vector<Result<Leadership>>> ElectPreferredLeaders(
       const std::vector<PartitionName>& partitions, CallOptions options = {}) const;
 
- // Sets the settings in `config`, and returns those in `remove` to their defaults. Errors: INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
-Result<Topic> AlterTopic(const std::string& name, const TopicConfig& config, const std::vector<std::string>& remove = {}, CallOptions options = {}) const;
+  // Sets the settings in `config`, and returns those in `remove` to their defaults. Errors:
+  // INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  Result<Topic> AlterTopic(const std::string& name, const TopicConfig& config,
+                           const std::vector<std::string>& remove = {},
+                           CallOptions options = {}) const;
 
-// Deletes the records below `before` from a partition with `cleanup.policy=delete`, and returns the first offset that readers can still get. Errors: WRONG_CLEANUP_POLICY, OFFSET_OUT_OF_RANGE, and TOPIC_REPLACED if the topic does not have the given id.
-Result<Offset> Trim(const PartitionName& partition, Offset before, std::optional<uint64_t> topic_id = {}, CallOptions options = {}) const;
+  // Deletes the records below `before` from a partition with `cleanup.policy=delete`, and returns
+  // the first offset that readers can still get. Errors: WRONG_CLEANUP_POLICY, OFFSET_OUT_OF_RANGE,
+  // and TOPIC_REPLACED if the topic does not have the given id.
+  Result<Offset> Trim(const PartitionName& partition, Offset before,
+                      std::optional<uint64_t> topic_id = {}, CallOptions options = {}) const;
 
-// Raises the format level by one step if there is one, and returns the level. Errors: FORMAT_LEVEL_TOO_LOW if a node does not support the next level, REQUEST_TIMED_OUT.
-Result<uint32_t> UpgradeCluster(CallOptions options = {}) const;
+  // Raises the format level by one step if there is one, and returns the level. The nodes in
+  // `without` are lost, and need not support it. Errors: FORMAT_LEVEL_TOO_LOW if a node does not
+  // support the next level, REQUEST_TIMED_OUT.
+  Result<uint32_t> UpgradeCluster(const std::vector<NodeId>& without = {},
+                                  CallOptions options = {}) const;
 
-// Makes the quarantined replica on `node` give up its log and load that of its leader. Returns when that has begun. Errors: VOTER_NOT_FOUND, REFILL_REFUSED, FORMAT_LEVEL_TOO_LOW.
-Result<v1::RefillReplicaResponse> RefillReplica(const PartitionName& partition, NodeId node, CallOptions options = {}) const;
+  // Makes the quarantined replica on `node` give up its log and load that of its leader. Returns
+  // when that has begun. Errors: VOTER_NOT_FOUND, REFILL_REFUSED, FORMAT_LEVEL_TOO_LOW.
+  Result<v1::RefillReplicaResponse> RefillReplica(const PartitionName& partition, NodeId node,
+                                                  CallOptions options = {}) const;
 
-// Like ListOffsets. Each entry also has `timestamp_offset`, the offset of the first batch that was appended at or after this time, in milliseconds since 1970 UTC.
-Result<TopicOffsets> ListOffsetsAt(const std::string& topic, std::vector<uint32_t> partitions, std::optional<int64_t> timestamp_ms, CallOptions options = {}) const;
+  // Like ListOffsets. Each entry also has `timestamp_offset`, the offset of the first batch that
+  // was appended at or after this time, in milliseconds since 1970 UTC.
+  Result<TopicOffsets> ListOffsetsAt(const std::string& topic, std::vector<uint32_t> partitions,
+                                     std::optional<int64_t> timestamp_ms,
+                                     CallOptions options = {}) const;
 
-private:
+ private:
   const std::shared_ptr<ClientCore> core_;
 };
 

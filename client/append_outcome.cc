@@ -16,7 +16,7 @@ AppendOutcome OutcomeOf(const v1::AppendResponse& response) {
   committed.leader_epoch = Epoch(response.leader_epoch());
   if (response.has_leader_id()) committed.leader = NodeId(response.leader_id());
   committed.duplicate = response.duplicate();
-if (response.has_topic_id()) committed.topic_id = response.topic_id();
+  if (response.has_topic_id()) committed.topic_id = response.topic_id();
   return committed;
 }
 

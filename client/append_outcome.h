@@ -11,9 +11,9 @@
 
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <variant>
-#include <cstdint>
 
 #include "client/error.h"
 #include "quorum/v1/log.pb.h"
@@ -30,8 +30,8 @@ struct Committed {
   std::optional<NodeId> leader;
   // True if the log held the batch already, because an earlier attempt had put it there.
   bool duplicate = false;
-// The id of the topic that the offset belongs to; empty if the server does not say.
-std::optional<uint64_t> topic_id = {};
+  // The id of the topic that the offset belongs to; empty if the server does not say.
+  std::optional<uint64_t> topic_id = {};
 };
 
 struct Refused {

@@ -136,6 +136,11 @@ Error NotSentError(const std::string& message) {
   return error;
 }
 
-Error ClientError(google::rpc::Code code, const std::string& message) { Error error; error.code = code; error.message = message; return error; }
+Error ClientError(google::rpc::Code code, const std::string& message) {
+  Error error;
+  error.code = code;
+  error.message = message;
+  return error;
+}
 
 }  // namespace quorum::client

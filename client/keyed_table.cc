@@ -18,140 +18,177 @@ namespace {
 // The memory that a row takes in addition to its key and value.
 constexpr size_t kRowBytes = 128;
 
-size_t BytesOf(const std::string& key, const std::string& value) { return kRowBytes + key.size() + value.size(); }
+size_t BytesOf(const std::string& key, const std::string& value) {
+  return kRowBytes + key.size() + value.size();
+}
 
 Error ReplacedError(const std::string& topic) {
-Error error = ClientError(google::rpc::FAILED_PRECONDITION, absl::StrCat("the topic ", topic, " has another id than the table, because it was restored or created again; make a new table"));
-error.origin = Error::Origin::kServer;
-error.reason = v1::ERROR_REASON_TOPIC_REPLACED;
-error.reason_name = "TOPIC_REPLACED";
-return error;
+  Error error = ClientError(google::rpc::FAILED_PRECONDITION,
+                            absl::StrCat("the topic ", topic,
+                                         " has another id than the table, because it was restored "
+                                         "or created again; make a new table"));
+  error.origin = Error::Origin::kServer;
+  error.reason = v1::ERROR_REASON_TOPIC_REPLACED;
+  error.reason_name = "TOPIC_REPLACED";
+  return error;
 }
 
 }  // namespace
 
-KeyedTable::KeyedTable(const QuorumClient& client, PartitionName partition, TableOptions options, TableState saved)
-: client_(client), partition_(std::move(partition)), options_(std::move(options)), consumer_(client, options_.consumer), shown_{std::move(saved)} {
-for (const auto& [key, row] : state().rows) shown_.bytes += BytesOf(key, row.value);
+KeyedTable::KeyedTable(const QuorumClient& client, PartitionName partition, TableOptions options,
+                       TableState saved)
+    : client_(client),
+      partition_(std::move(partition)),
+      options_(std::move(options)),
+      consumer_(client, options_.consumer),
+      shown_{std::move(saved)} {
+  for (const auto& [key, row] : state().rows) shown_.bytes += BytesOf(key, row.value);
 }
 
 Result<bool> KeyedTable::Poll(Duration time_max) {
-if (!std::exchange(reading_, true)) {
-TailSpec spec{partition_, state().next_offset};
-spec.topic_id = state().topic_id;
-spec.tell_replayed = false;
-consumer_.Add(spec);
-}
-std::optional<ConsumerEvent> next = consumer_.Next(time_max);
-if (!next.has_value()) return false;
-Result<bool> result = std::visit([this](auto& event) { return Take(event); }, next->event);
-if (!result.ok()) { consumer_.Remove(partition_); reading_ = false; in_snapshot_ = false; aside_.reset(); }
-return result;
+  if (!std::exchange(reading_, true)) {
+    TailSpec spec{partition_, state().next_offset};
+    spec.topic_id = state().topic_id;
+    spec.tell_replayed = false;
+    consumer_.Add(spec);
+  }
+  std::optional<ConsumerEvent> next = consumer_.Next(time_max);
+  if (!next.has_value()) return false;
+  Result<bool> result = std::visit([this](auto& event) { return Take(event); }, next->event);
+  if (!result.ok()) {
+    consumer_.Remove(partition_);
+    reading_ = false;
+    in_snapshot_ = false;
+    aside_.reset();
+  }
+  return result;
 }
 
 Result<Offset> KeyedTable::WaitFor(Offset offset, Duration time_max) {
-const SystemClock clock;
-const MonoTime until = DeadlineAfter(clock.Now(), time_max);
-while (state().next_offset < offset) {
-const Duration left = until - clock.Now();
-if (left <= Duration(0)) {
-return ClientError(google::rpc::DEADLINE_EXCEEDED, absl::StrCat("the table of ", partition_.ToString(), " has not reached offset ", offset.value(), " in time; it is at ", state().next_offset.value(), loading() ? " and loads a snapshot" : "")); }
-const Result<bool> polled = Poll(left);
-if (!polled.ok()) return polled.error();
-}
-return state().next_offset;
+  const SystemClock clock;
+  const MonoTime until = DeadlineAfter(clock.Now(), time_max);
+  while (state().next_offset < offset) {
+    const Duration left = until - clock.Now();
+    if (left <= Duration(0)) {
+      return ClientError(
+          google::rpc::DEADLINE_EXCEEDED,
+          absl::StrCat("the table of ", partition_.ToString(), " has not reached offset ",
+                       offset.value(), " in time; it is at ", state().next_offset.value(),
+                       loading() ? " and loads a snapshot" : ""));
+    }
+    const Result<bool> polled = Poll(left);
+    if (!polled.ok()) return polled.error();
+  }
+  return state().next_offset;
 }
 
 Result<Offset> KeyedTable::Sync(Duration time_max) {
-const SystemClock clock;
-const MonoTime until = DeadlineAfter(clock.Now(), time_max);
-const Result<TopicOffsets> listed = Admin(client_).ListOffsets(partition_.topic, {partition_.index}, {time_max, options_.consumer.on_retry});
-if (!listed.ok()) return listed.error();
-const TopicOffsets& topic = listed.value();
-if (auto error = EntryErrorOf(topic.partitions(0))) return std::move(*error);
-Result<Offset> reached = WaitFor(Offset(topic.partitions(0).latest_offset()), until - clock.Now());
-// A restored log may be shorter than the table. WaitFor then returns without reading it.
-if (topic.has_topic_id() && state().topic_id.value_or(topic.topic_id()) != topic.topic_id()) { return ReplacedError(partition_.topic); }
-return reached;
+  const SystemClock clock;
+  const MonoTime until = DeadlineAfter(clock.Now(), time_max);
+  const Result<TopicOffsets> listed = Admin(client_).ListOffsets(
+      partition_.topic, {partition_.index}, {time_max, options_.consumer.on_retry});
+  if (!listed.ok()) return listed.error();
+  const TopicOffsets& topic = listed.value();
+  if (auto error = EntryErrorOf(topic.partitions(0))) return std::move(*error);
+  Result<Offset> reached =
+      WaitFor(Offset(topic.partitions(0).latest_offset()), until - clock.Now());
+  // A restored log may be shorter than the table. WaitFor then returns without reading it.
+  if (topic.has_topic_id() && state().topic_id.value_or(topic.topic_id()) != topic.topic_id()) {
+    return ReplacedError(partition_.topic);
+  }
+  return reached;
 }
 
 const TableRow* KeyedTable::Find(const std::string& key) const {
-const auto found = state().rows.find(key);
-return found == state().rows.end() ? nullptr : &found->second;
+  const auto found = state().rows.find(key);
+  return found == state().rows.end() ? nullptr : &found->second;
 }
 
 Result<bool> KeyedTable::Take(TailRecords& event) {
-for (TailRecord& record : event.records) {
-if (Apply(&record)) continue;
-return ClientError(google::rpc::RESOURCE_EXHAUSTED, absl::StrCat("the table of ", partition_.ToString(), " needs more than ", options_.bytes_max, " bytes of memory; keep fewer keys, or allow more memory"));
-}
-Reach(event.next_offset);
-return true;
+  for (TailRecord& record : event.records) {
+    if (Apply(&record)) continue;
+    return ClientError(google::rpc::RESOURCE_EXHAUSTED,
+                       absl::StrCat("the table of ", partition_.ToString(), " needs more than ",
+                                    options_.bytes_max,
+                                    " bytes of memory; keep fewer keys, or allow more memory"));
+  }
+  Reach(event.next_offset);
+  return true;
 }
 
 Result<bool> KeyedTable::Take(const TailProgress& event) {
-shown_.state.topic_id = event.topic_id;
-return event.next_offset.has_value() && Reach(*event.next_offset);
+  shown_.state.topic_id = event.topic_id;
+  return event.next_offset.has_value() && Reach(*event.next_offset);
 }
 
 Result<bool> KeyedTable::Take(const TailReset& event) {
-if (event.kind == v1::SNAPSHOT_KIND_UPLOADED) return Take(TailSnapshotPiece());
-aside_ = Version();
-in_snapshot_ = event.snapshot;
-Reach(event.offset);
-return true;
+  if (event.kind == v1::SNAPSHOT_KIND_UPLOADED) return Take(TailSnapshotPiece());
+  aside_ = Version();
+  in_snapshot_ = event.snapshot;
+  Reach(event.offset);
+  return true;
 }
 
 Result<bool> KeyedTable::Take(const TailSnapshotPiece&) {
-return ClientError(google::rpc::FAILED_PRECONDITION, absl::StrCat(partition_.ToString(), " begins with the snapshot of an application, which has no keys; a table needs a topic with cleanup.policy=compact"));
+  return ClientError(google::rpc::FAILED_PRECONDITION,
+                     absl::StrCat(partition_.ToString(),
+                                  " begins with the snapshot of an application, which has no keys; "
+                                  "a table needs a topic with cleanup.policy=compact"));
 }
 
 Result<bool> KeyedTable::Take(const TailSnapshotEnd& event) {
-in_snapshot_ = false;
-Reach(event.next_offset);
-return true;
+  in_snapshot_ = false;
+  Reach(event.next_offset);
+  return true;
 }
 
 bool KeyedTable::Apply(TailRecord* record) {
-const std::string& key = record->record.key();
-if (!record->record.has_key() || (options_.keeps && !options_.keeps(key))) return true;
-Version& version = loading() ? *aside_ : shown_;
-auto& rows = version.state.rows;
-const auto old = rows.find(key);
-const bool tombstone = !record->record.has_value();
-if (tombstone && old == rows.end()) return true;
-size_t bytes = version.bytes;
-if (old != rows.end()) bytes -= BytesOf(key, old->second.value);
-if (!tombstone) bytes += BytesOf(key, record->record.value());
-if (bytes > options_.bytes_max) return false;
-version.bytes = bytes;
-if (tombstone) { rows.erase(old); } else { rows.insert_or_assign(old, key, TableRow{std::move(*record->record.mutable_value()), record->offset}); }
-if (loading()) return true;
-shown_.state.next_offset = record->offset + 1;
-if (options_.on_change) options_.on_change(key, Find(key));
-return true;
+  const std::string& key = record->record.key();
+  if (!record->record.has_key() || (options_.keeps && !options_.keeps(key))) return true;
+  Version& version = loading() ? *aside_ : shown_;
+  auto& rows = version.state.rows;
+  const auto old = rows.find(key);
+  const bool tombstone = !record->record.has_value();
+  if (tombstone && old == rows.end()) return true;
+  size_t bytes = version.bytes;
+  if (old != rows.end()) bytes -= BytesOf(key, old->second.value);
+  if (!tombstone) bytes += BytesOf(key, record->record.value());
+  if (bytes > options_.bytes_max) return false;
+  version.bytes = bytes;
+  if (tombstone) {
+    rows.erase(old);
+  } else {
+    rows.insert_or_assign(old, key,
+                          TableRow{std::move(*record->record.mutable_value()), record->offset});
+  }
+  if (loading()) return true;
+  shown_.state.next_offset = record->offset + 1;
+  if (options_.on_change) options_.on_change(key, Find(key));
+  return true;
 }
 
 bool KeyedTable::Reach(Offset offset) {
-if (in_snapshot_) return false;
-Offset& next = (loading() ? *aside_ : shown_).state.next_offset;
-const bool further = offset > next;
-next = std::max(next, offset);
-// The snapshot of a replica that lags can be older than the rows. Its log then closes the gap.
-if (loading() && next >= state().next_offset) Swap();
-return further;
+  if (in_snapshot_) return false;
+  Offset& next = (loading() ? *aside_ : shown_).state.next_offset;
+  const bool further = offset > next;
+  next = std::max(next, offset);
+  // The snapshot of a replica that lags can be older than the rows. Its log then closes the gap.
+  if (loading() && next >= state().next_offset) Swap();
+  return further;
 }
 
 void KeyedTable::Swap() {
-aside_->state.topic_id = state().topic_id;
-const TableState before = std::exchange(shown_, std::move(*aside_)).state;
-aside_.reset();
-if (!options_.on_change) return;
-for (const auto& [key, row] : before.rows) { if (Find(key) == nullptr) options_.on_change(key, nullptr); }
-for (const auto& [key, row] : state().rows) {
-const auto old = before.rows.find(key);
-if (old == before.rows.end() || old->second.offset != row.offset) options_.on_change(key, &row);
-}
+  aside_->state.topic_id = state().topic_id;
+  const TableState before = std::exchange(shown_, std::move(*aside_)).state;
+  aside_.reset();
+  if (!options_.on_change) return;
+  for (const auto& [key, row] : before.rows) {
+    if (Find(key) == nullptr) options_.on_change(key, nullptr);
+  }
+  for (const auto& [key, row] : state().rows) {
+    const auto old = before.rows.find(key);
+    if (old == before.rows.end() || old->second.offset != row.offset) options_.on_change(key, &row);
+  }
 }
 
 }  // namespace quorum::client

@@ -41,79 +41,85 @@ namespace quorum::client {
 class QuorumClient;
 
 struct TableRow {
-std::string value;
-// The offset of the record that has set the value.
-Offset offset;
+  std::string value;
+  // The offset of the record that has set the value.
+  Offset offset;
 };
 
 // All that a table needs to continue after a restart. Save the members together.
 struct TableState {
-// Empty until a server has told it.
-std::optional<uint64_t> topic_id = {};
-Offset next_offset = Offset(0);
-std::map<std::string, TableRow> rows = {};
+  // Empty until a server has told it.
+  std::optional<uint64_t> topic_id = {};
+  Offset next_offset = Offset(0);
+  std::map<std::string, TableRow> rows = {};
 };
 
 struct TableOptions {
-// Called after a key has got a new row, or with null after it was deleted. The function may read the table, but must not call Poll, WaitFor or Sync. May be empty.
-std::function<void(const std::string& key, const TableRow* row)> on_change = nullptr;
-// The table keeps only the keys for which this function returns true. Empty: all keys.
-std::function<bool(const std::string& key)> keeps = nullptr;
-// Memory for the rows, in bytes. A snapshot that is being loaded may take as much again.
-size_t bytes_max = size_t{4} << 30;
-ConsumerOptions consumer = {};
+  // Called after a key has got a new row, or with null after it was deleted. The function may read
+  // the table, but must not call Poll, WaitFor or Sync. May be empty.
+  std::function<void(const std::string& key, const TableRow* row)> on_change = nullptr;
+  // The table keeps only the keys for which this function returns true. Empty: all keys.
+  std::function<bool(const std::string& key)> keeps = nullptr;
+  // Memory for the rows, in bytes. A snapshot that is being loaded may take as much again.
+  size_t bytes_max = size_t{4} << 30;
+  ConsumerOptions consumer = {};
 };
 
 class KeyedTable {
-public:
-// Sends nothing to the cluster. `saved` is an earlier state() of the same partition.
-KeyedTable(const QuorumClient& client, PartitionName partition, TableOptions options = {}, TableState saved = {});
+ public:
+  // Sends nothing to the cluster. `saved` is an earlier state() of the same partition.
+  KeyedTable(const QuorumClient& client, PartitionName partition, TableOptions options = {},
+             TableState saved = {});
 
-// Applies the next event of the log, and waits for it at most for `time_max`. Returns true if that brought the table or its snapshot further. Errors: those of a Consumer, RESOURCE_EXHAUSTED at `bytes_max`, and FAILED_PRECONDITION for an uploaded snapshot, which has no keys. After an error the state stays valid, and the next call tries again from there.
-Result<bool> Poll(Duration time_max);
+  // Applies the next event of the log, and waits for it at most for `time_max`. Returns true if
+  // that brought the table or its snapshot further. Errors: those of a Consumer, RESOURCE_EXHAUSTED
+  // at `bytes_max`, and FAILED_PRECONDITION for an uploaded snapshot, which has no keys. After an
+  // error the state stays valid, and the next call tries again from there.
+  Result<bool> Poll(Duration time_max);
 
-// Polls until the table has all records below `offset`, and returns its next offset. To see your own append, name the offset after its last record. Errors: those of Poll, DEADLINE_EXCEEDED.
-Result<Offset> WaitFor(Offset offset, Duration time_max);
+  // Polls until the table has all records below `offset`, and returns its next offset. To see your
+  // own append, name the offset after its last record. Errors: those of Poll, DEADLINE_EXCEEDED.
+  Result<Offset> WaitFor(Offset offset, Duration time_max);
 
-// Like WaitFor, for every append that was acknowledged before this call. Needs a leader.
-Result<Offset> Sync(Duration time_max);
+  // Like WaitFor, for every append that was acknowledged before this call. Needs a leader.
+  Result<Offset> Sync(Duration time_max);
 
-const TableState& state() const { return shown_.state; }
-// Null if the key has no value. Valid until the table changes.
-const TableRow* Find(const std::string& key) const;
-// True while a snapshot is loaded aside. The rows are then known to be old.
-bool loading() const { return aside_.has_value(); }
+  const TableState& state() const { return shown_.state; }
+  // Null if the key has no value. Valid until the table changes.
+  const TableRow* Find(const std::string& key) const;
+  // True while a snapshot is loaded aside. The rows are then known to be old.
+  bool loading() const { return aside_.has_value(); }
 
-private:
-struct Version {
-TableState state;
-// The memory of the rows.
-size_t bytes = 0;
-};
+ private:
+  struct Version {
+    TableState state;
+    // The memory of the rows.
+    size_t bytes = 0;
+  };
 
-Result<bool> Take(TailRecords& event);
-Result<bool> Take(const TailProgress& event);
-Result<bool> Take(const TailReset& event);
-Result<bool> Take(const TailSnapshotPiece& event);
-Result<bool> Take(const TailSnapshotEnd& event);
-Result<bool> Take(const TailFailure& event) { return event.error; }
-Result<bool> Take(const TailReplayed&) { return false; }
-Result<bool> Take(const TailEnd&) { return false; }
-// Returns false if the record does not fit into `bytes_max`.
-bool Apply(TailRecord* record);
-// Notes that everything below `offset` is applied. Returns true if that is new.
-bool Reach(Offset offset);
-// Replaces the rows with those that were loaded aside, and tells the differences.
-void Swap();
+  Result<bool> Take(TailRecords& event);
+  Result<bool> Take(const TailProgress& event);
+  Result<bool> Take(const TailReset& event);
+  Result<bool> Take(const TailSnapshotPiece& event);
+  Result<bool> Take(const TailSnapshotEnd& event);
+  Result<bool> Take(const TailFailure& event) { return event.error; }
+  Result<bool> Take(const TailReplayed&) { return false; }
+  Result<bool> Take(const TailEnd&) { return false; }
+  // Returns false if the record does not fit into `bytes_max`.
+  bool Apply(TailRecord* record);
+  // Notes that everything below `offset` is applied. Returns true if that is new.
+  bool Reach(Offset offset);
+  // Replaces the rows with those that were loaded aside, and tells the differences.
+  void Swap();
 
-const QuorumClient& client_;
-const PartitionName partition_;
-const TableOptions options_;
-Consumer consumer_;
-bool reading_ = false;
-bool in_snapshot_ = false;
-Version shown_;
-std::optional<Version> aside_;
+  const QuorumClient& client_;
+  const PartitionName partition_;
+  const TableOptions options_;
+  Consumer consumer_;
+  bool reading_ = false;
+  bool in_snapshot_ = false;
+  Version shown_;
+  std::optional<Version> aside_;
 };
 
 }  // namespace quorum::client

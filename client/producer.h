@@ -52,10 +52,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
-#include <map>
 
 #include "client/append_outcome.h"
 #include "client/append_spec.h"
@@ -90,8 +90,9 @@ struct ProducerOptions {
 
   // Called on the client's thread before a batch is sent again; must not block. May be empty.
   std::function<void(const RetryNotice&)> on_retry = nullptr;
-// The ids that topics must have, by name, from the first append on. Name the id of a reader here if the appends depend on what it has read.
-std::map<std::string, uint64_t> topic_ids = {};
+  // The ids that topics must have, by name, from the first append on. Name the id of a reader here
+  // if the appends depend on what it has read.
+  std::map<std::string, uint64_t> topic_ids = {};
 };
 
 // The identity of a producer on one partition.
@@ -101,8 +102,8 @@ struct ProducerIdentity {
   // How long the partition remembers a producer that appends nothing; empty if the server does not
   // say.
   std::optional<Duration> expiry;
-// The id of the topic that the producer is bound to; empty if no answer has named it yet.
-std::optional<uint64_t> topic_id = {};
+  // The id of the topic that the producer is bound to; empty if no answer has named it yet.
+  std::optional<uint64_t> topic_id = {};
 };
 
 class Producer {

@@ -60,12 +60,10 @@ bool CameTooEarly(const Error& error) {
 
 ProducerLane::ProducerLane(ClientCore& core, PartitionName partition,
                            const ProducerOptions& options, std::shared_ptr<ProducerBudget> budget)
-    : core_(core),
-      partition_(std::move(partition)),
-      options_(options),
-      budget_(std::move(budget)) {
-const auto topic = options_.topic_ids.find(partition_.topic);
-if (topic != options_.topic_ids.end()) identity_.topic_id = topic->second; }
+    : core_(core), partition_(std::move(partition)), options_(options), budget_(std::move(budget)) {
+  const auto topic = options_.topic_ids.find(partition_.topic);
+  if (topic != options_.topic_ids.end()) identity_.topic_id = topic->second;
+}
 
 void ProducerLane::Add(PendingAppendPointer append) {
   if (phase_ == Phase::kEnded) return Decide(append, Refused{*error_});
@@ -140,7 +138,7 @@ void ProducerLane::StartInit() {
   if (named()) {
     request.set_topic(partition_.topic);
     request.set_partition(partition_.index);
-if (identity_.topic_id.has_value()) request.set_topic_id(*identity_.topic_id);
+    if (identity_.topic_id.has_value()) request.set_topic_id(*identity_.topic_id);
   }
   CallOptions call;
   // The call ends with the deadline of the first append. OnInit then starts another one for the
@@ -188,7 +186,7 @@ void ProducerLane::OnInit(const Result<v1::InitProducerResponse>& result) {
   }
   const v1::InitProducerResponse& answer = result.value();
   identity_ = {answer.producer_id(), answer.producer_epoch(), std::nullopt, identity_.topic_id};
-if (answer.has_topic_id()) identity_.topic_id = answer.topic_id();
+  if (answer.has_topic_id()) identity_.topic_id = answer.topic_id();
   if (answer.has_expiry()) identity_.expiry = std::chrono::seconds(answer.expiry().seconds());
   next_sequence_ = 0;
   error_.reset();
@@ -200,7 +198,7 @@ if (answer.has_topic_id()) identity_.topic_id = answer.topic_id();
 void ProducerLane::StartCall(const ProducerBatchPointer& batch) {
   batch->state = State::kCalling;
   batch->began_first = batch == outstanding_.front();
-if (identity_.topic_id.has_value()) batch->request.set_topic_id(*identity_.topic_id);
+  if (identity_.topic_id.has_value()) batch->request.set_topic_id(*identity_.topic_id);
   CallSettings settings{CallKind::kIdempotent, partition_, CallOptions()};
   settings.options.timeout = batch->deadline - core_.loop.Now();
   settings.options.on_retry = options_.on_retry;
@@ -227,7 +225,7 @@ void ProducerLane::OnAnswer(const ProducerBatchPointer& batch, Result<v1::Append
   if (committed == nullptr) return OnFailed(batch, std::get_if<Unknown>(&outcome)->error);
   Learn(partition_, result.value(), &core_.cache);
   RefreshNodes(core_, partition_);
-if (!identity_.topic_id.has_value()) identity_.topic_id = committed->topic_id;
+  if (!identity_.topic_id.has_value()) identity_.topic_id = committed->topic_id;
   resent_ = 0;
   DecideAll(batch, [committed](int64_t records_before) {
     Committed own = *committed;

@@ -41,8 +41,9 @@ bool ProvesRefused(const Error& error, const FailedBatch& batch) {
 }  // namespace
 
 ProducerVerdict JudgeFailure(const Error& error, const FailedBatch& batch) {
-if (error.reason == v1::ERROR_REASON_TOPIC_REPLACED) {
-return {ProvesRefused(error, batch) ? BatchFate::kRefused : BatchFate::kUnknown, Resync::kEnd}; }
+  if (error.reason == v1::ERROR_REASON_TOPIC_REPLACED) {
+    return {ProvesRefused(error, batch) ? BatchFate::kRefused : BatchFate::kUnknown, Resync::kEnd};
+  }
   const bool fenced = error.reason == v1::ERROR_REASON_PRODUCER_FENCED ||
                       error.reason == v1::ERROR_REASON_UNKNOWN_PRODUCER;
   if (!ProvesRefused(error, batch)) {

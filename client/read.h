@@ -30,27 +30,30 @@ class QuorumClient;
 
 // The fields of ReadRequest in log.proto explain the members in detail.
 struct ReadSpec {
-PartitionName partition;
-// Empty: the snapshot, or the first offset that the log still has.
-std::optional<Offset> start = {};
-// The exclusive end; empty: the high watermark. A snapshot is read whole, even if it ends above.
-std::optional<Offset> end = {};
-// The most records in one answer; at least 1. Empty: as many as fit.
-std::optional<int64_t> max_records = {};
-// True: the high watermark covers every append that was acknowledged before the call.
-bool linearizable = false;
-// The node answers only when it has all records below this offset.
-std::optional<Offset> min_offset = {};
-// The id that the topic must have; empty: any.
-std::optional<uint64_t> topic_id = {};
-// The position inside a snapshot. If it is not empty, `start` is ignored.
-std::string resume_token = "";
+  PartitionName partition;
+  // Empty: the snapshot, or the first offset that the log still has.
+  std::optional<Offset> start = {};
+  // The exclusive end; empty: the high watermark. A snapshot is read whole, even if it ends above.
+  std::optional<Offset> end = {};
+  // The most records in one answer; at least 1. Empty: as many as fit.
+  std::optional<int64_t> max_records = {};
+  // True: the high watermark covers every append that was acknowledged before the call.
+  bool linearizable = false;
+  // The node answers only when it has all records below this offset.
+  std::optional<Offset> min_offset = {};
+  // The id that the topic must have; empty: any.
+  std::optional<uint64_t> topic_id = {};
+  // The position inside a snapshot. If it is not empty, `start` is ignored.
+  std::string resume_token = "";
 };
 
-// Returns the first part of the range. Errors: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, RESTORING, REPLICA_BEHIND, and OFFSET_OUT_OF_RANGE if the records were deleted.
-Result<v1::ReadResponse> ReadLog(const QuorumClient& client, const ReadSpec& spec, CallOptions options = {});
+// Returns the first part of the range. Errors: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED,
+// RESTORING, REPLICA_BEHIND, and OFFSET_OUT_OF_RANGE if the records were deleted.
+Result<v1::ReadResponse> ReadLog(const QuorumClient& client, const ReadSpec& spec,
+                                 CallOptions options = {});
 
-// Changes `spec` so that it reads the rest of its range, in the same topic id and at most up to the high watermark of the first answer. Returns false if nothing is left.
+// Changes `spec` so that it reads the rest of its range, in the same topic id and at most up to the
+// high watermark of the first answer. Returns false if nothing is left.
 bool ContinueAfter(const v1::ReadResponse& answer, ReadSpec* spec);
 
 }  // namespace quorum::client

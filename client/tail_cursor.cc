@@ -19,7 +19,8 @@ std::optional<Offset> ValidOffset(bool present, int64_t value) {
 
 }  // namespace
 
-TailCursor::TailCursor(TailSpec spec) : spec_(std::move(spec)), records_left_(spec_.max_records), topic_id_(spec_.topic_id) {
+TailCursor::TailCursor(TailSpec spec)
+    : spec_(std::move(spec)), records_left_(spec_.max_records), topic_id_(spec_.topic_id) {
   if (const Offset* offset = std::get_if<Offset>(&spec_.start)) next_ = *offset;
 }
 
@@ -29,15 +30,20 @@ v1::TailRequest TailCursor::NextRequest() {
   request.set_topic(spec_.partition.topic);
   request.set_partition(spec_.partition.index);
   if (topic_id_.has_value()) request.set_topic_id(*topic_id_);
-if (spec_.min_offset.has_value()) request.set_min_offset(spec_.min_offset->value());
-if (spec_.linearizable && first_high_watermark_.has_value()) {
-// A later stream needs no leader, because the first one has told how far its node must be.
-request.set_min_offset(std::max(request.min_offset(), first_high_watermark_->value()));
-} else { request.set_linearizable(spec_.linearizable); }
-if (snapshot_end_.has_value() && !resume_token_.empty()) { request.set_resume_token(resume_token_);
-} else if (next_.has_value()) {
+  if (spec_.min_offset.has_value()) request.set_min_offset(spec_.min_offset->value());
+  if (spec_.linearizable && first_high_watermark_.has_value()) {
+    // A later stream needs no leader, because the first one has told how far its node must be.
+    request.set_min_offset(std::max(request.min_offset(), first_high_watermark_->value()));
+  } else {
+    request.set_linearizable(spec_.linearizable);
+  }
+  if (snapshot_end_.has_value() && !resume_token_.empty()) {
+    request.set_resume_token(resume_token_);
+  } else if (next_.has_value()) {
     request.set_offset(next_->value());
-  } else if (const auto* time = std::get_if<TailFromTime>(&spec_.start)) { request.set_timestamp_ms(time->timestamp_ms); } else if (std::holds_alternative<TailFromEarliest>(spec_.start)) {
+  } else if (const auto* time = std::get_if<TailFromTime>(&spec_.start)) {
+    request.set_timestamp_ms(time->timestamp_ms);
+  } else if (std::holds_alternative<TailFromEarliest>(spec_.start)) {
     request.set_earliest(true);
   } else {
     request.set_latest(true);
@@ -58,18 +64,21 @@ if (snapshot_end_.has_value() && !resume_token_.empty()) { request.set_resume_to
 
 std::optional<TailEvent> TailCursor::Accept(v1::TailResponse response) {
   if (done_) return std::nullopt;
-  if (response.has_reset() || !response.resume_token().empty()) { resume_token_ = response.resume_token(); }
-switch (response.message_case()) {
+  if (response.has_reset() || !response.resume_token().empty()) {
+    resume_token_ = response.resume_token();
+  }
+  switch (response.message_case()) {
     case v1::TailResponse::kRecords:
       return AcceptRecords(std::move(*response.mutable_records()));
     case v1::TailResponse::kProgress:
       return AcceptProgress(response.progress());
     case v1::TailResponse::kReset:
       return AcceptReset(response.reset());
-case v1::TailResponse::kSnapshotPiece:
-if (!snapshot_end_.has_value()) return std::nullopt;
-return TailSnapshotPiece{std::move(*response.mutable_snapshot_piece()->mutable_data())};
-case v1::TailResponse::kSnapshotEnd: return AcceptSnapshotEnd();
+    case v1::TailResponse::kSnapshotPiece:
+      if (!snapshot_end_.has_value()) return std::nullopt;
+      return TailSnapshotPiece{std::move(*response.mutable_snapshot_piece()->mutable_data())};
+    case v1::TailResponse::kSnapshotEnd:
+      return AcceptSnapshotEnd();
     // Only for requests with `as_text`, which this client does not make.
     case v1::TailResponse::kTextRecords:
     case v1::TailResponse::MESSAGE_NOT_SET:
@@ -107,37 +116,42 @@ std::optional<TailEvent> TailCursor::AcceptRecords(v1::TailResponse::Records mes
   if (next.has_value() && !done_) AdvanceTo(*next);
   if (event.records.empty()) return std::nullopt;
   event.next_offset = *next_;
-event.topic_id = topic_id_; event.in_snapshot = snapshot_end_.has_value();
+  event.topic_id = topic_id_;
+  event.in_snapshot = snapshot_end_.has_value();
   return event;
 }
 
 void TailCursor::TakeBatch(v1::RecordBatch* batch, TailRecords* out) {
-for (TailRecord& record : TakeRecords(batch)) {
-const Offset offset = record.offset;
-if (next_.has_value() && offset < *next_) continue;
-// A snapshot may end above the tail's end. It is delivered whole, because a part of it is the state at no offset.
-if (end_.has_value() && offset >= *end_ && !snapshot_end_.has_value()) done_ = true;
-if (done_) return;
-out->records.push_back(std::move(record));
-if (records_left_.has_value() && --*records_left_ <= 0) done_ = true;
-AdvanceTo(offset + 1);
-}
+  for (TailRecord& record : TakeRecords(batch)) {
+    const Offset offset = record.offset;
+    if (next_.has_value() && offset < *next_) continue;
+    // A snapshot may end above the tail's end. It is delivered whole, because a part of it is the
+    // state at no offset.
+    if (end_.has_value() && offset >= *end_ && !snapshot_end_.has_value()) done_ = true;
+    if (done_) return;
+    out->records.push_back(std::move(record));
+    if (records_left_.has_value() && --*records_left_ <= 0) done_ = true;
+    AdvanceTo(offset + 1);
+  }
 }
 
 std::optional<TailEvent> TailCursor::AcceptSnapshotEnd() {
-if (!snapshot_end_.has_value()) return std::nullopt;
-AdvanceTo(*std::exchange(snapshot_end_, std::nullopt));
-return TailSnapshotEnd{*next_, topic_id_};
+  if (!snapshot_end_.has_value()) return std::nullopt;
+  AdvanceTo(*std::exchange(snapshot_end_, std::nullopt));
+  return TailSnapshotEnd{*next_, topic_id_};
 }
 
 std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Progress& message) {
   if (!message.has_topic_id() && (spec_.linearizable || spec_.min_offset.has_value())) {
-failure_ = ClientError(google::rpc::UNIMPLEMENTED, "the node runs an older program, which ignores `linearizable` and `min_offset`; update all nodes");
-done_ = true;
-return std::nullopt;
-}
-if (!topic_id_.has_value() && message.has_topic_id()) topic_id_ = message.topic_id();
-TailProgress event; event.topic_id = topic_id_;
+    failure_ = ClientError(google::rpc::UNIMPLEMENTED,
+                           "the node runs an older program, which ignores `linearizable` and "
+                           "`min_offset`; update all nodes");
+    done_ = true;
+    return std::nullopt;
+  }
+  if (!topic_id_.has_value() && message.has_topic_id()) topic_id_ = message.topic_id();
+  TailProgress event;
+  event.topic_id = topic_id_;
   event.high_watermark = ValidOffset(message.has_high_watermark(), message.high_watermark());
   if (message.has_leader_epoch()) event.leader_epoch = Epoch(message.leader_epoch());
   event.caught_up = message.caught_up();
@@ -158,7 +172,9 @@ std::optional<TailEvent> TailCursor::AcceptReset(const v1::TailResponse::Reset& 
       if (!end.has_value()) return std::nullopt;
       event.snapshot = true;
       event.offset = *end;
-event.kind = message.kind(); event.size_bytes = message.size_bytes(); snapshot_end_ = end;
+      event.kind = message.kind();
+      event.size_bytes = message.size_bytes();
+      snapshot_end_ = end;
       // The records of the snapshot keep their own offsets, which lie below the reader's position.
       next_ = Offset(0);
       return event;
@@ -168,7 +184,7 @@ event.kind = message.kind(); event.size_bytes = message.size_bytes(); snapshot_e
       if (!start.has_value()) return std::nullopt;
       event.offset = *start;
       next_ = *start;
-snapshot_end_.reset();
+      snapshot_end_.reset();
       return event;
     }
     case v1::TailResponse::Reset::POINT_NOT_SET:
@@ -180,30 +196,31 @@ snapshot_end_.reset();
 void TailCursor::NoteHighWatermark(std::optional<Offset> high_watermark) {
   if (!high_watermark.has_value()) return;
   stream_high_watermark_ = high_watermark;
-if (!first_high_watermark_.has_value()) first_high_watermark_ = high_watermark;
+  if (!first_high_watermark_.has_value()) first_high_watermark_ = high_watermark;
   if (spec_.until_high_watermark && !end_.has_value()) end_ = high_watermark;
 }
 
 void TailCursor::AdvanceTo(Offset offset) {
-if (snapshot_end_.has_value()) return;
+  if (snapshot_end_.has_value()) return;
   next_ = next_.has_value() ? std::max(*next_, offset) : offset;
   if (end_.has_value() && *next_ >= *end_) done_ = true;
 }
 
 std::vector<TailRecord> TakeRecords(v1::RecordBatch* batch) {
-std::vector<TailRecord> records;
-const auto base = ValidOffset(batch->has_base_offset(), batch->base_offset());
-if (batch->control() || !base.has_value()) return records;
-records.reserve(static_cast<size_t>(batch->records_size()));
-for (v1::Record& record : *batch->mutable_records()) {
-const size_t delta = record.has_offset_delta() ? record.offset_delta() : records.size();
-TailRecord& taken = records.emplace_back();
-taken.offset = *base + static_cast<int64_t>(delta);
-taken.leader_epoch = Epoch(batch->leader_epoch());
-taken.timestamp_ms = record.has_timestamp_ms() ? record.timestamp_ms() : batch->base_timestamp_ms();
-taken.record = std::move(record);
-}
-return records;
+  std::vector<TailRecord> records;
+  const auto base = ValidOffset(batch->has_base_offset(), batch->base_offset());
+  if (batch->control() || !base.has_value()) return records;
+  records.reserve(static_cast<size_t>(batch->records_size()));
+  for (v1::Record& record : *batch->mutable_records()) {
+    const size_t delta = record.has_offset_delta() ? record.offset_delta() : records.size();
+    TailRecord& taken = records.emplace_back();
+    taken.offset = *base + static_cast<int64_t>(delta);
+    taken.leader_epoch = Epoch(batch->leader_epoch());
+    taken.timestamp_ms =
+        record.has_timestamp_ms() ? record.timestamp_ms() : batch->base_timestamp_ms();
+    taken.record = std::move(record);
+  }
+  return records;
 }
 
 }  // namespace quorum::client

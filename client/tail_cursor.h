@@ -24,11 +24,11 @@
 #include <string>
 #include <vector>
 
+#include "client/error.h"
 #include "client/tail_event.h"
 #include "client/tail_spec.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/ids.h"
-#include "client/error.h"
 
 namespace quorum::client {
 
@@ -59,13 +59,13 @@ class TailCursor {
   // The next offset to read; empty while the tail has only "latest" or "earliest" as its start.
   std::optional<Offset> next_offset() const { return next_; }
 
- // Empty until the spec or a stream has told it.
-std::optional<uint64_t> topic_id() const { return topic_id_; }
-// Set if the tail is done because its server cannot do what the spec asks for.
-const std::optional<Error>& failure() const { return failure_; }
+  // Empty until the spec or a stream has told it.
+  std::optional<uint64_t> topic_id() const { return topic_id_; }
+  // Set if the tail is done because its server cannot do what the spec asks for.
+  const std::optional<Error>& failure() const { return failure_; }
 
-private:
-std::optional<TailEvent> AcceptSnapshotEnd();
+ private:
+  std::optional<TailEvent> AcceptSnapshotEnd();
   std::optional<TailEvent> AcceptRecords(v1::TailResponse::Records message);
   std::optional<TailEvent> AcceptProgress(const v1::TailResponse::Progress& message);
   std::optional<TailEvent> AcceptReset(const v1::TailResponse::Reset& message);
@@ -84,13 +84,13 @@ std::optional<TailEvent> AcceptSnapshotEnd();
   std::optional<Offset> replay_end_;
   bool told_replayed_ = false;
   bool done_ = false;
-std::optional<Error> failure_;
-std::optional<uint64_t> topic_id_;
-// The first high watermark that any stream has told.
-std::optional<Offset> first_high_watermark_;
-// Inside a snapshot: its end, and the token of the last message.
-std::optional<Offset> snapshot_end_;
-std::string resume_token_;
+  std::optional<Error> failure_;
+  std::optional<uint64_t> topic_id_;
+  // The first high watermark that any stream has told.
+  std::optional<Offset> first_high_watermark_;
+  // Inside a snapshot: its end, and the token of the last message.
+  std::optional<Offset> snapshot_end_;
+  std::string resume_token_;
 };
 
 // Moves the records out of a batch, and gives each its position. Returns none for a control batch,

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "client/error.h"
+#include "quorum/v1/log.pb.h"
 #include "quorum/v1/record.pb.h"
 #include "service/base/ids.h"
-#include "quorum/v1/log.pb.h"
 
 namespace quorum::client {
 
@@ -31,10 +31,11 @@ struct TailRecords {
   std::vector<TailRecord> records;
   // Store this, not the last record's offset + 1, because the log also holds records of the system.
   Offset next_offset;
-// Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
-std::optional<uint64_t> topic_id = {};
-// True: the records are a part of a snapshot. `next_offset` is then 0, here and in all other events, because a reader that starts again needs the whole snapshot.
-bool in_snapshot = false;
+  // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
+  std::optional<uint64_t> topic_id = {};
+  // True: the records are a part of a snapshot. `next_offset` is then 0, here and in all other
+  // events, because a reader that starts again needs the whole snapshot.
+  bool in_snapshot = false;
 };
 
 // The progress of the log and of the reader.
@@ -46,8 +47,8 @@ struct TailProgress {
   std::optional<Offset> next_offset;
   // The reason why nothing new can be committed now; empty if no problem is known.
   std::string stalled;
-// Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
-std::optional<uint64_t> topic_id = {};
+  // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
+  std::optional<uint64_t> topic_id = {};
 };
 
 // The replay is complete: all records whose append was acknowledged before the tail began were
@@ -61,43 +62,45 @@ struct TailReplayed {
 
 // The records at the reader's position were removed.
 struct TailReset {
-// True: the events up to TailSnapshotEnd are a snapshot of the log below `offset`. Discard all state that was derived from earlier events. Another reset may come before the snapshot is complete. False: the stream continues at `offset`.
-bool snapshot = false;
-Offset offset;
-// The content of the snapshot, and its size as the replicas store it.
-v1::SnapshotKind kind = v1::SNAPSHOT_KIND_UNSPECIFIED;
-uint64_t size_bytes = 0;
+  // True: the events up to TailSnapshotEnd are a snapshot of the log below `offset`. Discard all
+  // state that was derived from earlier events. Another reset may come before the snapshot is
+  // complete. False: the stream continues at `offset`.
+  bool snapshot = false;
+  Offset offset;
+  // The content of the snapshot, and its size as the replicas store it.
+  v1::SnapshotKind kind = v1::SNAPSHOT_KIND_UNSPECIFIED;
+  uint64_t size_bytes = 0;
 };
 
 // The next bytes of a snapshot that an application has uploaded.
 struct TailSnapshotPiece {
-std::string data;
+  std::string data;
 };
 
 // The snapshot is complete. The reader has the state of the log below `next_offset`.
 struct TailSnapshotEnd {
-Offset next_offset;
-// Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
-std::optional<uint64_t> topic_id = {};
+  Offset next_offset;
+  // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
+  std::optional<uint64_t> topic_id = {};
 };
 
 // The tail has reached the end that was asked for. The last event.
 struct TailEnd {
   // The offset at which another tail would continue; empty if no stream has told an offset.
   std::optional<Offset> next_offset;
-// Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
-std::optional<uint64_t> topic_id = {};
+  // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
+  std::optional<uint64_t> topic_id = {};
 };
 
 // The tail cannot go on. The last event.
 struct TailFailure {
   Error error;
   std::optional<Offset> next_offset;
-// Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
-std::optional<uint64_t> topic_id = {};
+  // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
+  std::optional<uint64_t> topic_id = {};
 };
 
-using TailEvent =
-    std::variant<TailRecords, TailProgress, TailReplayed, TailReset, TailSnapshotPiece, TailSnapshotEnd, TailEnd, TailFailure>;
+using TailEvent = std::variant<TailRecords, TailProgress, TailReplayed, TailReset,
+                               TailSnapshotPiece, TailSnapshotEnd, TailEnd, TailFailure>;
 
 }  // namespace quorum::client

@@ -93,7 +93,7 @@ void TailFlow::OnBroken() {
 
 void TailFlow::OnStreamOver() {
   if (status_.ok()) cursor_.StreamEnded();
-if (cursor_.failure().has_value()) return Conclude(&*cursor_.failure());
+  if (cursor_.failure().has_value()) return Conclude(&*cursor_.failure());
   if (cursor_.done()) return Conclude(nullptr);
   if (heard_) Progressed();
   Error error =

@@ -18,10 +18,11 @@ struct TailFromEarliest {};
 struct TailFromLatest {};
 // Begins at the first batch that a leader appended at or after this time.
 struct TailFromTime {
-// Milliseconds since 1970 UTC; at least 0.
-int64_t timestamp_ms = 0;
+  // Milliseconds since 1970 UTC; at least 0.
+  int64_t timestamp_ms = 0;
 };
-// Begins at this offset, at the first offset that the log still has, at the high watermark, or at a time.
+// Begins at this offset, at the first offset that the log still has, at the high watermark, or at a
+// time.
 using TailStart = std::variant<Offset, TailFromEarliest, TailFromLatest, TailFromTime>;
 
 struct TailSpec {
@@ -37,12 +38,14 @@ struct TailSpec {
   bool tell_replayed = true;
   // How often the server sends a message while there are no new records. At least 100 ms.
   Duration progress_interval = std::chrono::seconds(5);
-// The id of the topic that a stored offset belongs to. If the topic has another id, the tail fails with TOPIC_REPLACED. Empty: the id that the topic has when the tail begins.
-std::optional<uint64_t> topic_id = {};
-// True: the high watermark at the start covers every append that was acknowledged before. This needs a leader.
-bool linearizable = false;
-// The tail begins only when its node has all records below this offset. Empty: at once.
-std::optional<Offset> min_offset = {};
+  // The id of the topic that a stored offset belongs to. If the topic has another id, the tail
+  // fails with TOPIC_REPLACED. Empty: the id that the topic has when the tail begins.
+  std::optional<uint64_t> topic_id = {};
+  // True: the high watermark at the start covers every append that was acknowledged before. This
+  // needs a leader.
+  bool linearizable = false;
+  // The tail begins only when its node has all records below this offset. Empty: at once.
+  std::optional<Offset> min_offset = {};
 };
 
 }  // namespace quorum::client

@@ -28,71 +28,94 @@ constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
 constexpr int kSetbacksMax = 32;
 
 Result<std::string> PieceAt(const UploadSource& source, uint64_t position) {
-return source.read(position, std::min(kPieceBytes, source.size - position));
+  return source.read(position, std::min(kPieceBytes, source.size - position));
 }
 
 Result<Digest> DigestOfSource(const UploadSource& source) {
-if (source.digest.has_value()) return *source.digest;
-Sha256 hash;
-for (uint64_t position = 0; position < source.size; position += kPieceBytes) {
-const Result<std::string> piece = PieceAt(source, position);
-if (!piece.ok()) return piece.error();
-hash.Add(piece.value());
-}
-return hash.Finish();
+  if (source.digest.has_value()) return *source.digest;
+  Sha256 hash;
+  for (uint64_t position = 0; position < source.size; position += kPieceBytes) {
+    const Result<std::string> piece = PieceAt(source, position);
+    if (!piece.ok()) return piece.error();
+    hash.Add(piece.value());
+  }
+  return hash.Finish();
 }
 
 Request::Header HeaderOf(const UploadSpec& spec, const Digest& digest) {
-Request::Header header; header.set_topic(spec.partition.topic); header.set_partition(spec.partition.index);
-header.set_end_offset(spec.end.value()); header.set_size_bytes(spec.source.size); header.set_sha256(std::string(digest.bytes())); header.set_restore(spec.restore);
-if (spec.producer.topic_id.has_value()) header.set_topic_id(*spec.producer.topic_id);
-if (!spec.restore) {
-header.mutable_producer()->set_producer_id(spec.producer.producer_id);
-header.mutable_producer()->set_producer_epoch(spec.producer.epoch);
-header.mutable_producer()->set_base_sequence(0);
-}
-return header;
+  Request::Header header;
+  header.set_topic(spec.partition.topic);
+  header.set_partition(spec.partition.index);
+  header.set_end_offset(spec.end.value());
+  header.set_size_bytes(spec.source.size);
+  header.set_sha256(std::string(digest.bytes()));
+  header.set_restore(spec.restore);
+  if (spec.producer.topic_id.has_value()) header.set_topic_id(*spec.producer.topic_id);
+  if (!spec.restore) {
+    header.mutable_producer()->set_producer_id(spec.producer.producer_id);
+    header.mutable_producer()->set_producer_epoch(spec.producer.epoch);
+    header.mutable_producer()->set_base_sequence(0);
+  }
+  return header;
 }
 
-Result<Response> Send(const QuorumClient& client, const UploadSpec& spec, const Request& request, CallOptions options) {
-if (request.header().position() + request.data().size() == spec.source.size) {
-options.timeout = std::min(options.timeout, kTimeMax) + std::chrono::seconds(spec.source.size / kPieceBytes); }
-UnaryCall<Request, Response>::Steps steps;
-steps.prepare = [](NodeStubs& node, grpc::ClientContext* context, const Request& piece, grpc::CompletionQueue* queue) {
-// gRPC keeps a pointer to the name.
-static const auto* const method = new std::string("/quorum.v1.LogService/UploadSnapshot");
-return grpc::TemplatedGenericStub<Request, Response>(node.channel).PrepareUnaryCall(context, *method, piece, queue); };
-steps.set_timeout = [](Request* piece, Duration timeout) { SetTimeout(piece->mutable_header(), timeout); };
-return Call<Request, Response>(client.core(), CallSettings{CallKind::kIdempotent, spec.partition, std::move(options)}, request, std::move(steps));
+Result<Response> Send(const QuorumClient& client, const UploadSpec& spec, const Request& request,
+                      CallOptions options) {
+  if (request.header().position() + request.data().size() == spec.source.size) {
+    options.timeout =
+        std::min(options.timeout, kTimeMax) + std::chrono::seconds(spec.source.size / kPieceBytes);
+  }
+  UnaryCall<Request, Response>::Steps steps;
+  steps.prepare = [](NodeStubs& node, grpc::ClientContext* context, const Request& piece,
+                     grpc::CompletionQueue* queue) {
+    // gRPC keeps a pointer to the name.
+    static const auto* const method = new std::string("/quorum.v1.LogService/UploadSnapshot");
+    return grpc::TemplatedGenericStub<Request, Response>(node.channel)
+        .PrepareUnaryCall(context, *method, piece, queue);
+  };
+  steps.set_timeout = [](Request* piece, Duration timeout) {
+    SetTimeout(piece->mutable_header(), timeout);
+  };
+  return Call<Request, Response>(
+      client.core(), CallSettings{CallKind::kIdempotent, spec.partition, std::move(options)},
+      request, std::move(steps));
 }
 
 }  // namespace
 
 UploadSource SourceOf(absl::string_view bytes) {
-return {bytes.size(), [bytes](uint64_t position, size_t count) -> Result<std::string> { return std::string(bytes.substr(position, count)); }};
+  return {bytes.size(), [bytes](uint64_t position, size_t count) -> Result<std::string> {
+            return std::string(bytes.substr(position, count));
+          }};
 }
 
-Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec, CallOptions options) {
-const Result<Digest> digest = DigestOfSource(spec.source);
-if (!digest.ok()) return digest;
-Request request;
-Request::Header& header = *request.mutable_header();
-header = HeaderOf(spec, digest.value());
-for (int setbacks = 0; setbacks < kSetbacksMax;) {
-Result<std::string> piece = PieceAt(spec.source, header.position());
-if (!piece.ok()) return piece.error();
-request.set_data(std::move(piece.value()));
-const Result<Response> result = Send(client, spec, request, options);
-if (!result.ok()) return result.error();
-const Response& answer = result.value();
-if (answer.adopted()) return digest;
-if (answer.position() > spec.source.size) { return ClientError(google::rpc::INTERNAL, "the server's answer names a position beyond the end of the snapshot"); }
-if (answer.position() <= header.position()) ++setbacks;
-header.set_position(answer.position());
-if (answer.has_topic_id()) header.set_topic_id(answer.topic_id());
-if (spec.on_progress) spec.on_progress(answer.position());
-}
-return ClientError(google::rpc::ABORTED, "the upload had to begin again too often; check whether the leader keeps changing, or another program uploads to the partition");
+Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec,
+                              CallOptions options) {
+  const Result<Digest> digest = DigestOfSource(spec.source);
+  if (!digest.ok()) return digest;
+  Request request;
+  Request::Header& header = *request.mutable_header();
+  header = HeaderOf(spec, digest.value());
+  for (int setbacks = 0; setbacks < kSetbacksMax;) {
+    Result<std::string> piece = PieceAt(spec.source, header.position());
+    if (!piece.ok()) return piece.error();
+    request.set_data(std::move(piece.value()));
+    const Result<Response> result = Send(client, spec, request, options);
+    if (!result.ok()) return result.error();
+    const Response& answer = result.value();
+    if (answer.adopted()) return digest;
+    if (answer.position() > spec.source.size) {
+      return ClientError(google::rpc::INTERNAL,
+                         "the server's answer names a position beyond the end of the snapshot");
+    }
+    if (answer.position() <= header.position()) ++setbacks;
+    header.set_position(answer.position());
+    if (answer.has_topic_id()) header.set_topic_id(answer.topic_id());
+    if (spec.on_progress) spec.on_progress(answer.position());
+  }
+  return ClientError(google::rpc::ABORTED,
+                     "the upload had to begin again too often; check whether the leader keeps "
+                     "changing, or another program uploads to the partition");
 }
 
 }  // namespace quorum::client

@@ -32,30 +32,35 @@ class QuorumClient;
 
 // Bytes that can be read several times, and do not change meanwhile.
 struct UploadSource {
-uint64_t size = 0;
-// Returns exactly `count` bytes. An error ends the upload.
-std::function<Result<std::string>(uint64_t position, size_t count)> read;
-// Empty: the upload reads all bytes once more, to compute it.
-std::optional<Digest> digest = {};
+  uint64_t size = 0;
+  // Returns exactly `count` bytes. An error ends the upload.
+  std::function<Result<std::string>(uint64_t position, size_t count)> read;
+  // Empty: the upload reads all bytes once more, to compute it.
+  std::optional<Digest> digest = {};
 };
 
 // `bytes` must outlive the source.
 UploadSource SourceOf(absl::string_view bytes);
 
 struct UploadSpec {
-PartitionName partition;
-// The snapshot stands for the records below this offset. It must be committed and lie between two batches, as each `next_offset` of an endless tail does.
-Offset end;
-UploadSource source;
-// The upload is refused if this producer is fenced, or if the topic does not have its `topic_id`.
-ProducerIdentity producer = {};
-// True: the bytes are a backup, for a partition that was created with an origin at `end`. Of the producer, only `topic_id` counts.
-bool restore = false;
-// Called with the number of bytes that the leader has. May be empty.
-std::function<void(uint64_t)> on_progress = nullptr;
+  PartitionName partition;
+  // The snapshot stands for the records below this offset. It must be committed and lie between two
+  // batches, as each `next_offset` of an endless tail does.
+  Offset end;
+  UploadSource source;
+  // The upload is refused if this producer is fenced, or if the topic does not have its `topic_id`.
+  ProducerIdentity producer = {};
+  // True: the bytes are a backup, for a partition that was created with an origin at `end`. Of the
+  // producer, only `topic_id` counts.
+  bool restore = false;
+  // Called with the number of bytes that the leader has. May be empty.
+  std::function<void(uint64_t)> on_progress = nullptr;
 };
 
-// Returns the digest when the snapshot is committed. `options.timeout` holds for each MiB. The last one gets a second more per MiB of the snapshot, because the other voters load it then. After any error the same upload may be repeated. Errors: those of UploadSnapshot in log.proto.
-Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec, CallOptions options = {});
+// Returns the digest when the snapshot is committed. `options.timeout` holds for each MiB. The last
+// one gets a second more per MiB of the snapshot, because the other voters load it then. After any
+// error the same upload may be repeated. Errors: those of UploadSnapshot in log.proto.
+Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec,
+                              CallOptions options = {});
 
 }  // namespace quorum::client

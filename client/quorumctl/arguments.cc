@@ -1,7 +1,10 @@
 #include "client/quorumctl/arguments.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -68,6 +71,26 @@ std::optional<Duration> ParseTimeout(const std::string& text) {
   }
   if (parsed < absl::Milliseconds(1) || parsed > absl::Hours(24)) return std::nullopt;
   return absl::ToChronoNanoseconds(parsed);
+}
+
+std::optional<int64_t> ParseSince(const std::string& text) {
+  absl::Duration age;
+  if (absl::ParseDuration(text, &age)) {
+    if (age <= absl::ZeroDuration()) return std::nullopt;
+    return std::max<int64_t>(0, SystemClock().WallTimeMs() - absl::ToInt64Milliseconds(age));
+  }
+  absl::Time time;
+  std::string why;
+  if (!absl::ParseTime(absl::RFC3339_full, text, &time, &why) || time < absl::UnixEpoch()) {
+    return std::nullopt;
+  }
+  return absl::ToUnixMillis(time);
+}
+
+std::optional<std::pair<std::string, std::string>> ParseSetting(const std::string& text) {
+  const size_t equals = text.find('=');
+  if (equals == 0 || equals == std::string::npos) return std::nullopt;
+  return std::make_pair(text.substr(0, equals), text.substr(equals + 1));
 }
 
 }  // namespace quorum::client::quorumctl

@@ -6,8 +6,10 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
+#include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -21,6 +23,12 @@ std::optional<Target> ParseTarget(const std::string& text);
 
 // Reads earliest, latest or an offset.
 std::optional<TailStart> ParseStart(const std::string& text);
+
+// Reads a time of RFC 3339, or an age such as 10m, as milliseconds since 1970 UTC. Reads the clock.
+std::optional<int64_t> ParseSince(const std::string& text);
+
+// Reads NAME=VALUE. The value may be empty.
+std::optional<std::pair<std::string, std::string>> ParseSetting(const std::string& text);
 
 // The separator that a user means. "\\t" is a tab, because a tab is hard to type in a shell.
 std::string SeparatorOf(const std::string& text);

@@ -36,17 +36,24 @@ ExitCode RunVerb(const ClusterDescribe&, Session& session) {
     session.streams.out << Line(ToJson(cluster));
     return ExitCode::kDone;
   }
-  Table table({{"NODE", Table::Align::kRight}, {"LIVE"}, {"ADDRESS"}, {"VERSION"}, {"DIRECTORY"}});
+  Table table({{"NODE", Table::Align::kRight},
+               {"LIVE"},
+               {"ADDRESS"},
+               {"VERSION"},
+               {"MAX LEVEL", Table::Align::kRight},
+               {"DIRECTORY"}});
   for (const auto& node : cluster.nodes()) {
     table.AddRow({absl::StrCat(node.node_id()), LiveOf(node, session.streams.out_has_colour),
-                  AddressesOf(node), node.software_version(), node.directory_id()});
+                  AddressesOf(node), node.software_version(),
+                  Cell(node.has_format_level_max(), node.format_level_max()), node.directory_id()});
   }
   const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
   const std::string epoch = Cell(cluster.has_controller_epoch(), cluster.controller_epoch());
   session.streams.out << "cluster " << cluster.cluster_id() << "  controller "
                       << (controller.empty() ? "-" : controller) << "  epoch "
                       << (epoch.empty() ? "-" : epoch) << "  topics " << cluster.topic_count()
-                      << "  partitions " << cluster.partition_count() << "\n\n"
+                      << "  partitions " << cluster.partition_count() << "  format level "
+                      << cluster.format_level() << "\n\n"
                       << table.ToString();
   return ExitCode::kDone;
 }

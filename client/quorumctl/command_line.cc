@@ -109,10 +109,11 @@ std::optional<ExitCode> Parser::Run(const std::vector<std::string>& words) {
   for (const std::string& word : kept) arguments.push_back(word.c_str());
   CLI11_PARSE(*this, static_cast<int>(arguments.size()), arguments.data());
   Words& read = definitions_.words();
-  for (std::vector<std::string>* texts : {&read.values, &read.headers}) {
+  for (std::vector<std::string>* texts : {&read.values, &read.headers, &read.config}) {
     for (std::string& text : *texts) Unguard(&text);
   }
-  for (std::string* text : {&read.key, &read.key_separator, &read.producer, &read.target}) {
+  for (std::string* text :
+       {&read.key, &read.key_separator, &read.producer, &read.target, &read.path, &read.name}) {
     Unguard(text);
   }
   return std::nullopt;
@@ -135,9 +136,11 @@ std::variant<CommandLine, ExitCode> Parser::Finish() {
   line.command = std::move(*std::get_if<Command>(&made));
   Tail* tail = std::get_if<Tail>(&line.command);
   if (tail != nullptr && line.timeout_given) tail->silence_max = line.timeout;
-  const bool has_raw = tail != nullptr || std::holds_alternative<TopicList>(line.command);
+  const bool has_raw = tail != nullptr || std::holds_alternative<TopicList>(line.command) ||
+                       std::holds_alternative<ReadRange>(line.command) ||
+                       std::holds_alternative<ShowTable>(line.command);
   if (line.format == Format::kRaw && !has_raw) {
-    return Mistake("-o raw is for tail and topic list; use -o json");
+    return Mistake("-o raw is for tail, read, table and topic list; use -o json");
   }
   return line;
 }

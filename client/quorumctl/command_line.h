@@ -6,8 +6,10 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <ostream>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -34,6 +36,7 @@ struct TopicCreate {
   std::string name;
   std::optional<uint32_t> partitions;
   std::optional<uint32_t> replicas;
+  std::map<std::string, std::string> config = {};
 };
 
 struct TopicDelete {
@@ -88,10 +91,15 @@ struct Tail {
   std::string key_separator;
   // End if no record has come for this long; empty: wait without a limit.
   std::optional<Duration> silence_max;
+  bool linearizable = false;
+  std::optional<Offset> min_offset;
+  std::optional<uint64_t> topic_id;
 };
 
 struct Offsets {
   Target target;
+  // Also show the first offset at or after this time, in milliseconds since 1970 UTC.
+  std::optional<int64_t> since_ms = {};
 };
 
 struct QuorumDescribe {
@@ -120,6 +128,81 @@ struct Status {
   std::optional<Duration> watch;
 };
 
+struct TopicAlter {
+  std::string name;
+  // An empty value stands for the default.
+  std::map<std::string, std::string> config;
+};
+
+struct TopicTrim {
+  PartitionName partition;
+  Offset before;
+  std::optional<uint64_t> topic_id;
+};
+
+struct ClusterUpgrade {
+  // Lost nodes, which need not support the next level.
+  std::vector<NodeId> without;
+};
+
+struct ReplicaRefill {
+  PartitionName partition;
+  NodeId node;
+};
+
+struct ReadRange {
+  // The options that `read` shares with `tail`. The start is an offset, or the earliest one.
+  Tail tail;
+  // The exclusive end; empty: the high watermark.
+  std::optional<Offset> before;
+};
+
+struct ShowTable {
+  PartitionName partition;
+  // Empty: all keys.
+  std::optional<std::string> key;
+  bool watch = false;
+};
+
+struct SnapshotUpload {
+  PartitionName partition;
+  std::string file;
+  Offset end;
+  // The name to take over. Empty: use the id and the epoch of a running producer.
+  std::string producer;
+  int64_t producer_id = 0;
+  int32_t producer_epoch = 0;
+  std::optional<uint64_t> topic_id;
+};
+
+struct SnapshotDownload {
+  PartitionName partition;
+  std::string file;
+};
+
+struct Backup {
+  // At least one.
+  std::set<std::string> topics;
+  std::string folder;
+};
+
+struct Verify {
+  std::string folder;
+};
+
+struct Restore {
+  // Empty: all topics of the backup.
+  std::set<std::string> topics;
+  std::string folder;
+  // The name and the replicas of the new topic; empty: as in the backup.
+  std::optional<std::string> name;
+  std::optional<uint32_t> replicas;
+  // True: replace a topic of that name, unless this backup has made it.
+  bool replace = false;
+  // Replace the topic if it has this id, even if this backup has made it.
+  std::optional<uint64_t> replace_id;
+};
+
 struct Completion {
   // bash or zsh.
   std::string shell;
@@ -132,7 +215,9 @@ struct Suggest {
 
 using Command =
     std::variant<TopicCreate, TopicDelete, TopicList, TopicDescribe, Append, Tail, Offsets,
-                 QuorumDescribe, ClusterDescribe, Elect, ElectAll, Status, Completion, Suggest>;
+                 QuorumDescribe, ClusterDescribe, Elect, ElectAll, Status, TopicAlter, TopicTrim,
+                 ClusterUpgrade, ReplicaRefill, ReadRange, ShowTable, SnapshotUpload,
+                 SnapshotDownload, Backup, Verify, Restore, Completion, Suggest>;
 
 // The output format.
 enum class Format { kTable, kJson, kRaw };

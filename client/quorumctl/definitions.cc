@@ -81,12 +81,14 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
       ->check(Checks(ParseTimeout, "a time of 1ms to 24h, such as 30s"))
       ->capture_default_str();
   app_.add_option("-o,--output", words_.output,
-                  "table for people, json for scripts, raw for bare values (tail, topic list)")
+                  "table for people, json for scripts, raw for bare values or names")
       ->check(CLI::IsMember({"table", "json", "raw"}))
       ->capture_default_str();
   DefineTopicVerbs();
   DefineAppend();
   DefineReading();
+  DefineSnapshots();
+  DefineBackups();
   DefineClusterVerbs();
   DefineHelpers();
 }
@@ -131,10 +133,11 @@ CLI::Option* Definitions::AddTarget(CLI::App* verb) {
 
 void Definitions::DefineTopicVerbs() {
   CLI::App* topic = AddVerb(&app_, "topic", kTopicHelp, nullptr);
-  CLI::App* create = AddVerb(
-      topic, "create", kTopicCreateHelp, [](const Words& words, const CLI::App&) -> MadeCommand {
-        return TopicCreate{words.target, Given(words.partitions), Given(words.replicas)};
-      });
+  CLI::App* create = AddVerb(topic, "create", kTopicCreateHelp,
+                             [](const Words& words, const CLI::App&) -> MadeCommand {
+                               return TopicCreate{words.target, Given(words.partitions),
+                                                  Given(words.replicas), ConfigOf(words)};
+                             });
   create->add_option("NAME", words_.target, "The new topic's name")->required();
   create->add_option("--partitions", words_.partitions, "Number of partitions; default 1")
       ->check(InRange(1, 10000));
@@ -143,6 +146,7 @@ void Definitions::DefineTopicVerbs() {
           "--replicas", words_.replicas,
           "Replicas of each partition; default 3, or the number of live nodes if that is smaller")
       ->check(InRange(1, 1000));
+  AddConfig(create);
   CLI::App* remove = AddVerb(topic, "delete", kTopicDeleteHelp,
                              [](const Words& words, const CLI::App&) -> MadeCommand {
                                return TopicDelete{words.target, Given(words.topic_id)};
@@ -159,6 +163,7 @@ void Definitions::DefineTopicVerbs() {
                                  return TopicDescribe{words.target};
                                });
   AddName(describe, "The topic's name");
+  DefineCleanup(topic);
 }
 
 void Definitions::DefineClusterVerbs() {
@@ -173,6 +178,7 @@ void Definitions::DefineClusterVerbs() {
   CLI::App* cluster = AddVerb(&app_, "cluster", kClusterHelp, nullptr);
   AddVerb(cluster, "describe", kClusterDescribeHelp,
           [](const Words&, const CLI::App&) -> MadeCommand { return ClusterDescribe{}; });
+  DefineUpkeep(cluster);
   CLI::App* elect =
       AddVerb(&app_, "elect", kElectHelp, [](const Words& words, const CLI::App&) -> MadeCommand {
         if (words.all) return ElectAll{};

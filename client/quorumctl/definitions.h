@@ -6,6 +6,7 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -30,6 +31,11 @@ struct Words {
   std::string input = "lines";
   std::string producer;
   std::string watch;
+  std::string since;
+  std::string path;
+  std::string name;
+  std::vector<std::string> config;
+  std::vector<int32_t> nodes;
   std::vector<std::string> values;
   std::vector<std::string> headers;
   uint32_t partitions = 0;
@@ -38,6 +44,10 @@ struct Words {
   uint32_t batch = 1;
   int64_t max_records = 0;
   int64_t expected_offset = 0;
+  int64_t before = 0;
+  int64_t min_offset = 0;
+  int64_t producer_id = 0;
+  int32_t producer_epoch = 0;
   int32_t node = 0;
   bool internal = false;
   bool tombstone = false;
@@ -49,6 +59,8 @@ struct Words {
   bool stale_ok = false;
   bool preferred = false;
   bool all = false;
+  bool linearizable = false;
+  bool replace = false;
 };
 
 // A command, or the reason why these words do not make one.
@@ -75,11 +87,21 @@ class Definitions {
   void DefineReading();
   void DefineClusterVerbs();
   void DefineHelpers();
+  void DefineCleanup(CLI::App* topic);
+  void DefineUpkeep(CLI::App* cluster);
+  void DefineSnapshots();
+  void DefineBackups();
   // Adds a verb below `parent`. `make` turns it into a command.
   CLI::App* AddVerb(CLI::App* parent, const std::string& name, const char* help, MakeCommand make);
   CLI::Option* AddName(CLI::App* verb, const std::string& help);
   CLI::Option* AddPartition(CLI::App* verb);
   CLI::Option* AddTarget(CLI::App* verb);
+  CLI::Option* AddConfig(CLI::App* verb);
+  CLI::Option* AddTopicId(CLI::App* verb);
+  CLI::Option* AddSince(CLI::App* verb, const std::string& help);
+  CLI::Option* AddPath(CLI::App* verb, const std::string& name, const std::string& help);
+  // Adds the options that `tail` and `read` share.
+  void AddReadingOptions(CLI::App* verb);
 
   Words words_;
   CLI::App app_;
@@ -92,5 +114,8 @@ std::optional<T> Given(T value) {
   if (value == T{}) return std::nullopt;
   return value;
 }
+
+// The settings of all --config options. If a name is repeated, its last value counts.
+std::map<std::string, std::string> ConfigOf(const Words& words);
 
 }  // namespace quorum::client::quorumctl

@@ -1,4 +1,4 @@
-// The verbs of the log: append, tail, offsets.
+// The verbs of the log: append, tail, read, table, offsets.
 
 #include <limits>
 
@@ -63,6 +63,10 @@ MadeCommand MakeTail(const Words& words, const CLI::App&) {
   Tail command;
   command.partition = *PartitionName::Parse(words.target);
   command.from = *ParseStart(words.from);
+  if (!words.since.empty()) command.from = TailFromTime{*ParseSince(words.since)};
+  command.linearizable = words.linearizable;
+  command.min_offset = Given(Offset(words.min_offset));
+  command.topic_id = Given(words.topic_id);
   command.max_records = Given(words.max_records);
   command.until_end = words.until_end;
   command.print_epoch = words.print_epoch;
@@ -71,6 +75,23 @@ MadeCommand MakeTail(const Words& words, const CLI::App&) {
   if (!command.key_separator.empty() && words.output != "raw") {
     return "--key-separator is only for -o raw; the other formats always show keys";
   }
+  return command;
+}
+
+MadeCommand MakeRead(const Words& words, const CLI::App& verb) {
+  if (words.from == "latest") return "read does not wait for new records; use tail --from=latest";
+  const MadeCommand shared = MakeTail(words, verb);
+  if (std::holds_alternative<std::string>(shared)) return shared;
+  ReadRange command{std::get<Tail>(std::get<Command>(shared)), std::nullopt};
+  if (verb.count("--before") > 0) command.before = Offset(words.before);
+  return command;
+}
+
+MadeCommand MakeTable(const Words& words, const CLI::App& verb) {
+  ShowTable command{*PartitionName::Parse(words.target), std::nullopt, words.follow};
+  if (verb.count("--key") > 0) command.key = words.key;
+  if (command.watch && words.output == "raw")
+    return "-o raw cannot show a deletion; use --watch with -o json";
   return command;
 }
 
@@ -131,16 +152,50 @@ void Definitions::DefineReading() {
   CLI::Option* end = tail->add_flag("--until-end", words_.until_end,
                                     "End after the records that are committed now");
   tail->add_flag("--follow", words_.follow, "Wait for new records (default)")->excludes(end);
-  tail->add_flag("--print-epoch", words_.print_epoch, "Show each record's epoch");
-  tail->add_flag("--print-headers", words_.print_headers, "Show each record's headers");
-  tail->add_option("-K,--key-separator", words_.key_separator,
-                   "With -o raw: print the key and this separator before each value; \\t is a tab")
-      ->check(ChecksSeparator());
+  AddSince(tail, "Start at this time, or so long ago")->excludes("--from");
+  AddReadingOptions(tail);
+
+  CLI::App* read = AddVerb(&app_, "read", kReadHelp, MakeRead);
+  AddPartition(read);
+  read->add_option("--from", words_.from, "earliest or an offset")
+      ->check(Checks(ParseStart, "earliest or an offset"))
+      ->capture_default_str();
+  read->add_option("--before", words_.before, "End before this offset")
+      ->check(InRange(int64_t{0}, kOffsetLimit.value() - 1));
+  read->add_option("--max", words_.max_records, "End after this many records")
+      ->check(InRange(int64_t{1}, std::numeric_limits<int64_t>::max()));
+  AddReadingOptions(read);
+
+  CLI::App* table = AddVerb(&app_, "table", kTableHelp, MakeTable);
+  AddPartition(table);
+  table->add_option("--key", words_.key, "Show only this key");
+  table->add_flag("--watch", words_.follow, "After the rows, show each change");
+
   CLI::App* offsets = AddVerb(&app_, "offsets", kOffsetsHelp,
                               [](const Words& words, const CLI::App&) -> MadeCommand {
-                                return Offsets{*ParseTarget(words.target)};
+                                return Offsets{*ParseTarget(words.target), ParseSince(words.since)};
                               });
   AddTarget(offsets)->required();
+  AddSince(offsets, "Also show the first offset of this time, or of so long ago");
+}
+
+void Definitions::AddReadingOptions(CLI::App* verb) {
+  verb->add_flag("--print-epoch", words_.print_epoch, "Show each record's epoch");
+  verb->add_flag("--print-headers", words_.print_headers, "Show each record's headers");
+  verb->add_option("-K,--key-separator", words_.key_separator,
+                   "With -o raw: print the key and this separator before each value; \\t is a tab")
+      ->check(ChecksSeparator());
+  verb->add_flag("--linearizable", words_.linearizable,
+                 "Include every append that was acknowledged before; needs a leader");
+  verb->add_option("--min-offset", words_.min_offset,
+                   "Wait until the node has all records below this offset")
+      ->check(InRange(int64_t{0}, kOffsetLimit.value() - 1));
+  AddTopicId(verb);
+}
+
+CLI::Option* Definitions::AddSince(CLI::App* verb, const std::string& help) {
+  return verb->add_option("--since", words_.since, help)
+      ->check(Checks(ParseSince, "an age such as 10m, or a time such as 2026-01-31T12:00:00Z"));
 }
 
 }  // namespace quorum::client::quorumctl

@@ -63,4 +63,13 @@ std::string NodesOf(const Replicas& replicas) {
   return nodes;
 }
 
+// The settings of the topic by name, each after two spaces.
+inline std::string SettingsOf(const Topic& topic) {
+  std::string text;
+  for (const auto& [name, value] : TopicConfig(topic.config().begin(), topic.config().end())) {
+    absl::StrAppend(&text, "  ", name, "=", value);
+  }
+  return text;
+}
+
 }  // namespace quorum::client::quorumctl

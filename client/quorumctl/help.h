@@ -25,14 +25,14 @@ Exit codes:
   0  done; for append: committed
   1  any other failure
   2  wrong command line
-  3  no such topic, partition or replica; nothing was changed
+  3  no such topic, partition, replica, key or snapshot; nothing was changed
   4  no node could be reached and nothing was sent, or a read got no answer in time
   5  refused: the append or change was not done and never will be
   6  unknown: the append or change may have been done; check that before you repeat it
      (for an input of several records, 3 to 6 are about the first one that was not committed)
  10  for status: a partition has no leader)";
 
-inline constexpr char kTopicHelp[] = R"(Create, delete, list and describe topics.
+inline constexpr char kTopicHelp[] = R"(Create, change, trim, delete, list and describe topics.
 
 Examples:
   quorumctl topic create orders --partitions=3
@@ -43,6 +43,15 @@ inline constexpr char kTopicCreateHelp[] = R"(Create a topic and place its parti
 
 Examples:
   quorumctl topic create orders --partitions=3 --replicas=3
+  quorumctl topic create owners --config=cleanup.policy=compact
+  quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=86400000
+
+Settings:
+  cleanup.policy   none keeps all records (default), delete removes old ones, compact keeps the last
+                   value of each key, snapshot lets an application replace them with its state
+  retention.ms     with delete: records may go when they are this old; default -1, no limit
+  retention.bytes  with delete: records may go if so many newer bytes stay; default -1, no limit
+  segment.bytes    the log is shortened in steps of about this size; default 67108864
 )";
 
 inline constexpr char kTopicDeleteHelp[] = R"(Delete a topic and all its records.
@@ -60,7 +69,8 @@ Examples:
   quorumctl topic list --internal -o json | jq -r '.topics[].name'
 )";
 
-inline constexpr char kTopicDescribeHelp[] = R"(Describe a topic: partitions, leaders and replicas.
+inline constexpr char kTopicDescribeHelp[] =
+    R"(Describe a topic: settings, partitions, leaders and replicas.
 
 Examples:
   quorumctl topic describe orders
@@ -102,6 +112,8 @@ Examples:
   quorumctl tail orders:0 --until-end -o raw
   quorumctl tail orders:0 --follow --print-epoch
   quorumctl tail orders:0 --from=latest --max=1 --timeout=10s
+  quorumctl tail orders:0 --since=10m
+  quorumctl tail orders:0 --until-end --linearizable
 
 The command goes on if a node is lost. Without --max and --until-end it waits for new records until
 Ctrl-C; --follow means the same. With --timeout it ends, with exit code 4, if no record has come for
@@ -109,6 +121,10 @@ that time.
 
 -o raw writes only the bytes of each value and a line feed. Use -o json for values that may contain
 line feeds, and to tell a tombstone from an empty value. There, keys and values are base64.
+
+If records are gone, the command says so on standard error, and goes on with the snapshot or the
+first record that is left. With -o json it also prints a line with the member "reset", except at the
+beginning of --from=earliest. If the topic is restored meanwhile, the command fails.
 )";
 
 inline constexpr char kOffsetsHelp[] = R"(Show where logs begin and end.
@@ -132,7 +148,7 @@ Examples:
   quorumctl quorum describe __metadata:0 --stale-ok
 )";
 
-inline constexpr char kClusterHelp[] = R"(Describe the cluster.
+inline constexpr char kClusterHelp[] = R"(Describe or upgrade the cluster.
 
 Examples:
   quorumctl cluster describe
@@ -175,6 +191,11 @@ STATE is leaderless, last-majority (the second number), short-of-voters, behind 
 than 1000 records) or well. A voter is live if its leader has heard from it in the last 3 seconds.
 A question mark means that the leader has not heard from the node in its epoch. LAG is the largest
 number of records that a voter lacks.
+
+STATE can also be restoring (the records of a restore have not arrived) or alarm (the log cannot be
+shortened; quorum describe says why). A voter that is loading or refilling is not live. START is
+the first offset of the log. HIGH WATERMARK is "-" while there is no leader, and until a new leader
+has committed its first record; no record is lost.
 )";
 
 inline constexpr char kCompletionHelp[] =
@@ -185,6 +206,123 @@ Examples:
   source <(quorumctl completion zsh)
 
 The script calls quorumctl, which asks the cluster for topics (--bootstrap or QUORUM_BOOTSTRAP).
+)";
+
+inline constexpr char kTopicAlterHelp[] = R"(Change settings of a topic.
+
+Examples:
+  quorumctl topic alter events --config=retention.bytes=1000000000
+  quorumctl topic alter events --config=retention.ms=
+
+An empty value stands for the default. cleanup.policy cannot change to or from compact. quorumctl
+topic create --help lists the settings.
+)";
+
+inline constexpr char kTopicTrimHelp[] = R"(Delete the oldest records of a partition.
+
+Examples:
+  quorumctl topic trim events:0 --before=1000
+
+The topic needs cleanup.policy=delete.
+)";
+
+inline constexpr char kClusterUpgradeHelp[] = R"(Raise the format level by one step.
+
+Examples:
+  quorumctl cluster upgrade
+  quorumctl cluster upgrade --without=4
+
+Run this when all nodes have the new program. It cannot be undone: older programs no longer start.
+)";
+
+inline constexpr char kReplicaHelp[] = R"(Repair replicas.
+
+Examples:
+  quorumctl replica refill orders:0 --node=2
+)";
+
+inline constexpr char kReplicaRefillHelp[] = R"(Load a quarantined replica again.
+
+Examples:
+  quorumctl replica refill orders:0 --node=2
+
+The replica gives up its log and loads that of its leader. The command does not wait for the end;
+quorumctl status shows it. Damage on a disk needs no command while a majority holds the log.
+)";
+
+inline constexpr char kReadHelp[] = R"(Read a range of committed records, without waiting.
+
+Examples:
+  quorumctl read orders:0 --from=17 --before=20
+  quorumctl read orders:0 --linearizable -o json
+
+The output is that of tail. If records of the range were deleted, the command fails. If a snapshot
+stands for them, it prints all records of the snapshot.
+)";
+
+inline constexpr char kTableHelp[] = R"(Show the last value of each key of a partition.
+
+Examples:
+  quorumctl table owners:0
+  quorumctl table owners:0 --key=k1 -o raw
+  quorumctl table owners:0 --watch -o json
+
+The rows are sorted by key, and include every append that was acknowledged before the command. With
+-o json each row is a line, keys and values are base64, and a deletion has no value. Without
+--watch, the exit code is 3 if --key has no value.
+)";
+
+inline constexpr char kSnapshotHelp[] = R"(Upload or download the state of an application.
+
+Examples:
+  quorumctl snapshot download jobs:0 --to=state.bin
+)";
+
+inline constexpr char kSnapshotUploadHelp[] = R"(Replace old records with a file.
+
+Examples:
+  quorumctl snapshot upload jobs:0 --from=state.bin --before=1000 --producer=scheduler
+
+The topic needs cleanup.policy=snapshot. The offset must be committed, and lie between two batches.
+After a failure, the same command may be repeated.
+)";
+
+inline constexpr char kSnapshotDownloadHelp[] = R"(Write the uploaded snapshot to a file.
+
+Examples:
+  quorumctl snapshot download jobs:0 --to=state.bin
+
+The file appears only when it is complete. The exit code is 3 if nothing was uploaded.
+)";
+
+inline constexpr char kBackupHelp[] = R"(Copy topics into a folder.
+
+Examples:
+  quorumctl backup orders owners --to=backups/monday
+
+Each partition is copied up to one offset, which covers every append that was acknowledged before
+the backup began. After an interruption, the same command continues. It never changes a complete
+backup.
+)";
+
+inline constexpr char kVerifyHelp[] = R"(Check the files of a backup.
+
+Examples:
+  quorumctl verify backups/monday
+
+The command needs no cluster. The exit code is 1 if the backup is incomplete or damaged.
+)";
+
+inline constexpr char kRestoreHelp[] = R"(Create topics from a backup.
+
+Examples:
+  quorumctl restore --from=backups/monday
+  quorumctl restore orders --from=backups/monday --as=orders-monday
+  quorumctl restore orders --from=backups/monday --replace
+
+The files are checked first. Records keep their offsets, but each topic gets a new id, so readers
+and producers of the old topic are refused. After an interruption, the same command continues.
+After a success it changes nothing; use --replace-id to return to the same backup once more.
 )";
 
 }  // namespace quorum::client::quorumctl

@@ -1,3 +1,6 @@
+#include <string>
+#include <vector>
+
 #include "client/quorumctl/entries.h"
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
@@ -6,8 +9,8 @@ namespace quorum::client::quorumctl {
 
 ExitCode RunVerb(const Offsets& command, Session& session) {
   const Target& target = command.target;
-  const Result<TopicOffsets> result =
-      session.admin.ListOffsets(target.topic, PartitionsOf(target), session.Call());
+  const Result<TopicOffsets> result = session.admin.ListOffsetsAt(
+      target.topic, PartitionsOf(target), command.since_ms, session.Call());
   if (!result.ok()) {
     return session.Fail(CallKind::kRead, absl::StrCat("offsets of ", target.ToString()),
                         result.error(), "quorumctl topic list");
@@ -19,17 +22,23 @@ ExitCode RunVerb(const Offsets& command, Session& session) {
     return EntriesCode("offsets of", topic, session);
   }
   using Align = Table::Align;
-  Table table({{"PARTITION"},
-               {"EARLIEST", Align::kRight},
-               {"LATEST", Align::kRight},
-               {"EPOCH", Align::kRight},
-               {"LEADER", Align::kRight}});
+  std::vector<Table::Column> columns({{"PARTITION"},
+                                      {"EARLIEST", Align::kRight},
+                                      {"LATEST", Align::kRight},
+                                      {"EPOCH", Align::kRight},
+                                      {"LEADER", Align::kRight}});
+  if (command.since_ms.has_value()) columns.push_back({"SINCE", Align::kRight});
+  Table table(columns);
   for (const auto& entry : topic.partitions()) {
-    table.AddRow({absl::StrCat(topic.topic(), ":", entry.partition()),
-                  Cell(entry.has_earliest_offset(), entry.earliest_offset()),
-                  Cell(entry.has_latest_offset(), entry.latest_offset()),
-                  Cell(entry.has_leader_epoch(), entry.leader_epoch()),
-                  Cell(entry.has_leader_id(), entry.leader_id())});
+    std::vector<std::string> cells({absl::StrCat(topic.topic(), ":", entry.partition()),
+                                    Cell(entry.has_earliest_offset(), entry.earliest_offset()),
+                                    Cell(entry.has_latest_offset(), entry.latest_offset()),
+                                    Cell(entry.has_leader_epoch(), entry.leader_epoch()),
+                                    Cell(entry.has_leader_id(), entry.leader_id())});
+    if (command.since_ms.has_value()) {
+      cells.push_back(Cell(entry.has_timestamp_offset(), entry.timestamp_offset()));
+    }
+    table.AddRow(cells);
   }
   session.streams.out << table.ToString();
   return EntriesCode("offsets of", topic, session);

@@ -1,7 +1,9 @@
 #include <string>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/strip.h"
 #include "client/quorumctl/colour.h"
 #include "client/quorumctl/entries.h"
 #include "client/quorumctl/table.h"
@@ -26,10 +28,42 @@ std::string Age(bool present, const google::protobuf::Duration& age) {
       "%.2fs", static_cast<double>(age.seconds()) + static_cast<double>(age.nanos()) / 1e9);
 }
 
+std::string RepairOf(const ReplicaState& replica) {
+  return absl::StrCat(replica.refilling() ? " (refilling)" : "",
+                      replica.has_loading_snapshot() ? " (loading)" : "");
+}
+
+// The lines about the beginning of the log; none if the log is whole.
+std::string StartOf(const PartitionQuorum& partition) {
+  std::string text;
+  if (partition.restoring()) {
+    text = "restoring: the records of the backup have not arrived yet\n";
+  } else if (partition.has_image()) {
+    const v1::ImageId& image = partition.image();
+    text = absl::StrCat(
+        "image ",
+        absl::AsciiStrToLower(absl::StripPrefix(v1::ImageKind_Name(image.kind()), "IMAGE_KIND_")),
+        "  end ", image.end_offset(), "  bytes ", image.size());
+    if (!image.digest().empty()) {
+      absl::StrAppend(&text, "  sha256 ", absl::BytesToHexString(image.digest().substr(0, 6)));
+    }
+    if (partition.has_image_distance()) {
+      absl::StrAppend(&text, "  distance ", partition.image_distance());
+    }
+    if (partition.has_log_bytes()) absl::StrAppend(&text, "  log bytes ", partition.log_bytes());
+    text += "\n";
+  }
+  if (partition.loading() && !partition.restoring())
+    text += "loading: this replica is far behind\n";
+  if (!partition.alarm().empty())
+    absl::StrAppend(&text, "alarm: ", Printable(partition.alarm()), "\n");
+  return text;
+}
+
 void AddReplica(const PartitionQuorum& partition, const ReplicaState& replica, const char* kind,
                 Table* table) {
   const bool lag_known = partition.has_log_end_offset() && replica.has_log_end_offset();
-  table->AddRow({absl::StrCat(replica.node_id()), kind, RoleOf(replica),
+  table->AddRow({absl::StrCat(replica.node_id()), kind, RoleOf(replica) + RepairOf(replica),
                  Cell(replica.has_log_end_offset(), replica.log_end_offset()),
                  Cell(lag_known, partition.log_end_offset() - replica.log_end_offset()),
                  Age(replica.has_last_fetch_age(), replica.last_fetch_age()),
@@ -50,7 +84,7 @@ std::string OnePartition(const std::string& topic, const PartitionQuorum& partit
       fact(partition.has_high_watermark(), partition.high_watermark()), "  log ",
       fact(partition.has_log_start_offset(), partition.log_start_offset()), " to ",
       fact(partition.has_log_end_offset(), partition.log_end_offset()),
-      partition.stale() ? "  (stale: not the leader's view)" : "", "\n\n");
+      partition.stale() ? "  (stale: not the leader's view)" : "", "\n", StartOf(partition), "\n");
   Table table({{"NODE", Align::kRight},
                {"KIND"},
                {"ROLE"},
@@ -74,17 +108,20 @@ std::string ManyPartitions(const TopicQuorums& topic, bool has_colour) {
   Table table({{"PARTITION"},
                {"LEADER", Align::kRight},
                {"EPOCH", Align::kRight},
+               {"START", Align::kRight},
                {"HIGH WATERMARK", Align::kRight},
                {"LOG END", Align::kRight},
                {"VOTERS"},
                {"OBSERVERS"},
                {"ERROR"}});
   for (const PartitionQuorum& partition : topic.partitions()) {
-    const std::string error =
-        partition.has_error() ? ErrorFromStatus(partition.error()).ReasonName() : "";
+    const std::string error = partition.has_error()
+                                  ? ErrorFromStatus(partition.error()).ReasonName()
+                                  : Printable(partition.alarm());
     table.AddRow({absl::StrCat(topic.topic(), ":", partition.partition()),
                   Cell(partition.has_leader_id(), partition.leader_id()),
                   Cell(partition.has_leader_epoch(), partition.leader_epoch()),
+                  Cell(partition.has_log_start_offset(), partition.log_start_offset()),
                   Cell(partition.has_high_watermark(), partition.high_watermark()),
                   Cell(partition.has_log_end_offset(), partition.log_end_offset()),
                   NodesOf(partition.current_voters()), NodesOf(partition.observers()),

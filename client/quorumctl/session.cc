@@ -49,7 +49,15 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
     case v1::ERROR_REASON_RECORD_TOO_LARGE:
       return "make the records smaller, or the batch shorter with --batch";
     case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
-      return "start at an offset that the log has, such as --from=earliest";
+      return absl::StrCat("name an offset that the log has, or read with --from=earliest: ", look);
+    case v1::ERROR_REASON_TOPIC_REPLACED:
+      return "discard the offsets and the state that came from the old topic, and begin again";
+    case v1::ERROR_REASON_RESTORING:
+      return "wait for quorumctl restore, or run it again if it was interrupted";
+    case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:
+      return "install the new program on all nodes, then run quorumctl cluster upgrade";
+    case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
+      return "see the topic's cleanup.policy with quorumctl topic describe";
     case v1::ERROR_REASON_OFFSET_MISMATCH:
       return absl::StrCat("read the new records, then use the new end as --expected-offset: ",
                           look);
@@ -111,6 +119,29 @@ ExitCode Session::Fail(CallKind kind, const std::string& what, const Error& erro
   const ExitCode code = ExitCodeOf(kind, error);
   Report(what, error, code, look);
   return code;
+}
+
+void Session::ShowProgress(const std::string& what, uint64_t done, uint64_t total) const {
+  if (!streams.err_is_terminal) return;
+  constexpr size_t kWidth = 25;
+  const size_t percent =
+      done >= total
+          ? 100
+          : static_cast<size_t>(100 * static_cast<double>(done) / static_cast<double>(total));
+  const size_t filled = percent * kWidth / 100;
+  streams.err << kClearLine << "[" << std::string(filled, '#') << std::string(kWidth - filled, ' ')
+              << "] " << percent << "% " << what << std::flush;
+}
+
+void Session::Tell(const Json& object, const std::string& text) const {
+  ClearProgress();
+  streams.out << (json ? Line(object) : text + "\n") << std::flush;
+}
+
+ExitCode Session::GiveUp(const std::string& what, const Error& error,
+                         const std::string& advice) const {
+  Explain(absl::StrCat(what, ": failed"), WhyLine(error), advice);
+  return ExitCodeOf(CallKind::kRead, error);
 }
 
 }  // namespace quorum::client::quorumctl

@@ -7,6 +7,7 @@
 
 #pragma once
 
+#include <cstdint>
 #include <istream>
 #include <ostream>
 #include <string>
@@ -16,6 +17,7 @@
 #include "client/error.h"
 #include "client/quorum_client.h"
 #include "client/quorumctl/exit_code.h"
+#include "client/quorumctl/json.h"
 #include "client/retry_policy.h"
 #include "service/base/time.h"
 
@@ -50,6 +52,12 @@ struct Session {
 
   // Erases the progress line.
   void ClearProgress() const;
+  // Draws a progress bar if `err` is a terminal.
+  void ShowProgress(const std::string& what, uint64_t done, uint64_t total) const;
+  // Writes the result of a verb: `object` with -o json, else `text` in a line.
+  void Tell(const Json& object, const std::string& text) const;
+  // Explains a failure of a file or a read, with the caller's advice, and returns its exit code.
+  ExitCode GiveUp(const std::string& what, const Error& error, const std::string& advice) const;
 
   // Writes the three lines of a failure: what happened, why, and what to do.
   void Explain(const std::string& what, const std::string& why, const std::string& advice) const;

@@ -84,6 +84,12 @@ int64_t CountShort(const Look& look) {
   return Count(look, State::kShortOfVoters) + Count(look, State::kAtLastMajority);
 }
 
+// "2 restoring, " for a state that is rare; empty if no partition has it.
+std::string CountIfAny(const Look& look, State state, const char* name) {
+  const int64_t count = Count(look, state);
+  return count == 0 ? "" : absl::StrCat(count, " ", name, ", ");
+}
+
 std::string Summary(const Look& look) {
   const ClusterDescription& cluster = look.cluster;
   // Only a controller knows which nodes are alive.
@@ -98,7 +104,8 @@ std::string Summary(const Look& look) {
       "\ncluster ", cluster.cluster_id(), "  nodes ", known ? absl::StrCat(live) : "?", " of ",
       cluster.nodes_size(), " live  controller ", controller.empty() ? "-" : controller,
       "  partitions ", look.rows.size(), ": ", Count(look, State::kLeaderless), " leaderless, ",
-      CountShort(look), " short of voters, ", Count(look, State::kBehind), " behind, ",
+      CountShort(look), " short of voters, ", CountIfAny(look, State::kRestoring, "restoring"),
+      CountIfAny(look, State::kAlarm, "with an alarm"), Count(look, State::kBehind), " behind, ",
       Count(look, State::kWell), " well\n");
 }
 
@@ -108,6 +115,8 @@ Colour ColourOf(State state) {
     case State::kAtLastMajority:
       return Colour::kRed;
     case State::kShortOfVoters:
+    case State::kRestoring:
+    case State::kAlarm:
     case State::kBehind:
       return Colour::kYellow;
     case State::kWell:
@@ -122,6 +131,7 @@ std::string RowsTable(const Look& look, size_t rows_max, bool has_colour) {
                {"STATE"},
                {"LEADER", Align::kRight},
                {"EPOCH", Align::kRight},
+               {"START", Align::kRight},
                {"HIGH WATERMARK", Align::kRight},
                {"LAG", Align::kRight},
                {"VOTERS"},
@@ -133,6 +143,7 @@ std::string RowsTable(const Look& look, size_t rows_max, bool has_colour) {
                   Coloured(StateName(row), ColourOf(row.state), has_colour),
                   Cell(quorum.has_leader_id(), quorum.leader_id()),
                   Cell(quorum.has_leader_epoch(), quorum.leader_epoch()),
+                  Cell(quorum.has_log_start_offset(), quorum.log_start_offset()),
                   Cell(quorum.has_high_watermark(), quorum.high_watermark()),
                   Cell(row.lag.has_value(), row.lag.value_or(0)),
                   HeardNodesOf(quorum.current_voters()), HeardNodesOf(quorum.observers())});

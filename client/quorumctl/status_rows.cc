@@ -19,7 +19,8 @@ StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
   int heard = 0;
   int64_t lag = 0;
   for (const auto& voter : quorum.current_voters()) {
-    heard += IsHeard(voter) ? 1 : 0;
+    // A voter that copies the partition again cannot acknowledge new records.
+    heard += IsHeard(voter) && !voter.refilling() && !voter.has_loading_snapshot() ? 1 : 0;
     lag = std::max(lag, quorum.log_end_offset() - voter.log_end_offset());
   }
   const bool all_heard = quorum.has_log_end_offset() && voters > 0 && heard == voters;
@@ -30,6 +31,10 @@ StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
     const int majority = voters / 2 + 1;
     row.state =
         heard > majority ? StatusRow::State::kShortOfVoters : StatusRow::State::kAtLastMajority;
+  } else if (quorum.restoring()) {
+    row.state = StatusRow::State::kRestoring;
+  } else if (!quorum.alarm().empty()) {
+    row.state = StatusRow::State::kAlarm;
   } else if (!all_heard || lag > kLagMax) {
     row.state = StatusRow::State::kBehind;
   }
@@ -59,6 +64,10 @@ std::string StateName(const StatusRow& row) {
       return "last-majority";
     case StatusRow::State::kShortOfVoters:
       return "short-of-voters";
+    case StatusRow::State::kRestoring:
+      return "restoring";
+    case StatusRow::State::kAlarm:
+      return "alarm";
     case StatusRow::State::kBehind:
       return "behind";
     case StatusRow::State::kWell:

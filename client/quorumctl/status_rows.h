@@ -23,6 +23,10 @@ struct StatusRow {
     kAtLastMajority,
     // The leader does not hear from some voters. It can lose one more.
     kShortOfVoters,
+    // The records of a restore have not arrived, so nothing can be appended or read.
+    kRestoring,
+    // The start of the log cannot move.
+    kAlarm,
     // A voter lacks too many records.
     kBehind,
     kWell,
@@ -55,7 +59,9 @@ std::string HeardNodesOf(const Replicas& replicas) {
   std::string nodes;
   for (const auto& replica : replicas) {
     absl::StrAppend(&nodes, nodes.empty() ? "" : ",", replica.node_id(),
-                    replica.has_log_end_offset() ? "" : "?");
+                    replica.has_log_end_offset() ? "" : "?",
+                    replica.refilling() ? "(refilling)" : "",
+                    replica.has_loading_snapshot() ? "(loading)" : "");
   }
   return nodes;
 }

@@ -1,10 +1,16 @@
+// The verbs that print records: `tail` and `read`.
+
 #include <algorithm>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/consumer.h"
 #include "client/quorumctl/tail_lines.h"
 #include "client/quorumctl/verbs.h"
+#include "client/read.h"
+#include "client/tail_cursor.h"
 #include "service/base/overloaded.h"
 #include "service/base/system_clock.h"
 
@@ -14,11 +20,69 @@ namespace {
 // The wait for an event is renewed this often. Nothing depends on it.
 constexpr Duration kWait = std::chrono::seconds(60);
 
+// Prints the records, resets and snapshots of `tail` and `read`.
+class LogPrinter {
+ public:
+  LogPrinter(const Tail& command, Session& session)
+      : command_(command),
+        session_(session),
+        has_position_(!std::holds_alternative<TailFromEarliest>(command.from)) {
+    // Printed to standard error, because a pipe should get records only.
+    if (!session.json && !session.raw && session.streams.err_is_terminal) {
+      session.streams.err << TextTitle(command);
+    }
+  }
+
+  void Print(const std::vector<TailRecord>& records) {
+    session_.ClearProgress();
+    for (const TailRecord& record : records) session_.streams.out << LineOf(record);
+    session_.streams.out << std::flush;
+    has_position_ = true;
+  }
+
+  void Print(const TailReset& reset) {
+    session_.ClearProgress();
+    session_.streams.err << (reset.snapshot
+                                 ? "a snapshot follows, which replaces all records below offset "
+                                 : "records were removed: the log goes on at offset ")
+                         << reset.offset.value() << "\n";
+    told_piece_ = false;
+    if (!session_.json || !has_position_) return;
+    session_.streams.out << Line({{"topic", command_.partition.topic},
+                                  {"partition", command_.partition.index},
+                                  {"reset", reset.snapshot ? "snapshot" : "start"},
+                                  {"offset", absl::StrCat(reset.offset.value())}})
+                         << std::flush;
+  }
+
+  void NotePiece() {
+    if (std::exchange(told_piece_, true)) return;
+    session_.ClearProgress();
+    session_.streams.err << "the uploaded bytes are not shown: quorumctl snapshot download "
+                         << command_.partition.ToString() << " --to=FILE\n";
+  }
+
+ private:
+  std::string LineOf(const TailRecord& record) const {
+    if (session_.json) return JsonLine(command_.partition, record);
+    return session_.raw ? RawLine(command_, record) : TextLine(command_, record);
+  }
+
+  const Tail& command_;
+  Session& session_;
+  // True if the reader of the output may have a state that a reset makes invalid.
+  bool has_position_;
+  bool told_piece_ = false;
+};
+
 // One run of `quorumctl tail`: takes events until one of them is the last.
 class TailRun {
  public:
   TailRun(const Tail& command, Session& session)
-      : command_(command), session_(session), name_(command.partition.ToString()) {
+      : command_(command),
+        session_(session),
+        name_(command.partition.ToString()),
+        printer_(command, session) {
     NoteRecord();
   }
 
@@ -36,9 +100,7 @@ class TailRun {
 
  private:
   std::optional<ExitCode> Take(const TailRecords& event) {
-    session_.ClearProgress();
-    for (const TailRecord& record : event.records) session_.streams.out << LineOf(record);
-    session_.streams.out << std::flush;
+    printer_.Print(event.records);
     NoteRecord();
     // The program that read the pipe has ended.
     if (!session_.streams.out) return ExitCode::kDone;
@@ -59,13 +121,17 @@ class TailRun {
   std::optional<ExitCode> Take(const TailReplayed&) { return std::nullopt; }
 
   std::optional<ExitCode> Take(const TailReset& event) {
-    session_.ClearProgress();
-    session_.streams.err << (event.snapshot
-                                 ? "the log was compacted: a snapshot follows, up to offset "
-                                 : "records were removed: the log goes on at offset ")
-                         << event.offset.value() << "\n";
+    printer_.Print(event);
     return std::nullopt;
   }
+
+  std::optional<ExitCode> Take(const TailSnapshotPiece&) {
+    printer_.NotePiece();
+    NoteRecord();
+    return std::nullopt;
+  }
+
+  std::optional<ExitCode> Take(const TailSnapshotEnd&) { return std::nullopt; }
 
   std::optional<ExitCode> Take(const TailEnd&) {
     session_.ClearProgress();
@@ -75,11 +141,6 @@ class TailRun {
   std::optional<ExitCode> Take(const TailFailure& failure) {
     return session_.Fail(CallKind::kRead, absl::StrCat("tail ", name_), failure.error,
                          absl::StrCat("quorumctl offsets ", name_));
-  }
-
-  std::string LineOf(const TailRecord& record) const {
-    if (session_.json) return JsonLine(command_.partition, record);
-    return session_.raw ? RawLine(command_, record) : TextLine(command_, record);
   }
 
   void NoteRecord() {
@@ -109,6 +170,7 @@ class TailRun {
   Session& session_;
   const std::string name_;
   const SystemClock clock_;
+  LogPrinter printer_;
   // The time at which the silence is too long.
   MonoTime until_;
   bool told_ = false;
@@ -123,6 +185,9 @@ ExitCode RunVerb(const Tail& command, Session& session) {
   spec.max_records = command.max_records;
   spec.until_high_watermark = command.until_end;
   spec.tell_replayed = false;
+  spec.topic_id = command.topic_id;
+  spec.linearizable = command.linearizable;
+  spec.min_offset = command.min_offset;
   const CallOptions call = session.Call();
   ConsumerOptions options;
   options.timeout = call.timeout;
@@ -132,11 +197,39 @@ ExitCode RunVerb(const Tail& command, Session& session) {
   options.on_retry = call.on_retry;
   Consumer consumer(session.client, options);
   consumer.Add(spec);
-  // Printed to standard error, because a pipe should get records only.
-  if (!session.json && !session.raw && session.streams.err_is_terminal) {
-    session.streams.err << TextTitle(command);
-  }
   return TailRun(command, session).Run(&consumer);
+}
+
+ExitCode RunVerb(const ReadRange& command, Session& session) {
+  const Tail& shared = command.tail;
+  const std::string name = shared.partition.ToString();
+  ReadSpec spec{shared.partition};
+  if (const Offset* from = std::get_if<Offset>(&shared.from)) spec.start = *from;
+  spec.end = command.before;
+  spec.max_records = shared.max_records;
+  spec.linearizable = shared.linearizable;
+  spec.min_offset = shared.min_offset;
+  spec.topic_id = shared.topic_id;
+  LogPrinter printer(shared, session);
+  for (bool more = true; more && session.streams.out;) {
+    Result<v1::ReadResponse> result = ReadLog(session.client, spec, session.Call());
+    if (!result.ok()) {
+      return session.Fail(CallKind::kRead, absl::StrCat("read ", name), result.error(),
+                          absl::StrCat("quorumctl offsets ", name));
+    }
+    v1::ReadResponse& page = result.value();
+    if (page.has_snapshot_begin()) {
+      printer.Print(TailReset{true, Offset(page.snapshot_begin().snapshot().end_offset())});
+    }
+    if (!page.snapshot_data().empty()) printer.NotePiece();
+    for (v1::RecordBatch& batch : *page.mutable_batches()) {
+      if (spec.max_records.has_value()) *spec.max_records -= batch.records_size();
+      printer.Print(TakeRecords(&batch));
+    }
+    more = ContinueAfter(page, &spec) && spec.max_records.value_or(1) > 0;
+  }
+  session.ClearProgress();
+  return ExitCode::kDone;
 }
 
 }  // namespace quorum::client::quorumctl

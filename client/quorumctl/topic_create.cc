@@ -14,7 +14,7 @@ constexpr uint32_t kReplicasWanted = 3;
 
 ExitCode RunVerb(const TopicCreate& command, Session& session) {
   const Result<Topic> result = session.admin.CreateTopic(
-      {command.name, command.partitions, command.replicas}, session.Call());
+      {command.name, command.partitions, command.replicas, command.config}, session.Call());
   if (!result.ok()) {
     return session.Fail(CallKind::kChange, absl::StrCat("create topic ", command.name),
                         result.error(), absl::StrCat("quorumctl topic describe ", command.name));

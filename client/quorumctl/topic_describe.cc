@@ -45,7 +45,9 @@ ExitCode RunVerb(const TopicDescribe& command, Session& session) {
                   Cell(partition.has_leader_epoch(), partition.leader_epoch()),
                   NodesOf(partition.replicas())});
   }
-  session.streams.out << topic.name() << " (topic id " << topic.topic_id() << ")\n\n"
+  session.streams.out << topic.name() << " (topic id " << topic.topic_id() << ")"
+                      << SettingsOf(topic) << (topic.origins().empty() ? "" : "  (from a backup)")
+                      << "\n\n"
                       << table.ToString();
   return ExitCode::kDone;
 }

@@ -12,12 +12,11 @@ namespace {
 // The words of other tools for the actions of our verbs.
 const std::map<std::string, std::string>& WordsOfOthers() {
   static const auto* const words = new std::map<std::string, std::string>{
-      {"produce", "append"}, {"publish", "append"}, {"put", "append"},   {"write", "append"},
-      {"consume", "tail"},   {"read", "tail"},      {"get", "tail"},     {"cat", "tail"},
-      {"add", "create"},     {"new", "create"},     {"make", "create"},  {"remove", "delete"},
-      {"rm", "delete"},      {"drop", "delete"},    {"ls", "list"},      {"show", "describe"},
-      {"info", "describe"},  {"health", "status"},  {"leader", "elect"}, {"nodes", "cluster"},
-      {"members", "cluster"}};
+      {"produce", "append"}, {"publish", "append"}, {"put", "append"},    {"write", "append"},
+      {"consume", "tail"},   {"get", "tail"},       {"cat", "tail"},      {"add", "create"},
+      {"new", "create"},     {"make", "create"},    {"remove", "delete"}, {"rm", "delete"},
+      {"drop", "delete"},    {"ls", "list"},        {"show", "describe"}, {"info", "describe"},
+      {"health", "status"},  {"leader", "elect"},   {"nodes", "cluster"}, {"members", "cluster"}};
   return *words;
 }
 

@@ -1,5 +1,5 @@
-// The verbs of quorumctl, each in a source file of its own name. A verb makes its calls, writes its
-// data and returns the exit code.
+// The verbs of quorumctl, in source files that are named after them. A verb makes its calls, writes
+// its data and returns the exit code.
 //
 // Thread: the main thread.
 
@@ -23,6 +23,17 @@ ExitCode RunVerb(const ClusterDescribe& command, Session& session);
 ExitCode RunVerb(const Elect& command, Session& session);
 ExitCode RunVerb(const ElectAll& command, Session& session);
 ExitCode RunVerb(const Status& command, Session& session);
+ExitCode RunVerb(const TopicAlter& command, Session& session);
+ExitCode RunVerb(const TopicTrim& command, Session& session);
+ExitCode RunVerb(const ClusterUpgrade& command, Session& session);
+ExitCode RunVerb(const ReplicaRefill& command, Session& session);
+ExitCode RunVerb(const ReadRange& command, Session& session);
+ExitCode RunVerb(const ShowTable& command, Session& session);
+ExitCode RunVerb(const SnapshotUpload& command, Session& session);
+ExitCode RunVerb(const SnapshotDownload& command, Session& session);
+ExitCode RunVerb(const Backup& command, Session& session);
+ExitCode RunVerb(const Verify& command, Session& session);
+ExitCode RunVerb(const Restore& command, Session& session);
 ExitCode RunVerb(const Completion& command, Session& session);
 ExitCode RunVerb(const Suggest& command, Session& session);
 

@@ -32,6 +32,7 @@ using quorum::client::RecordOf;
 using quorum::client::Refused;
 using quorum::client::TailFailure;
 using quorum::client::TailRecords;
+using quorum::client::TailReset;
 using quorum::client::TailSpec;
 using quorum::client::Unknown;
 
@@ -71,6 +72,11 @@ class Controller {
       const auto next = consumer.Next(std::chrono::minutes(1));
       if (!next.has_value()) continue;
       if (const auto* failure = std::get_if<TailFailure>(&next->event)) Stop(failure->error);
+      if (std::holds_alternative<TailReset>(next->event)) {
+        // This program needs the whole log. For a compacted one, use KeyedTable.
+        Stop(quorum::client::ClientError(google::rpc::OUT_OF_RANGE,
+                                         "the log no longer has offset 0"));
+      }
       const auto* delivered = std::get_if<TailRecords>(&next->event);
       if (delivered == nullptr) continue;
       for (const auto& [offset, epoch, time, record] : delivered->records) {

@@ -1,0 +1,64 @@
+// File: a local file or folder, for snapshots and backups. Each error names the path and the
+// reason.
+//
+// Thread: one at a time.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/string_view.h"
+#include "client/error.h"
+#include "client/upload.h"
+
+namespace quorum::client::quorumctl {
+
+class File {
+ public:
+  enum class Mode {
+    // An existing regular file.
+    kRead,
+    // A regular file, which is made if it is missing. Its content stays.
+    kWrite,
+    // An existing folder, for Sync and Lock.
+    kFolder,
+  };
+
+  static Result<File> Open(const std::string& path, Mode mode);
+  File(File&& other) noexcept;
+  File& operator=(File&&) = delete;
+  ~File();
+
+  [[nodiscard]] std::optional<Error> Append(absl::string_view bytes);
+  [[nodiscard]] std::optional<Error> Truncate(uint64_t size);
+  [[nodiscard]] std::optional<Error> Sync() const;
+  // Syncs the file, renames it to `path` in the same folder, and syncs the folder.
+  [[nodiscard]] std::optional<Error> Publish(const std::string& path) const;
+  // Fails if another process has the lock. The lock ends with this object.
+  [[nodiscard]] std::optional<Error> Lock() const;
+
+  // Returns exactly `count` bytes.
+  Result<std::string> Read(uint64_t position, size_t count) const;
+  // Gives all bytes to `take`, in pieces.
+  [[nodiscard]] std::optional<Error> Scan(const std::function<void(absl::string_view)>& take) const;
+  // The file must outlive the source, and must not be moved.
+  UploadSource AsSource() const;
+  uint64_t size() const { return size_; }
+
+ private:
+  File(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
+
+  const std::string path_;
+  int descriptor_;
+  uint64_t size_ = 0;
+};
+
+// Makes the folder and its missing parents, durably. Succeeds if it exists.
+[[nodiscard]] std::optional<Error> MakeFolder(const std::string& path);
+
+}  // namespace quorum::client::quorumctl
