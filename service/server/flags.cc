@@ -93,6 +93,7 @@ QUORUM_NUMBER_FLAG(from_offset, 0, 0, 4611686018427387904,
 QUORUM_NUMBER_FLAG(max_batches, 1000, 1, 1000000000,
                    "[stable] dump log: the largest number of batches to print. The default keeps "
                    "a large log from flooding a terminal.");
+DEFINE_bool(records, false, "[stable] dump log: also print the key and the value of each record.");
 DEFINE_string(format, "text",
               "[stable] dump, verify: text (key=value) or json (one object per line).");
 DEFINE_validator(format, &quorum::server::IsDumpFormat);
@@ -446,6 +447,7 @@ std::optional<StoreError> LoadDumpConfig(const std::string& subject, DumpConfig*
   config->partition = ParsePartition(FLAGS_partition);
   config->from = Offset(FLAGS_from_offset);
   config->batches_max = static_cast<uint64_t>(FLAGS_max_batches);
+  config->records = FLAGS_records;
   if (subject == "node") {
     config->subject = DumpSubject::kNode;
   } else if (subject == "quorum-state") {

@@ -36,6 +36,7 @@ std::optional<storage::StoreError> Dump(const DumpConfig& config) {
       request.partition = *config.partition;
       request.from = config.from;
       request.batches_max = config.batches_max;
+      request.records = config.records;
       return storage::DumpLog(store->database(), request, config.format, PrintLine);
     }
   }

@@ -88,6 +88,7 @@ struct DumpConfig {
   std::optional<PartitionId> partition;
   Offset from;
   uint64_t batches_max = UINT64_MAX;
+  bool records = false;
 };
 
 struct VerifyConfig {

@@ -2,9 +2,12 @@
 
 #include <limits>
 #include <memory>
+#include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "service/base/record_image.h"
 #include "storage/layout/field_line.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/read_batches.h"
@@ -50,6 +53,20 @@ FieldLine BatchLine(PartitionId partition, const RecordBatch& batch, DumpFormat 
     line.AddNumber("base_sequence", batch.producer()->base_sequence);
   }
   return line;
+}
+
+// Returns false if the records are malformed. Bytes that are not printable are escaped as in C.
+bool DumpRecords(const RecordBatch& batch, DumpFormat format, const LineSink& sink) {
+  std::vector<RecordView> records;
+  if (!ViewRecords(batch.bytes(), &records).ok()) return false;
+  for (const RecordView& record : records) {
+    FieldLine line(format);
+    line.AddNumber("offset", record.offset.value());
+    if (record.key.has_value()) line.AddText("key", absl::CHexEscape(*record.key));
+    if (record.value.has_value()) line.AddText("value", absl::CHexEscape(*record.value));
+    sink(line.Finish());
+  }
+  return true;
 }
 
 FieldLine DamagedBatchLine(PartitionId partition, const Cursor& cursor, const absl::Status& status,
@@ -182,6 +199,7 @@ std::optional<StoreError> DumpLog(const Image& image, const DumpLogRequest& requ
     ++lines;
     if (batch.ok()) {
       sink(BatchLine(request.partition, *batch, format).Finish());
+      if (request.records && !DumpRecords(*batch, format, sink)) ++damaged;
     } else {
       ++damaged;
       sink(DamagedBatchLine(request.partition, *cursor, batch.status(), format).Finish());

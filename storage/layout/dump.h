@@ -39,6 +39,8 @@ struct DumpLogRequest {
   Offset from;
   // The most batches to print.
   uint64_t batches_max = UINT64_MAX;
+  // True: each record of a client gets a line after its batch, with its key and value.
+  bool records = false;
 };
 
 // The headers of batches, one line each. A damaged batch gives a line with its damage, and the dump
