@@ -10,7 +10,8 @@ import (
 
 // Follow calls visit with each committed record from an offset on, in order, without a gap or a
 // repeat. It continues when a node fails, and waits for new records at the end of the log. It
-// returns nil when visit returns false, and otherwise the error that ended it.
+// returns nil when visit returns false, and otherwise the error that ended it. It fails if the log
+// no longer has the next record, and with TOPIC_REPLACED if the topic is restored or created again.
 //
 // To read all records that exist now, append a record first, and stop when visit gets it. Do not
 // wait for the last offset of the log: it may belong to a record of the protocol, and Follow does
@@ -19,8 +20,9 @@ func Follow(
 	ctx context.Context, stub quorumv1.LogServiceClient, topic string, partition uint32,
 	offset int64, visit func(offset int64, record *quorumv1.Record) bool,
 ) error {
+	at := position{offset: offset}
 	for {
-		more, err := tail(ctx, stub, topic, partition, &offset, visit)
+		more, err := tail(ctx, stub, topic, partition, &at, visit)
 		if !more {
 			return nil
 		}
@@ -31,16 +33,23 @@ func Follow(
 	}
 }
 
-// tail reads one stream until it breaks or visit returns false. It moves *offset to the start of
+// position is a place in a log. The topic id is nil until a node has told it.
+type position struct {
+	topicID *uint64
+	offset  int64
+}
+
+// tail reads one stream until it breaks or visit returns false. It moves *at to the start of
 // the next stream.
 func tail(
 	ctx context.Context, stub quorumv1.LogServiceClient, topic string, partition uint32,
-	offset *int64, visit func(offset int64, record *quorumv1.Record) bool,
+	at *position, visit func(offset int64, record *quorumv1.Record) bool,
 ) (more bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := stub.Tail(ctx, &quorumv1.TailRequest{
-		Topic: topic, Partition: &partition, Start: &quorumv1.TailRequest_Offset{Offset: *offset},
+		Topic: topic, Partition: &partition, TopicId: at.topicID,
+		Start: &quorumv1.TailRequest_Offset{Offset: at.offset},
 	})
 	if err != nil {
 		return true, err
@@ -50,8 +59,11 @@ func tail(
 		if err != nil {
 			return true, err
 		}
+		if progress := message.GetProgress(); progress != nil && at.topicID == nil {
+			at.topicID = progress.TopicId
+		}
 		if message.GetReset_() != nil {
-			return true, fmt.Errorf("the log no longer has offset %d", *offset)
+			return true, fmt.Errorf("the log no longer has offset %d", at.offset)
 		}
 		for _, batch := range message.GetRecords().GetBatches() {
 			for _, record := range batch.GetRecords() {
@@ -61,7 +73,7 @@ func tail(
 			}
 		}
 		if records := message.GetRecords(); records != nil {
-			*offset = records.GetNextOffset()
+			at.offset = records.GetNextOffset()
 		}
 	}
 }

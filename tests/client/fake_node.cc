@@ -24,6 +24,17 @@ class FakeNode::Log : public v1::LogService::Service {
                     TailWriter writer) override {
     return node_.tail.Run(context, *request, writer);
   }
+  grpc::Status Read(grpc::ServerContext* context, const v1::ReadRequest* request,
+                    v1::ReadResponse* response) override {
+    return node_.read.Run(context, *request, response);
+  }
+  grpc::Status UploadSnapshot(grpc::ServerContext* context,
+                              grpc::ServerReader<v1::UploadSnapshotRequest>* reader,
+                              v1::UploadSnapshotResponse* response) override {
+    v1::UploadSnapshotRequest request;
+    if (!reader->Read(&request)) return grpc::Status::CANCELLED;
+    return node_.upload.Run(context, request, response);
+  }
   grpc::Status ListOffsets(grpc::ServerContext* context, const v1::ListOffsetsRequest* request,
                            v1::ListOffsetsResponse* response) override {
     return node_.list_offsets.Run(context, *request, response);
@@ -61,6 +72,23 @@ class FakeNode::Admin : public v1::AdminService::Service {
   grpc::Status ElectLeader(grpc::ServerContext* context, const v1::ElectLeaderRequest* request,
                            v1::ElectLeaderResponse* response) override {
     return node_.elect_leader.Run(context, *request, response);
+  }
+  grpc::Status AlterTopic(grpc::ServerContext* context, const v1::AlterTopicRequest* request,
+                          v1::AlterTopicResponse* response) override {
+    return node_.alter_topic.Run(context, *request, response);
+  }
+  grpc::Status TrimTopic(grpc::ServerContext* context, const v1::TrimTopicRequest* request,
+                         v1::TrimTopicResponse* response) override {
+    return node_.trim_topic.Run(context, *request, response);
+  }
+  grpc::Status UpgradeCluster(grpc::ServerContext* context,
+                              const v1::UpgradeClusterRequest* request,
+                              v1::UpgradeClusterResponse* response) override {
+    return node_.upgrade_cluster.Run(context, *request, response);
+  }
+  grpc::Status RefillReplica(grpc::ServerContext* context, const v1::RefillReplicaRequest* request,
+                             v1::RefillReplicaResponse* response) override {
+    return node_.refill_replica.Run(context, *request, response);
   }
   grpc::Status DescribeCluster(grpc::ServerContext* context,
                                const v1::DescribeClusterRequest* request,

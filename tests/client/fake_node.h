@@ -98,6 +98,9 @@ class FakeNode {
   Script<v1::AppendRequest, v1::AppendResponse*> append;
   Script<v1::InitProducerRequest, v1::InitProducerResponse*> init_producer;
   Script<v1::TailRequest, TailWriter> tail;
+  Script<v1::ReadRequest, v1::ReadResponse*> read;
+  // Gets the first message of each upload.
+  Script<v1::UploadSnapshotRequest, v1::UploadSnapshotResponse*> upload;
   Script<v1::ListOffsetsRequest, v1::ListOffsetsResponse*> list_offsets;
   Script<v1::CreateTopicRequest, v1::CreateTopicResponse*> create_topic;
   Script<v1::DeleteTopicRequest, v1::DeleteTopicResponse*> delete_topic;
@@ -106,6 +109,10 @@ class FakeNode {
   Script<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse*> describe_quorum;
   Script<v1::ElectLeaderRequest, v1::ElectLeaderResponse*> elect_leader;
   Script<v1::DescribeClusterRequest, v1::DescribeClusterResponse*> describe_cluster;
+  Script<v1::AlterTopicRequest, v1::AlterTopicResponse*> alter_topic;
+  Script<v1::TrimTopicRequest, v1::TrimTopicResponse*> trim_topic;
+  Script<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse*> upgrade_cluster;
+  Script<v1::RefillReplicaRequest, v1::RefillReplicaResponse*> refill_replica;
 
  private:
   class Log;

@@ -124,5 +124,28 @@ TEST_F(ProducerTest, EndOfTheClient_DecidesEverything) {
   EXPECT_FALSE(producer.Init(kOrders).ok());
 }
 
+TEST_F(ProducerTest, TopicReplaced_EndsAProducerWithoutANameToo) {
+  node_.append.Then([](auto*, const auto&, v1::AppendResponse* answer) {
+    answer->set_base_offset(1);
+    answer->set_topic_id(17);
+    return grpc::Status::OK;
+  });
+  node_.append.Then(FailWith(AsRefused({google::rpc::FAILED_PRECONDITION, "TOPIC_REPLACED"})));
+  Producer producer(*client_);
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("a"))), 'C');
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("b"))), 'R');
+  EXPECT_EQ(ErrorOf(producer.AppendAndWait(SpecOf("c"))).reason_name, "TOPIC_REPLACED");
+  ASSERT_EQ(node_.append.requests().size(), 2u);
+  EXPECT_EQ(node_.append.requests()[1].topic_id(), 17u);
+}
+
+TEST_F(ProducerTest, TopicIdOfTheOptions_IsNamedFromTheFirstCallOn) {
+  ProducerOptions options{"me"};
+  options.topic_ids["orders"] = 17;
+  ASSERT_EQ(LetterOf(Producer(*client_, options).AppendAndWait(SpecOf("a"))), 'C');
+  EXPECT_EQ(node_.init_producer.requests()[0].topic_id(), 17u);
+  EXPECT_EQ(node_.append.requests()[0].topic_id(), 17u);
+}
+
 }  // namespace
 }  // namespace quorum::client

@@ -41,6 +41,12 @@ v1::TailResponse Progress(std::optional<int64_t> high_watermark, std::optional<i
   return message;
 }
 
+v1::TailResponse SnapshotEnd() {
+  v1::TailResponse message;
+  message.mutable_snapshot_end();
+  return message;
+}
+
 // The offsets of the records in the event; empty for other events.
 std::vector<int64_t> OffsetsIn(const std::optional<TailEvent>& event) {
   std::vector<int64_t> offsets;
@@ -246,8 +252,47 @@ TEST(TailCursorTest, Replayed_NotWithinASnapshot) {
   cursor.NoteReplayEnd(Offset(12));
   cursor.Accept(Records(9, 9));
   EXPECT_FALSE(cursor.TakeReplayed().has_value());
+  cursor.Accept(SnapshotEnd());
   cursor.Accept(Records(10, 11));
   EXPECT_TRUE(cursor.TakeReplayed().has_value());
+}
+
+TEST(TailCursorTest, Snapshot_ContinuesByItsTokenAndIsWholeAboveTheEnd) {
+  TailSpec spec = SpecFrom(Offset(3));
+  spec.until_high_watermark = true;
+  TailCursor cursor(spec);
+  cursor.Accept(Progress(50, 3));
+  v1::TailResponse message;
+  message.mutable_reset()->mutable_snapshot()->set_end_offset(100);
+  message.set_resume_token("first");
+  cursor.Accept(message);
+  EXPECT_EQ(cursor.NextRequest().resume_token(), "first");
+  message = Records(80, 80);
+  message.set_resume_token("second");
+  EXPECT_THAT(OffsetsIn(cursor.Accept(message)), ElementsAre(80));
+  cursor.StreamEnded();
+  EXPECT_FALSE(cursor.done());
+  EXPECT_EQ(cursor.next_offset(), Offset(0));
+  EXPECT_EQ(cursor.NextRequest().resume_token(), "second");
+  cursor.Accept(SnapshotEnd());
+  EXPECT_TRUE(cursor.done());
+  EXPECT_EQ(cursor.NextRequest().offset(), 100);
+}
+
+TEST(TailCursorTest, LaterStreams_NameTheTopicIdAndTheWatermarkOfTheFirst) {
+  TailSpec spec = SpecFrom(TailFromTime{77});
+  spec.linearizable = true;
+  TailCursor cursor(spec);
+  EXPECT_EQ(cursor.NextRequest().timestamp_ms(), 77);
+  EXPECT_TRUE(cursor.NextRequest().linearizable());
+  v1::TailResponse message = Progress(50, 3);
+  message.mutable_progress()->set_topic_id(17);
+  cursor.Accept(message);
+  const v1::TailRequest request = cursor.NextRequest();
+  EXPECT_EQ(request.topic_id(), 17u);
+  EXPECT_EQ(request.offset(), 3);
+  EXPECT_EQ(request.min_offset(), 50);
+  EXPECT_FALSE(request.linearizable());
 }
 
 }  // namespace

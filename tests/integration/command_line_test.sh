@@ -64,7 +64,7 @@ readme_commands() {
   local others='(bazel-bin\/|client\/|127\.0\.0\.1:|PATH=|PYTHONPATH=).*'
   sed -nE "s/^ {4,}(${commands}|${others})\$/\1/p" README.md |
     sed -e ':join' -e '/\\$/{N;s/\\\n */ /;bjoin' -e '}' |
-    grep -vx '\./dev test'
+    grep -vxE '\./dev test( +#.*)?'
 }
 
 # Prints the command with the addresses and folders of this test, and with the number of the present

@@ -32,7 +32,7 @@ func main() {
 	decide := func(key, value string) int64 {
 		// With the stamp, the log has the record only once, even if the append is repeated.
 		answer := must(quorum.Retry(ctx, stub.Append, &pb.AppendRequest{
-			Topic: topic, Partition: &partition,
+			Topic: topic, Partition: &partition, TopicId: me.TopicId,
 			Records: []*pb.Record{{Key: []byte(key), Value: []byte(value)}},
 			Producer: &pb.ProducerStamp{ProducerId: me.ProducerId,
 				ProducerEpoch: me.ProducerEpoch, BaseSequence: &sequence}}))

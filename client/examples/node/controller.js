@@ -16,10 +16,10 @@ let sequence = 0;
 /** Returns the offset of the decision. Fails when a successor is in charge. */
 async function decide(key, value) {
   // With the stamp, the log has the record only once, even if the append is repeated.
-  const { producerId, producerEpoch } = me;
+  const { producerId, producerEpoch, topicId } = me;
   const producer = { producerId, producerEpoch, baseSequence: sequence };
   const records = [{ key: Buffer.from(key), value: Buffer.from(value) }];
-  const answer = await retry(log, 'append', { topic, partition, records, producer });
+  const answer = await retry(log, 'append', { topic, topicId, partition, records, producer });
   sequence += 1;
   return Number(answer.baseOffset);
 }

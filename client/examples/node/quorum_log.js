@@ -52,13 +52,14 @@ export async function retry(log, method, request) {
 /**
  * Yields [offset, record] for each committed record, in order, without a gap or a repeat. Continues
  * when a node fails. At the end of the log it waits for new records. Throws an error if the log no
- * longer has the next record.
+ * longer has the next record, or if the topic is restored or created again.
  */
-export async function* follow(log, topic, partition, offset = 0) {
+export async function* follow(log, topic, partition, offset = 0, topicId = undefined) {
   for (;;) {
-    const stream = log.tail({ topic, partition, offset });
+    const stream = log.tail({ topic, partition, offset, topicId });
     try {
-      for await (const { records, reset } of stream) {
+      for await (const { progress, records, reset } of stream) {
+        topicId ??= progress?.topicId;
         if (reset) throw new Error(`the log no longer has offset ${offset}`);
         for (const batch of records?.batches ?? []) {
           for (const record of batch.records) {

@@ -15,6 +15,8 @@ log = connect(nodes)
 place = {"topic": topic, "partition": 0}
 # From here on, the log refuses every append of a predecessor, even if it was sent before.
 me = retry(log.InitProducer, log_pb2.InitProducerRequest(name="controller", **place))
+# If the topic is restored or created again, all calls fail, because the decisions are others then.
+place["topic_id"] = me.topic_id
 sequence = 0
 
 

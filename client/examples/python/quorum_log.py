@@ -42,14 +42,18 @@ def retry(call, request):
         time.sleep(0.1)
 
 
-def follow(log, topic, partition, offset=0):
+def follow(log, topic, partition, offset=0, topic_id=None):
     """Yields (offset, record) for each committed record, in order, without a gap or a repeat.
     Continues when a node fails. At the end of the log it waits for new records. Fails with a
-    LookupError if the log no longer has the next record."""
+    LookupError if the log no longer has the next record, and with TOPIC_REPLACED if the topic is
+    restored or created again."""
     while True:
-        request = log_pb2.TailRequest(topic=topic, partition=partition, offset=offset)
+        request = log_pb2.TailRequest(
+            topic=topic, partition=partition, offset=offset, topic_id=topic_id
+        )
         try:
             for message in log.Tail(request):
+                topic_id = message.progress.topic_id or topic_id
                 if message.HasField("reset"):
                     raise LookupError(f"the log no longer has offset {offset}")
                 for batch in message.records.batches:

@@ -48,6 +48,7 @@ public final class Controller {
         AppendRequest.newBuilder()
             .setTopic(topic)
             .setPartition(PARTITION)
+            .setTopicId(me.getTopicId())
             .addRecords(record)
             .setProducer(stamp);
     long offset = QuorumLog.retry(log::append, request.build()).getBaseOffset();

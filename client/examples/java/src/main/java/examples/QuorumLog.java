@@ -74,13 +74,14 @@ final class QuorumLog {
    * when a node fails. At the end of the log it waits for new records.
    *
    * @throws IllegalStateException if the log no longer has the next record
+   * @throws StatusRuntimeException with TOPIC_REPLACED if the topic is restored or created again
    */
   static void follow(
       LogServiceBlockingStub log, String topic, int partition, long offset, Visitor visitor)
       throws InterruptedException {
+    var request = TailRequest.newBuilder().setTopic(topic).setPartition(partition);
     while (true) {
-      var request =
-          TailRequest.newBuilder().setTopic(topic).setPartition(partition).setOffset(offset);
+      request.setOffset(offset);
       // Cancelling this context ends the stream when the visitor returns false.
       var context = Context.current().withCancellation();
       var before = context.attach();
@@ -88,6 +89,8 @@ final class QuorumLog {
         var messages = log.tail(request.build());
         while (messages.hasNext()) {
           var message = messages.next();
+          var progress = message.getProgress();
+          if (progress.hasTopicId()) request.setTopicId(progress.getTopicId());
           if (message.hasReset()) {
             throw new IllegalStateException("the log no longer has offset " + offset);
           }

@@ -1,0 +1,58 @@
+"""Keeps the last value of each key of a compacted partition, and prints each change.
+
+usage: table.py HOST:PORT,... TOPIC PARTITION
+"""
+
+import sys
+
+from quorum.v1 import log_pb2
+from quorum_log import connect, retry
+
+
+class Table:
+    """`rows` is the state below `offset`. Save both with `topic_id` to continue after a restart."""
+
+    def __init__(self, log, place, on_change, topic_id=None, offset=0, rows=()):
+        self.log, self.place, self.on_change = log, place, on_change
+        self.topic_id, self.offset, self.rows = topic_id, offset, dict(rows)
+
+    def wait_for(self, offset):
+        """Applies the log below `offset`. Fails with TOPIC_REPLACED after a restore."""
+        while self.offset < offset:
+            retry(self._read, offset)
+
+    def _read(self, until):
+        # A snapshot is collected aside, so that `rows` never shows a part of it.
+        request = log_pb2.TailRequest(offset=self.offset, topic_id=self.topic_id, **self.place)
+        changes = {}
+        for message in self.log.Tail(request):
+            self.topic_id = message.progress.topic_id or self.topic_id
+            if message.HasField("snapshot_piece"):
+                raise ValueError("an uploaded snapshot has no keys")
+            if message.HasField("reset"):
+                # The tombstones are gone, so each key is deleted unless the snapshot has it.
+                changes = dict.fromkeys(self.rows)
+            for batch in message.records.batches:
+                for record in batch.records:
+                    changes[record.key] = record.value if record.HasField("value") else None
+            # No message inside a snapshot has a next offset.
+            parts = (message.records, message.progress, message.snapshot_end)
+            reached = max(part.next_offset for part in parts)
+            if reached > self.offset:
+                changed = [item for item in changes.items() if self.rows.get(item[0]) != item[1]]
+                self.offset, changes = reached, {}
+                for key, value in changed:
+                    self.rows[key] = value
+                    if value is None:
+                        del self.rows[key]
+                for key, value in changed:
+                    self.on_change(key, value)
+            if self.offset >= until:
+                return
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 4:
+        sys.exit(__doc__)
+    where = {"topic": sys.argv[2], "partition": int(sys.argv[3])}
+    Table(connect(sys.argv[1]), where, lambda *change: print(*change, flush=True)).wait_for(2**62)
