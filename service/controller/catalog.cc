@@ -1,10 +1,22 @@
 #include "service/controller/catalog.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <map>
 #include <string>
 #include <variant>
 
 namespace quorum::controller {
+namespace {
+
+void ErasePartitions(TopicId topic, std::map<PartitionId, PartitionPlan>* plans) {
+  plans->erase(plans->lower_bound(PartitionId{topic, 0}),
+               plans->upper_bound(PartitionId{topic, std::numeric_limits<uint32_t>::max()}));
+}
+
+}  // namespace
 
 bool Catalog::Apply(Offset offset, const CatalogRecord& record) {
   return std::visit([&](const auto& kind) { return ApplyRecord(offset, kind); }, record);
@@ -12,6 +24,8 @@ bool Catalog::Apply(Offset offset, const CatalogRecord& record) {
 
 bool Catalog::ApplyRecord(Offset, const Broker& broker) {
   brokers_.insert_or_assign(broker.key.id, broker);
+  // This fact outlives its record. That is allowed, because no log is folded at level 0.
+  if (broker.format_level == 0) had_older_program_ = true;
   return true;
 }
 
@@ -21,51 +35,68 @@ bool Catalog::ApplyRecord(Offset, const Directory& directory) {
 }
 
 bool Catalog::ApplyRecord(Offset, const Topic& topic) {
-  if (topics_.count(topic.id) > 0 || names_.count(topic.name) > 0) return false;
-  topics_.emplace(topic.id, topic);
+  // Either id and name are both new, or the record changes the settings of their topic.
+  const Topic* known = FindTopic(topic.id);
+  if (known != FindTopic(topic.name) || kept_deletions_.count(topic.id) > 0) return false;
+  if (known != nullptr && known->partition_count != topic.partition_count) return false;
+  topics_.insert_or_assign(topic.id, topic);
   names_.emplace(topic.name, topic.id);
   next_.topic = std::max(next_.topic, TopicId(topic.id.value() + 1));
+  retaining_.erase(topic.id);
+  if (topic.policy.retention_ms.has_value() || topic.policy.retention_bytes.has_value()) {
+    retaining_.insert(topic.id);
+  }
+  auto early = early_.lower_bound(PartitionId{topic.id, 0});
+  while (early != early_.end() && early->first.topic == topic.id) {
+    partitions_.insert(early_.extract(early++));
+  }
   return true;
 }
 
 bool Catalog::ApplyRecord(Offset offset, const PartitionPlan& plan) {
-  if (topics_.count(plan.id.topic) == 0) return false;
-  const auto found = partitions_.find(plan.id);
-  if (found == partitions_.end()) {
-    PartitionPlan created = plan;
-    created.created_at = offset;
-    created.version = offset;
-    partitions_.emplace(plan.id, std::move(created));
-    return true;
-  }
+  if (kept_deletions_.count(plan.id.topic) > 0) return false;
+  PartitionPlan& stored = (topics_.count(plan.id.topic) > 0 ? partitions_ : early_)[plan.id];
   // A created partition never becomes "creating" again, because all later replicas must start
   // without voters.
-  if (found->second.life == PartitionLife::kCreated && plan.life == PartitionLife::kCreating) {
-    return false;
-  }
-  const Offset created_at = found->second.created_at;
-  found->second = plan;
-  found->second.created_at = created_at;
-  found->second.version = offset;
+  if (stored.life == PartitionLife::kCreated && plan.life == PartitionLife::kCreating) return false;
+  stored = plan;
+  if (plan.created_at == Offset(0)) stored.created_at = offset;
+  stored.version = offset;
   return true;
 }
 
+// The topic may be unknown, because a fold has removed its record.
 bool Catalog::ApplyRecord(Offset, const TopicDeletion& deletion) {
-  const auto found = topics_.find(deletion.id);
-  if (found == topics_.end()) return false;
-  names_.erase(found->second.name);
-  topics_.erase(found);
-  const auto first = partitions_.lower_bound(PartitionId{deletion.id, 0});
-  auto last = first;
-  while (last != partitions_.end() && last->first.topic == deletion.id) ++last;
-  partitions_.erase(first, last);
+  if (const Topic* topic = FindTopic(deletion.id)) names_.erase(topic->name);
+  topics_.erase(deletion.id);
+  retaining_.erase(deletion.id);
+  ErasePartitions(deletion.id, &partitions_);
+  ErasePartitions(deletion.id, &early_);
+  kept_deletions_.erase(deletion.id);
+  if (!deletion.name.empty()) kept_deletions_.insert(deletion.id);
+  return true;
+}
+
+bool Catalog::ApplyRecord(Offset, const ClusterLevel& level) {
+  if (level.level < format_level_) return false;
+  format_level_ = level.level;
   return true;
 }
 
 bool Catalog::ApplyRecord(Offset, const NextIds& next) {
   next_.topic = std::max(next_.topic, next.topic);
   next_.producer = std::max(next_.producer, next.producer);
+  has_next_ = true;
   return true;
+}
+
+bool Catalog::IsDeleted(TopicId id) const {
+  return id != kMetadataPartition.topic && id < next_.topic && topics_.count(id) == 0;
+}
+
+size_t Catalog::CountLiveRecords() const {
+  return brokers_.size() + directories_.size() + topics_.size() + partitions_.size() +
+         early_.size() + kept_deletions_.size() + (has_next_ ? 1 : 0) + (format_level_ > 0 ? 1 : 0);
 }
 
 const Topic* Catalog::FindTopic(const std::string& name) const {

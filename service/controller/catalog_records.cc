@@ -7,7 +7,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "quorum/storage/v1/storage.pb.h"
 #include "service/base/overloaded.h"
 
@@ -17,12 +19,20 @@ namespace {
 namespace wire = ::quorum::storage::v1;
 
 constexpr uint32_t kVersion = 1;
+constexpr char kTopicPrefix[] = "topic/";
+
+constexpr std::pair<CleanupPolicy::Kind, wire::TopicSettings::Policy> kPolicies[] = {
+    {CleanupPolicy::Kind::kNone, wire::TopicSettings::POLICY_UNSPECIFIED},
+    {CleanupPolicy::Kind::kDelete, wire::TopicSettings::POLICY_DELETE},
+    {CleanupPolicy::Kind::kCompact, wire::TopicSettings::POLICY_COMPACT},
+    {CleanupPolicy::Kind::kSnapshot, wire::TopicSettings::POLICY_SNAPSHOT},
+};
 
 std::string PartitionKey(PartitionId partition) {
   return absl::StrCat("partition/", partition.topic.value(), "/", partition.index);
 }
 
-std::string TopicKey(TopicId topic) { return absl::StrCat("topic/", topic.value()); }
+std::string TopicKey(TopicId topic) { return absl::StrCat(kTopicPrefix, topic.value()); }
 
 void Fill(const ReplicaKey& key, ::quorum::v1::ReplicaKey* message) {
   message->set_node_id(key.id.value());
@@ -40,6 +50,7 @@ std::string Fill(const Broker& broker, wire::CatalogRecord* record) {
     added->set_address(endpoint.address);
   }
   message->set_software_version(broker.software_version);
+  message->set_format_level(broker.format_level);
   return absl::StrCat("broker/", broker.key.id.value());
 }
 
@@ -59,12 +70,23 @@ std::string Fill(const Directory& directory, wire::CatalogRecord* record) {
   return absl::StrCat("directory/", directory.id.ToString());
 }
 
+void Fill(const CleanupPolicy& policy, wire::TopicSettings* message) {
+  for (const auto& [kind, stored] : kPolicies) {
+    if (kind == policy.kind) message->set_policy(stored);
+  }
+  if (policy.retention_ms.has_value()) message->set_retention_ms(*policy.retention_ms);
+  if (policy.retention_bytes.has_value()) message->set_retention_bytes(*policy.retention_bytes);
+  message->set_segment_bytes(policy.segment_bytes);
+}
+
 std::string Fill(const Topic& topic, wire::CatalogRecord* record) {
   wire::TopicRecord* message = record->mutable_topic();
   message->set_topic_id(topic.id.value());
   message->set_name(topic.name);
   message->set_partition_count(topic.partition_count);
   message->set_replica_count(topic.replica_count);
+  if (topic.policy != CleanupPolicy()) Fill(topic.policy, message->mutable_settings());
+  if (topic.replaces.has_value()) message->set_replaces_topic_id(topic.replaces->value());
   return TopicKey(topic.id);
 }
 
@@ -75,10 +97,16 @@ std::string Fill(const PartitionPlan& plan, wire::CatalogRecord* record) {
   for (const ReplicaKey& key : plan.assignment) Fill(key, message->add_assignment());
   message->set_state(plan.life == PartitionLife::kCreating ? wire::PartitionRecord::STATE_CREATING
                                                            : wire::PartitionRecord::STATE_CREATED);
+  message->set_created_at(plan.created_at.value());
+  if (plan.origin.has_value()) {
+    message->set_origin_offset(plan.origin->offset.value());
+    message->set_origin_epoch(plan.origin->epoch.value());
+  }
   return PartitionKey(plan.id);
 }
 
 std::string Fill(const TopicDeletion& deletion, wire::CatalogRecord* record) {
+  if (deletion.name.empty()) return TopicKey(deletion.id);
   wire::TopicDeletion* message = record->mutable_topic_deletion();
   message->set_topic_id(deletion.id.value());
   message->set_name(deletion.name);
@@ -89,6 +117,11 @@ std::string Fill(const NextIds& next, wire::CatalogRecord* record) {
   record->mutable_next_id()->set_topic_id(next.topic.value());
   record->mutable_next_id()->set_producer_id(next.producer);
   return "next-id";
+}
+
+std::string Fill(const ClusterLevel& level, wire::CatalogRecord* record) {
+  record->mutable_format_level()->set_level(level.level);
+  return "format-level";
 }
 
 absl::StatusOr<ReplicaKey> ReadKey(int32_t node, const std::string& directory) {
@@ -109,6 +142,7 @@ absl::StatusOr<CatalogRecord> Read(const wire::BrokerRegistration& message) {
     broker.endpoints.push_back(ListenerEndpoint{endpoint.listener(), endpoint.address()});
   }
   broker.software_version = message.software_version();
+  broker.format_level = message.format_level();
   return CatalogRecord(std::move(broker));
 }
 
@@ -134,12 +168,34 @@ absl::StatusOr<CatalogRecord> Read(const wire::DirectoryRecord& message) {
   return CatalogRecord(std::move(directory));
 }
 
+absl::StatusOr<CleanupPolicy> Read(const wire::TopicSettings& message) {
+  if (message.retention_ms() < 0 || message.segment_bytes() == 0) {
+    return absl::DataLossError("it gives a topic a negative retention or an empty segment");
+  }
+  CleanupPolicy policy;
+  if (message.has_retention_ms()) policy.retention_ms = message.retention_ms();
+  if (message.has_retention_bytes()) policy.retention_bytes = message.retention_bytes();
+  policy.segment_bytes = message.segment_bytes();
+  for (const auto& [kind, stored] : kPolicies) {
+    policy.kind = kind;
+    if (stored == message.policy()) return policy;
+  }
+  return absl::UnimplementedError("it has a cleanup policy of a newer version");
+}
+
 absl::StatusOr<CatalogRecord> Read(const wire::TopicRecord& message) {
   if (message.topic_id() < 2 || message.name().empty()) {
     return absl::DataLossError("it describes a topic with an invalid id or an empty name");
   }
-  return CatalogRecord(Topic{TopicId(message.topic_id()), message.name(), message.partition_count(),
-                             message.replica_count()});
+  Topic topic{TopicId(message.topic_id()), message.name(), message.partition_count(),
+              message.replica_count()};
+  if (message.has_settings()) {
+    const absl::StatusOr<CleanupPolicy> policy = Read(message.settings());
+    if (!policy.ok()) return policy.status();
+    topic.policy = *policy;
+  }
+  if (message.has_replaces_topic_id()) topic.replaces = TopicId(message.replaces_topic_id());
+  return CatalogRecord(std::move(topic));
 }
 
 absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
@@ -163,6 +219,13 @@ absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
   if (plan.assignment.empty()) {
     return absl::DataLossError("it describes a partition without replicas");
   }
+  plan.created_at = Offset(message.created_at());
+  if (message.origin_offset() != 0) {
+    plan.origin = OffsetAndEpoch{Offset(message.origin_offset()), Epoch(message.origin_epoch())};
+    if (!IsLegalOrigin(*plan.origin)) {
+      return absl::DataLossError("it restores a partition at an invalid offset or epoch");
+    }
+  }
   return CatalogRecord(std::move(plan));
 }
 
@@ -182,20 +245,35 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
     case wire::CatalogRecord::kNextId:
       return CatalogRecord(
           NextIds{TopicId(message.next_id().topic_id()), message.next_id().producer_id()});
+    case wire::CatalogRecord::kFormatLevel:
+      return CatalogRecord(ClusterLevel{message.format_level().level()});
     case wire::CatalogRecord::RECORD_NOT_SET:
       break;
   }
   return absl::UnimplementedError("its kind is unknown to this version");
 }
 
+std::optional<CatalogRecord> ReadTombstone(absl::string_view key) {
+  uint64_t id = 0;
+  if (!absl::ConsumePrefix(&key, kTopicPrefix) || !absl::SimpleAtoi(key, &id)) return std::nullopt;
+  return TopicDeletion{TopicId(id), ""};
+}
+
 }  // namespace
+
+bool IsLegalOrigin(OffsetAndEpoch origin) {
+  return origin.offset >= Offset(1) && origin.offset.value() <= kOffsetLimit.value() / 2 &&
+         origin.epoch >= Epoch(1) && origin.epoch.value() <= kEpochLimit.value() / 2;
+}
 
 RecordFields EncodeCatalogRecord(const CatalogRecord& record) {
   wire::CatalogRecord message;
   message.set_version(kVersion);
   RecordFields fields;
   fields.key = std::visit([&](const auto& kind) { return Fill(kind, &message); }, record);
-  fields.value = message.SerializeAsString();
+  if (message.record_case() != wire::CatalogRecord::RECORD_NOT_SET) {
+    fields.value = message.SerializeAsString();
+  }
   return fields;
 }
 
@@ -206,7 +284,7 @@ RecordFields EncodePartitionTombstone(PartitionId partition) {
 }
 
 absl::StatusOr<std::optional<CatalogRecord>> DecodeCatalogRecord(const RecordFields& fields) {
-  if (!fields.value.has_value()) return std::optional<CatalogRecord>();
+  if (!fields.value.has_value()) return ReadTombstone(fields.key.value_or(""));
   wire::CatalogRecord message;
   if (!message.ParseFromString(*fields.value)) {
     return absl::DataLossError("its value is no CatalogRecord message");

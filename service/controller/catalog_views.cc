@@ -11,7 +11,7 @@ namespace {
 
 constexpr char kMetadataName[] = "__metadata";
 
-std::shared_ptr<const TopicView> MetadataView(const std::vector<ReplicaKey>& voters) {
+std::shared_ptr<TopicView> MetadataView(const std::vector<ReplicaKey>& voters) {
   auto view = std::make_shared<TopicView>();
   view->id = kMetadataPartition.topic;
   view->name = kMetadataName;
@@ -32,6 +32,7 @@ NodeView MakeNodeView(const Broker& broker) {
     view.endpoints.push_back(NodeEndpoint{endpoint.listener, endpoint.address});
   }
   view.software_version = broker.software_version;
+  view.format_level = broker.format_level;
   return view;
 }
 
@@ -42,11 +43,12 @@ std::shared_ptr<const TopicView> MakeTopicView(const Catalog& catalog, const Top
   view->id = topic.id;
   view->name = topic.name;
   view->replica_count = topic.replica_count;
+  view->policy = topic.policy;
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     const PartitionPlan* plan = catalog.FindPartition(PartitionId{topic.id, index});
     if (plan == nullptr) break;
-    view->partitions.push_back(
-        PartitionView{plan->assignment, plan->life == PartitionLife::kCreated, plan->version});
+    view->partitions.push_back(PartitionView{
+        plan->assignment, plan->life == PartitionLife::kCreated, plan->version, plan->origin});
   }
   return view;
 }
@@ -73,6 +75,7 @@ void CatalogViews::Update(const Catalog& catalog, const std::set<TopicId>& chang
     if (before != nodes_.end()) node.live = before->second.live;
   }
   nodes_ = std::move(nodes);
+  format_level_.store(catalog.format_level());
   counts_.topics = static_cast<uint32_t>(catalog.topics().size());
   counts_.partitions = static_cast<uint32_t>(catalog.partitions().size());
 }
@@ -80,7 +83,15 @@ void CatalogViews::Update(const Catalog& catalog, const std::set<TopicId>& chang
 void CatalogViews::SetMetadataReplicas(const std::vector<ReplicaKey>& voters) {
   auto view = MetadataView(voters);
   MutexLock lock(&mutex_);
+  view->policy = topics_.at(view->id)->policy;
   Remove(kMetadataPartition.topic);
+  Add(std::move(view));
+}
+
+void CatalogViews::SetMetadataPolicy(const CleanupPolicy& policy) {
+  MutexLock lock(&mutex_);
+  auto view = std::make_shared<TopicView>(*topics_.at(kMetadataPartition.topic));
+  view->policy = policy;
   Add(std::move(view));
 }
 

@@ -33,8 +33,8 @@ class CatalogViews : public CatalogView {
   void Update(const Catalog& catalog, const std::set<TopicId>& changed);
   void SetMetadataReplicas(const std::vector<ReplicaKey>& voters);
   void SetLive(const std::set<NodeId>* live);
-  // Cannot be undone.
-  void SetCaughtUp() { caught_up_.store(true); }
+  void SetMetadataPolicy(const CleanupPolicy& policy);
+  void SetCaughtUp(bool caught_up) { caught_up_.store(caught_up); }
 
   std::shared_ptr<const TopicView> FindTopic(const std::string& name) const override;
   std::shared_ptr<const TopicView> FindTopic(TopicId id) const override;
@@ -43,12 +43,14 @@ class CatalogViews : public CatalogView {
   std::vector<NodeView> Nodes() const override;
   CatalogCounts Counts() const override;
   bool CaughtUp() const override { return caught_up_.load(); }
+  uint32_t FormatLevel() const override { return format_level_.load(); }
 
  private:
   void Remove(TopicId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Add(std::shared_ptr<const TopicView> view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   std::atomic<bool> caught_up_{false};
+  std::atomic<uint32_t> format_level_{0};
   mutable Mutex mutex_;
   std::map<TopicId, std::shared_ptr<const TopicView>> topics_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, TopicId> names_ ABSL_GUARDED_BY(mutex_);

@@ -3,6 +3,8 @@
 //
 //   following.cc            reads the committed catalog, record by record
 //   following_elsewhere.cc  reads it from another node while this node's replica cannot be read
+//   loading.cc              builds a new catalog from an image, if the next records are gone
+//   settings.cc             tells the shards the format level and the settings of topics
 //   replicas.cc             creates and deletes this node's replicas
 //   registration.cc         registers this process in the catalog
 //   starts.cc               decides which starts of data directories count
@@ -10,7 +12,7 @@
 //
 // On the leader of `__metadata` only:
 //
-//   changes.cc              creates and deletes topics, registers nodes, gives out producer ids
+//   changes.cc              commits the changes that judgement.h allows, one at a time
 //   creations.cc            marks partitions as created once their first voters are committed
 //   liveness.cc             finds the nodes that are alive
 //
@@ -31,10 +33,15 @@
 #include <variant>
 #include <vector>
 
+#include "absl/status/status.h"
+#include "service/base/digest.h"
 #include "service/base/election_state.h"
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
+#include "service/base/log_point.h"
 #include "service/base/mailbox.h"
+#include "service/base/record_codec.h"
+#include "service/base/record_image.h"
 #include "service/base/time.h"
 #include "service/controller/catalog.h"
 #include "service/controller/catalog_api.h"
@@ -50,8 +57,12 @@ namespace quorum::controller {
 struct ControllerState;
 using Task = std::function<void(ControllerState&)>;
 
+// Replaces deletion records of level 0 by tombstones, so that a fold can remove them.
+struct DeletionSweep {};
+
 using ChangeRequest =
-    std::variant<TopicCreation, TopicRemoval, BrokerRegistration, ProducerIdAllocation>;
+    std::variant<TopicCreation, TopicRemoval, BrokerRegistration, ProducerIdAllocation,
+                 TopicAlteration, ClusterUpgrade, DeletionSweep>;
 
 // A change of the catalog that a caller waits for.
 struct Change {
@@ -77,6 +88,8 @@ enum class LocalLife { kOpening, kOpen, kBurying };
 
 // The state of a partition that is "creating".
 struct CreationWatch {
+  // Where the log began.
+  OffsetAndEpoch origin;
   Epoch epoch;
   std::optional<ReplicaKey> leader;
   // Counts the questions, so that the replicas are asked in turn.
@@ -98,8 +111,46 @@ struct CatalogSource {
   Epoch epoch;
   // Counts the questions, so that the nodes are asked in turn.
   size_t next = 0;
-  // The epoch of the last batch that was read, from this node's own replica or from another one.
-  Epoch last_epoch;
+  // The end of the last batch that was read from any replica, or the start of another node's log.
+  // The next Fetch begins there. The catalog may be further, because an image names no epoch.
+  OffsetAndEpoch cursor;
+};
+
+// A catalog that is built from an image. Nobody sees it before it is complete.
+struct CatalogLoad {
+  CatalogLoad(const ImageId& id, const std::optional<ReplicaKey>& holder)
+      : image(id), from(holder), parser(id.end) {}
+
+  const ImageId image;
+  // Absent for this node's own replica.
+  const std::optional<ReplicaKey> from;
+  // The bytes below it were read.
+  uint64_t position = 0;
+  // The reads in a row that have brought no bytes.
+  int failures = 0;
+  RecordImageParser parser;
+  Sha256 hash;
+  Catalog catalog;
+  // The first record that could not be used.
+  absl::Status fault;
+};
+
+// Counts the dead records of the log above the last loaded image: tombstones, and records whose key
+// has a newer one. A start of the process replays them for nothing.
+struct DeadRecords {
+  uint64_t total = 0;
+  // The values of `total` at the newest offer of a fold, and at the end of the adopted image.
+  uint64_t offered = 0;
+  uint64_t folded = 0;
+  // The offset after the newest record, and when it was read.
+  Offset data_end;
+  MonoTime changed_at;
+};
+
+// A catalog that reaches `position` may decide about retention until `until`.
+struct Confirmation {
+  Offset position;
+  MonoTime until = MonoTime::min();
 };
 
 struct ControllerState {
@@ -121,7 +172,9 @@ struct ControllerState {
   std::optional<Offset> seen_high_watermark;
   std::optional<Epoch> seen_epoch;
   // The catalog was read up to a high watermark that a leader has named since this process started.
+  // False again from the beginning of a load.
   bool caught_up = false;
+  DeadRecords dead;
   // Directories whose records were read and not yet passed on to `seams.starts`.
   std::set<DirectoryId> unlearned;
   // A record could not be decoded, so this node no longer acts on the catalog.
@@ -133,6 +186,21 @@ struct ControllerState {
 
   // --- following_elsewhere.cc ---
   CatalogSource source;
+
+  // --- loading.cc ---
+  std::optional<CatalogLoad> load;
+
+  // --- settings.cc ---
+  // Replicas that do not know the present settings of their topic.
+  std::set<PartitionId> untold;
+  // The last PolicyCall::fold_below for `__metadata`; absent before its first PolicyCall.
+  std::optional<Offset> fold_below;
+  // The view that every shard has got, and that of each. The map is never iterated.
+  shard::CatalogViewCall told;
+  std::map<const shard::ShardApi*, shard::CatalogViewCall> told_by_shard;
+  Confirmation confirmed;
+  bool renewing = false;
+  MonoTime renew_at;
 
   // --- handing_over.cc ---
   // An answer of this node's replica of `__metadata` is awaited.
@@ -163,13 +231,20 @@ struct ControllerState {
   MonoTime register_at;
   // The last refusal that was reported.
   std::string registration_refusal;
+  // The catalog has contained this process, so it holds everything from before this start.
+  bool was_registered = false;
+  // The epoch of the controller that has accepted the registration last.
+  std::optional<Epoch> accepted_in;
 
   // --- changes.cc ---
   std::deque<Change> changes;
   std::optional<ChangeUnderWay> under_way;
+  MonoTime sweep_at;
 
   // --- liveness.cc ---
   std::set<NodeId> live;
+  // The voters of `__metadata` when `live` was made.
+  VoterSet metadata_voters;
   bool looking = false;
   MonoTime look_at;
 
@@ -190,9 +265,36 @@ void TakeRead(ControllerState& state, const shard::ReadResult& result);
 // Asks this node's replica of `__metadata` for its voters. They appear in the view, and may be
 // asked for the catalog.
 void ShowMetadataReplicas(ControllerState& state);
+// Decodes a record of the log or of an image. FAILED_PRECONDITION: it raises the format level above
+// that of this node. Other errors: see DecodeCatalogRecord.
+absl::StatusOr<std::optional<CatalogRecord>> ReadRecord(const ControllerConfig& config,
+                                                        const DecodedRecord& record);
+// This node no longer acts on the catalog, because of such an error.
+void StopFollowing(ControllerState& state, const absl::Status& why);
+// Puts a complete and newer catalog in the place of the present one.
+void ReplaceCatalog(ControllerState& state, Catalog catalog);
 
+// --- following_elsewhere.cc ---
 // Asks another node for the next records of the catalog. Sets `reading` until the answer arrives.
 void FollowElsewhere(ControllerState& state);
+// Asks `from` for a piece of a snapshot or image of `__metadata`. Sets `reading` until `done` runs.
+// A missing or malformed answer arrives as kThrottled.
+using PieceDone = std::function<void(ControllerState&, const shard::SnapshotPiece&)>;
+void FetchPiece(ControllerState& state, const ReplicaKey& from, const shard::SnapshotEntry& entry,
+                PieceDone done);
+
+// --- loading.cc ---
+// Begins to load `image` from another node, or without `from` from this node's replica.
+void BeginLoad(ControllerState& state, const ImageId& image, const std::optional<ReplicaKey>& from);
+// Reads the next piece. Sets `reading` until it arrives.
+void ContinueLoad(ControllerState& state);
+
+// --- settings.cc ---
+// The settings of the topic may have changed.
+void NoteSettings(ControllerState& state, TopicId topic);
+void TellShards(ControllerState& state);
+// Proves from time to time that the catalog is current.
+void RenewView(ControllerState& state);
 
 // --- handing_over.cc ---
 // If this node has failed and leads `__metadata`, hands over to another voter.

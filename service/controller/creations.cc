@@ -4,8 +4,8 @@
 // partition's own log. If this node has a replica of the partition, the controller asks that
 // replica. But the replica may be quarantined or cut off from its leader, so the controller asks
 // the other replicas too. They get an anonymous Fetch, as any reader sends it. A leader that
-// answers with a high watermark above 0 has committed its first batch, and that batch holds the
-// voters.
+// answers with a high watermark above the beginning of the log has committed its first batch, and
+// that batch holds the voters. The same holds for a leader whose log begins later by now.
 
 #include <algorithm>
 #include <map>
@@ -23,9 +23,13 @@ namespace {
 // The most records in one batch. Their size is far below the limit of a batch.
 constexpr uint32_t kMarkedAtOnceMax = 5'000;
 
-void NoteCommitted(ControllerState& state, PartitionId id) {
+// The log of the partition is committed below `end`. A restored log is born with its origin as such
+// an end.
+void NoteCommitted(ControllerState& state, PartitionId id, Offset end) {
   const auto found = state.creations.find(id);
-  if (found != state.creations.end()) found->second.committed = true;
+  if (found != state.creations.end() && end > found->second.origin.offset) {
+    found->second.committed = true;
+  }
 }
 
 void FinishAsking(ControllerState& state, PartitionId id) {
@@ -38,10 +42,9 @@ void AskOwnReplica(ControllerState& state, PartitionId id) {
   shard::DescribeCall call;
   call.partition = id;
   call.done = [mailbox, id](const shard::PartitionDescription& found) {
-    const bool committed = found.exposed > Offset(0);
-    PostOwn(mailbox, [id, committed](ControllerState& owner) {
+    PostOwn(mailbox, [id, exposed = found.exposed](ControllerState& owner) {
       FinishAsking(owner, id);
-      if (committed) NoteCommitted(owner, id);
+      NoteCommitted(owner, id, exposed);
     });
   };
   state.creations[id].asking = PostTo(state, id, std::move(call));
@@ -56,7 +59,8 @@ void Learn(ControllerState& state, const shard::FetchAnswerEntry& entry) {
     found->second.epoch = std::max(found->second.epoch, entry.header.epoch);
     if (entry.header.leader.has_value()) found->second.leader = entry.header.leader;
   }
-  if (entry.high_watermark.value_or(Offset(0)) > Offset(0)) found->second.committed = true;
+  NoteCommitted(state, entry.partition, entry.high_watermark.value_or(Offset(0)));
+  if (entry.snapshot.has_value()) NoteCommitted(state, entry.partition, entry.snapshot->offset);
 }
 
 using Question = std::pair<ReplicaKey, Lane>;
@@ -135,7 +139,9 @@ void AskAll(ControllerState& state) {
     }
     shard::FetchEntry entry;
     entry.partition = id;
-    entry.current_leader_epoch = watch.epoch;
+    entry.fetch_offset = watch.origin.offset;
+    entry.last_fetched_epoch = watch.origin.epoch;
+    entry.current_leader_epoch = std::max(watch.epoch, watch.origin.epoch);
     watch.asking = true;
     const Lane lane = shard::LaneOf(id, state.config.lane_count);
     questions[Question{respondent, lane}].push_back(entry);
@@ -150,7 +156,8 @@ void Refresh(ControllerState& state) {
   if (state.creations_listed_at == state.catalog.position()) return;
   state.creations_listed_at = state.catalog.position();
   for (const auto& [id, plan] : state.catalog.partitions()) {
-    if (plan.life == PartitionLife::kCreating) state.creations.try_emplace(id);
+    if (plan.life != PartitionLife::kCreating) continue;
+    state.creations[id].origin = plan.origin.value_or(OffsetAndEpoch());
   }
   for (auto watch = state.creations.begin(); watch != state.creations.end();) {
     const PartitionPlan* plan = state.catalog.FindPartition(watch->first);

@@ -1,19 +1,25 @@
 // Follows the catalog through another node, while this node's own replica of `__metadata` cannot be
-// read because it is quarantined or its disk fails. Otherwise this node would never learn that a
-// partition was deleted. It would keep the data, and campaign for partitions that no other node
-// has.
+// read because it is quarantined or far behind, or its disk fails. Otherwise this node would never
+// learn that a partition was deleted. It would keep the data, and campaign for partitions that no
+// other node has.
 //
 // This node sends an anonymous Fetch, as any reader does, to the voters of `__metadata` and the
 // other known nodes in turn, until one of them names the leader. An anonymous Fetch acknowledges
 // nothing, so the quarantined replica does not count in the quorum. Only records below the high
 // watermark of the answer are applied.
+//
+// If the leader's log begins too late, this node fetches the head of its snapshot. The head says
+// whether any record of the catalog was missed, and which image stands for it (loading.cc).
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <utility>
 #include <variant>
 #include <vector>
 
+#include "service/base/little_endian.h"
+#include "service/base/snapshot_codec.h"
 #include "service/controller/controller_state.h"
 
 namespace quorum::controller {
@@ -40,7 +46,7 @@ std::optional<ReplicaKey> NextRespondent(ControllerState& state) {
 std::vector<RecordBatch> Committed(const ControllerState& state,
                                    const shard::FetchAnswerEntry& entry) {
   std::vector<RecordBatch> committed;
-  Offset next = state.catalog.position();
+  Offset next = state.source.cursor.offset;
   for (const RecordBatch& batch : entry.batches) {
     if (batch.base_offset() != next || batch.next_offset() > *entry.high_watermark) break;
     next = batch.next_offset();
@@ -57,7 +63,7 @@ std::optional<shard::ReadResult> Take(ControllerState& state,
   state.source.leader = entry.header.leader;
   if (state.source.leader == state.config.self) state.source.leader.reset();
   if (entry.header.error != raft::RaftError::kNone || entry.diverging.has_value() ||
-      !entry.high_watermark.has_value()) {
+      entry.snapshot.has_value() || !entry.high_watermark.has_value()) {
     return std::nullopt;
   }
   shard::ReadResult read;
@@ -67,6 +73,52 @@ std::optional<shard::ReadResult> Take(ControllerState& state,
   read.watermark_named = true;
   read.hint = shard::LeaderHint{entry.header.leader, entry.header.epoch};
   return read;
+}
+
+void TakeStart(ControllerState& state, const ReplicaKey& from, const LogStart& start) {
+  state.read_at = state.now;
+  if (state.catalog.position() < start.data_end()) {
+    // The cursor stays, because the load may fail. The head is fetched again afterwards.
+    BeginLoad(state, start.image, from);
+    return;
+  }
+  state.source.cursor = start.point();
+}
+
+// Fetches the head of the snapshot of `start`, whose first bytes are `head`. Any failure leads back
+// to an ordinary Fetch.
+void FetchHead(ControllerState& state, const ReplicaKey& from, OffsetAndEpoch start,
+               std::string head) {
+  const shard::SnapshotEntry entry{kMetadataPartition, start, head.size()};
+  auto done = [from, start, head = std::move(head)](ControllerState& owner,
+                                                    const shard::SnapshotPiece& piece) mutable {
+    if (piece.error != shard::SnapshotError::kNone || piece.bytes.empty()) return;
+    head += piece.bytes;
+    const absl::string_view bytes = head;
+    const uint64_t size = bytes.size() < kSnapshotSizeBytes
+                              ? kSnapshotSizeBytes
+                              : ReadLittleEndian(bytes.substr(0, kSnapshotSizeBytes));
+    if (size > kSnapshotHeadMax) return;
+    if (bytes.size() < size) {
+      FetchHead(owner, from, start, std::move(head));
+      return;
+    }
+    if (DigestOf(bytes) != piece.digest) return;
+    const absl::StatusOr<LogStart> decoded = DecodeLogStart(bytes.substr(kSnapshotSizeBytes));
+    if (decoded.ok() && decoded->point() == start) TakeStart(owner, from, *decoded);
+  };
+  FetchPiece(state, from, entry, std::move(done));
+}
+
+shard::SnapshotPiece PieceOf(const shard::PeerResult& result, uint64_t position) {
+  const auto* answer = result.response.has_value()
+                           ? std::get_if<shard::SnapshotAnswer>(&result.response->body)
+                           : nullptr;
+  if (answer != nullptr && answer->entries.size() == 1) {
+    const shard::SnapshotPiece& piece = answer->entries.front();
+    if (piece.error != shard::SnapshotError::kNone || piece.position == position) return piece;
+  }
+  return shard::SnapshotPiece{kMetadataPartition, shard::SnapshotError::kThrottled};
 }
 
 void OnAnswer(ControllerState& state, const ReplicaKey& asked,
@@ -79,7 +131,9 @@ void OnAnswer(ControllerState& state, const ReplicaKey& asked,
       answer->entries.front().partition != kMetadataPartition) {
     return;
   }
-  const std::optional<shard::ReadResult> read = Take(state, answer->entries.front());
+  const shard::FetchAnswerEntry& entry = answer->entries.front();
+  const std::optional<shard::ReadResult> read = Take(state, entry);
+  if (entry.snapshot.has_value()) FetchHead(state, asked, *entry.snapshot, "");
   if (!read.has_value()) return;
   TakeRead(state, *read);
   // After an answer with records there may be more, so the next question follows at once. After one
@@ -87,21 +141,25 @@ void OnAnswer(ControllerState& state, const ReplicaKey& asked,
   if (read->batches.empty()) state.read_at = state.now + state.config.retry;
 }
 
-shard::LaneRequest MakeQuestion(const ControllerState& state, const ReplicaKey& respondent) {
-  shard::FetchEntry entry;
-  entry.partition = kMetadataPartition;
-  entry.fetch_offset = state.catalog.position();
-  entry.last_fetched_epoch = state.source.last_epoch;
-  entry.current_leader_epoch = std::max(state.source.epoch, state.source.last_epoch);
-  shard::FetchBatch batch;
-  batch.anonymous = true;
-  batch.max_bytes = kFetchBytes;
-  batch.entries.push_back(entry);
+shard::Envelope EnvelopeTo(const ControllerState& state, const ReplicaKey& respondent) {
   shard::Envelope envelope;
   envelope.cluster_id = state.config.cluster_id;
   envelope.to.key = respondent;
   envelope.lane = shard::LaneOf(kMetadataPartition, state.config.lane_count);
-  return shard::LaneRequest{envelope, std::move(batch)};
+  return envelope;
+}
+
+shard::LaneRequest MakeQuestion(const ControllerState& state, const ReplicaKey& respondent) {
+  shard::FetchEntry entry;
+  entry.partition = kMetadataPartition;
+  entry.fetch_offset = state.source.cursor.offset;
+  entry.last_fetched_epoch = state.source.cursor.epoch;
+  entry.current_leader_epoch = std::max(state.source.epoch, state.source.cursor.epoch);
+  shard::FetchBatch batch;
+  batch.anonymous = true;
+  batch.max_bytes = kFetchBytes;
+  batch.entries.push_back(entry);
+  return shard::LaneRequest{EnvelopeTo(state, respondent), std::move(batch)};
 }
 
 }  // namespace
@@ -117,6 +175,26 @@ void FollowElsewhere(ControllerState& state) {
       [mailbox, asked = *respondent](shard::PeerResult result) {
         PostOwn(mailbox, [asked, response = std::move(result.response)](ControllerState& owner) {
           OnAnswer(owner, asked, response);
+        });
+      });
+}
+
+void FetchPiece(ControllerState& state, const ReplicaKey& from, const shard::SnapshotEntry& entry,
+                PieceDone done) {
+  shard::SnapshotBatch batch;
+  batch.anonymous = true;
+  batch.max_bytes = state.config.image_piece_bytes;
+  batch.entries.push_back(entry);
+  state.reading = true;
+  Mailbox<Task>* mailbox = &state.mailbox;
+  state.seams.transport.Send(
+      shard::LaneRequest{EnvelopeTo(state, from), std::move(batch)}, state.config.request_timeout,
+      [mailbox, position = entry.position,
+       done = std::move(done)](const shard::PeerResult& result) {
+        PostOwn(mailbox, [done, piece = PieceOf(result, position)](ControllerState& owner) {
+          owner.reading = false;
+          owner.read_at = owner.now + owner.config.retry;
+          done(owner, piece);
         });
       });
 }

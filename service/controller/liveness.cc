@@ -32,6 +32,7 @@ bool CountLive(ControllerState& state, const shard::PartitionDescription& metada
     if (silent <= state.config.fetch_timeout * 3 / 2) live.insert(row.key.id);
   }
   state.live = std::move(live);
+  state.metadata_voters = metadata.voters;
   state.views.SetLive(&state.live);
   return true;
 }

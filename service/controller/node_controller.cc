@@ -80,20 +80,21 @@ MonoTime NodeController::RunOnce() {
   OpenMetadataReplica(state);
   Follow(state);
   HandOver(state);
-  ActOnCatalog(state);
+  RenewView(state);
+  TellShards(state);
   RegisterSelf(state);
+  ActOnCatalog(state);
   RunChanges(state);
   WatchLive(state);
   WatchCreations(state);
   if (impl_->mailbox.size() > 0 || impl_->registrations.size() > 0) return state.now;
-  MonoTime next = NextChangeDeadline(state);
+  // Registration, and calls that a full mailbox has refused, are tried again after `retry`.
+  MonoTime next = std::min(NextChangeDeadline(state), state.now + state.config.retry);
+  if (state.renew_at > state.now) next = std::min(next, state.renew_at);
   if (!state.reading && !state.failed) next = std::min(next, std::max(state.read_at, state.now));
   if (state.failed && !state.handing_over) next = std::min(next, state.hand_over_at);
-  if (!state.registering)
-    next = std::min(next, std::max(state.register_at, state.now + state.config.retry));
   if (state.leads) next = std::min(next, std::max(state.check_creations_at, state.now));
   if (state.leads && !state.looking) next = std::min(next, std::max(state.look_at, state.now));
-  if (state.act_again) next = std::min(next, state.now + state.config.retry);
   return next;
 }
 
@@ -115,6 +116,16 @@ void NodeController::RegisterBroker(BrokerRegistration registration, ControllerD
 void NodeController::AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) {
   const MonoTime deadline = allocation.deadline;
   impl_->Post(allocation, deadline, std::move(done));
+}
+
+void NodeController::AlterTopic(TopicAlteration alteration, ControllerDone done) {
+  const MonoTime deadline = alteration.deadline;
+  impl_->Post(std::move(alteration), deadline, std::move(done));
+}
+
+void NodeController::UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) {
+  const MonoTime deadline = upgrade.deadline;
+  impl_->Post(std::move(upgrade), deadline, std::move(done));
 }
 
 void NodeController::Introduce(std::vector<ReplicaKey> peers) {

@@ -29,15 +29,18 @@ BrokerRegistration OwnRegistration(const ControllerState& state) {
   registration.endpoints = state.config.endpoints;
   registration.lane_count = state.config.lane_count;
   registration.software_version = state.config.software_version;
+  registration.format_level = state.config.format_level_max;
   registration.deadline = state.now + state.config.request_timeout;
   return registration;
 }
 
-void OnAnswer(ControllerState& state, const std::optional<ControllerResult>& result) {
+void OnAnswer(ControllerState& state, Epoch epoch, const std::optional<ControllerResult>& result) {
   state.registering = false;
   state.register_at = state.now + state.config.retry;
   if (!result.has_value()) return;
+  if (result->error == ControllerError::kNone) state.accepted_in = epoch;
   if (result->error == ControllerError::kFencedIncarnation ||
+      result->error == ControllerError::kUnsupportedLevel ||
       result->error == ControllerError::kInconsistentLaneCount) {
     state.seams.link.OnFenced(result->message, result->directory_refused);
   } else if (result->error == ControllerError::kDuplicateRegistration ||
@@ -64,8 +67,16 @@ bool HasReadCatalog(ControllerState& state) {
 // also contains everything that was committed before the start. A high watermark proves less,
 // because a leader that was replaced without knowing it names an old one.
 void NoteCaughtUp(ControllerState& state) {
-  if (state.views.CaughtUp() || !IsRegistered(state)) return;
-  state.views.SetCaughtUp();
+  state.was_registered = state.was_registered || IsRegistered(state);
+  state.views.SetCaughtUp(state.was_registered && state.caught_up);
+}
+
+// A controller stores no higher level than its own. So a node that has registered with an older
+// program asks each new controller again.
+bool MustRepeatLevel(const ControllerState& state) {
+  const Broker* broker = state.catalog.FindBroker(state.config.self.id);
+  return broker->format_level < state.config.format_level_max &&
+         state.accepted_in != state.hint.epoch;
 }
 
 }  // namespace
@@ -82,13 +93,14 @@ bool IsRegistered(const ControllerState& state) {
 void RegisterSelf(ControllerState& state) {
   NoteCaughtUp(state);
   if (state.registering || state.failed || state.now < state.register_at) return;
-  if (IsRegistered(state)) return;
+  if (IsRegistered(state) && !MustRepeatLevel(state)) return;
   if (!state.hint.leader.has_value() || !HasReadCatalog(state)) return;
   state.registering = true;
   Mailbox<Task>* mailbox = &state.mailbox;
-  auto done = [mailbox](std::optional<ControllerResult> result) {
-    PostOwn(mailbox,
-            [result = std::move(result)](ControllerState& owner) { OnAnswer(owner, result); });
+  auto done = [mailbox, epoch = state.hint.epoch](std::optional<ControllerResult> result) {
+    PostOwn(mailbox, [epoch, result = std::move(result)](ControllerState& owner) {
+      OnAnswer(owner, epoch, result);
+    });
   };
   BrokerRegistration registration = OwnRegistration(state);
   if (*state.hint.leader == state.config.self) {

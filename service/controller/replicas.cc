@@ -1,16 +1,20 @@
 // Creates and deletes the replicas of this node as the catalog demands (docs/architecture.md 7). A
 // replica that starts with the wrong voters could elect a leader without the committed records, and
-// a replica that is deleted too early loses data. So there are four rules:
+// a replica that is deleted too early loses data. So there are five rules:
 //
 //   1. Nothing is done before the catalog was read up to a high watermark that a leader has named
-//      since this start.
+//      since this start, or while a newer catalog is loaded.
 //   2. A replica starts with the partition's first voters only if the assignment names this node
 //      and directory, the directory never held the partition, no earlier process has acted on its
 //      creation, and the catalog still says "creating". Every other replica starts without voters.
 //   3. Data is deleted only after a committed record has deleted the partition, never because
-//      another node does not know the partition.
+//      another node does not know the partition. A fold removes that record. So a topic counts as
+//      deleted if a complete catalog lacks it and has given out its id.
 //   4. The votes of a deleted replica are kept in its tombstone, and a later replica of the
 //      partition starts with them.
+//   5. From format level 1 on, the tombstones of a deleted topic are dropped. No replica is created
+//      before the catalog contains this process, because an older catalog may still have that
+//      topic.
 
 #include <algorithm>
 #include <iterator>
@@ -74,6 +78,8 @@ void FinishAct(ControllerState& state) {
 void Give(ControllerState& state, const PartitionPlan& plan, size_t place) {
   shard::BirthCall call;
   call.partition = plan.id;
+  call.policy = state.catalog.FindTopic(plan.id.topic)->policy;
+  call.origin = plan.origin;
   call.discovery_peers = Others(state.config.self, plan);
   const auto tombstone = state.tombstones.find(plan.id);
   if (tombstone != state.tombstones.end()) call.election = tombstone->second;
@@ -131,6 +137,35 @@ void Introduce(ControllerState& state) {
   }
 }
 
+void GiveAssigned(ControllerState& state) {
+  for (const auto& [id, plan] : state.catalog.partitions()) {
+    const std::optional<size_t> place = PlaceOf(state.config.self, plan);
+    if (place.has_value() && state.local.count(id) == 0) Give(state, plan, *place);
+  }
+  state.acted_position = state.catalog.position();
+}
+
+void TakeDeleted(ControllerState& state, const Catalog& catalog) {
+  for (const auto& [id, life] : state.local) {
+    if (life != LocalLife::kOpen || id == kMetadataPartition) continue;
+    const bool deleted = Planted(Plant::kHalfReadCatalogBuries)
+                             ? catalog.FindPartition(id) == nullptr
+                             : catalog.IsDeleted(id.topic);
+    if (deleted) Take(state, id);
+  }
+}
+
+// Otherwise every topic that was ever deleted would slow each start.
+void ForgetDeleted(ControllerState& state) {
+  for (auto tombstone = state.tombstones.begin(); tombstone != state.tombstones.end();) {
+    const PartitionId id = tombstone->first;
+    const bool due = state.catalog.IsDeleted(id.topic) && state.local.count(id) == 0;
+    const bool told = due && PostTo(state, id, shard::ForgetCall{id});
+    if (due && !told) state.act_again = true;
+    tombstone = told ? state.tombstones.erase(tombstone) : std::next(tombstone);
+  }
+}
+
 // Stores the catalog position once all replicas up to there are created and deleted on disk. If it
 // were stored earlier, a crash could leave it ahead of a replica that was not created yet. That
 // replica would then start without voters.
@@ -163,23 +198,20 @@ void OpenMetadataReplica(ControllerState& state) {
 }
 
 void ActOnCatalog(ControllerState& state) {
+  if (Planted(Plant::kHalfReadCatalogBuries) && state.load.has_value()) {
+    TakeDeleted(state, state.load->catalog);
+  }
   if (!state.caught_up || state.failed) return;
+  // A shard must know the level before it creates a replica that needs it.
+  if (state.told.format_level < state.catalog.format_level()) return;
   if (!std::exchange(state.act_again, false)) {
     NotePosition(state);
     return;
   }
   Introduce(state);
-  state.acted_position = state.catalog.position();
-  for (const auto& [id, plan] : state.catalog.partitions()) {
-    const std::optional<size_t> place = PlaceOf(state.config.self, plan);
-    if (place.has_value() && state.local.count(id) == 0) Give(state, plan, *place);
-  }
-  std::vector<PartitionId> deleted;
-  for (const auto& [id, life] : state.local) {
-    if (life != LocalLife::kOpen || id == kMetadataPartition) continue;
-    if (state.catalog.FindPartition(id) == nullptr) deleted.push_back(id);
-  }
-  for (const PartitionId& id : deleted) Take(state, id);
+  if (state.was_registered) GiveAssigned(state);
+  TakeDeleted(state, state.catalog);
+  if (state.catalog.format_level() >= kLevelOfPoints) ForgetDeleted(state);
   NotePosition(state);
 }
 

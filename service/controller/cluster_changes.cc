@@ -1,0 +1,218 @@
+// Decides about registrations, the format level and producer ids (judgement.h).
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "service/base/control_record.h"
+#include "service/base/format_level.h"
+#include "service/controller/catalog_records.h"
+#include "service/controller/judgement.h"
+#include "service/shard/peer_messages.h"
+
+namespace quorum::controller {
+
+namespace {
+
+Broker MakeBroker(const BrokerRegistration& registration) {
+  Broker broker;
+  broker.key = registration.key;
+  broker.incarnation = registration.incarnation;
+  for (const NodeEndpoint& endpoint : registration.endpoints) {
+    broker.endpoints.push_back(ListenerEndpoint{endpoint.listener, endpoint.address});
+  }
+  broker.software_version = registration.software_version;
+  return broker;
+}
+
+// The fault of a registration; empty if it is complete and within the limits.
+std::string FindFault(const BrokerRegistration& registration) {
+  if (registration.endpoints.empty() || registration.key.id < NodeId(1) ||
+      registration.key.directory.IsZero() || registration.incarnation < Incarnation(1)) {
+    return "a registration must name a node, a directory, an incarnation and an endpoint";
+  }
+  if (registration.incarnation >= shard::kIncarnationLimit) {
+    return "the incarnation is out of range";
+  }
+  if (registration.endpoints.size() > kEndpointsMax) {
+    return absl::StrCat("at most ", kEndpointsMax, " endpoints");
+  }
+  for (const NodeEndpoint& endpoint : registration.endpoints) {
+    if (endpoint.listener.size() > kEndpointTextMax || endpoint.address.size() > kEndpointTextMax) {
+      return absl::StrCat("a listener or an address is longer than ", kEndpointTextMax, " bytes");
+    }
+  }
+  if (registration.software_version.size() > kSoftwareVersionMax) {
+    return absl::StrCat("the software version is longer than ", kSoftwareVersionMax, " bytes");
+  }
+  return "";
+}
+
+Judgement RefuseStart(const ControllerState& state, const BrokerRegistration& registration,
+                      StartVerdict verdict) {
+  if (verdict == StartVerdict::kSuperseded) {
+    return Refuse(state, ControllerError::kFencedIncarnation,
+                  "a newer process of this data directory has registered");
+  }
+  if (verdict == StartVerdict::kUncertain) {
+    return Refuse(
+        state, ControllerError::kDuplicateRegistration,
+        "the cluster knows earlier starts of this data directory that this process does not name");
+  }
+  Judgement judgement =
+      Refuse(state, ControllerError::kFencedIncarnation,
+             "this data directory has lost votes or records that it had acknowledged, because it "
+             "was copied, restored from an older image, or formatted again");
+  judgement.result.directory_refused = true;
+  if (const auto directory = RecordVerdict(state, registration, false)) {
+    judgement.records.push_back(EncodeCatalogRecord(*directory));
+  }
+  return judgement;
+}
+
+// The nodes that are not known to support `level`. A voter of `__metadata` counts even if it has
+// never registered, because the catalog may need its vote.
+std::set<NodeId> FindBlocking(const ControllerState& state, uint32_t level) {
+  std::set<NodeId> blocking;
+  for (const Voter& voter : state.metadata_voters) {
+    if (state.catalog.FindBroker(voter.key.id) == nullptr) blocking.insert(voter.key.id);
+  }
+  for (const auto& [id, broker] : state.catalog.brokers()) {
+    if (broker.format_level < level) blocking.insert(id);
+  }
+  return blocking;
+}
+
+void AddUpgrade(const Catalog& catalog, uint32_t level, Judgement* judgement) {
+  judgement->records.push_back(EncodeCatalogRecord(ClusterLevel{level}));
+  // A program without producers wrote 0 as the next producer id. If its record were the newest one,
+  // a fold would forget the ids that are in use.
+  judgement->records.push_back(
+      EncodeCatalogRecord(NextIds{catalog.next_topic_id(), catalog.next_producer_id()}));
+}
+
+// Whether `broker` is the last founder of a cluster that has never run an older program. Nobody can
+// want to roll such a cluster back.
+bool CompletesFounding(const ControllerState& state, const Broker& broker) {
+  if (state.catalog.format_level() > 0 || state.catalog.had_older_program()) return false;
+  std::set<NodeId> blocking = FindBlocking(state, kLevelOfPoints);
+  blocking.erase(broker.key.id);
+  return blocking.empty() && broker.format_level >= kLevelOfPoints;
+}
+
+Judgement RefuseUpgrade(const ControllerState& state, uint32_t level,
+                        const std::set<NodeId>& blocking) {
+  const std::string nodes = absl::StrJoin(
+      blocking, ", ", [](std::string* out, NodeId id) { absl::StrAppend(out, id.value()); });
+  Judgement judgement = Refuse(
+      state, ControllerError::kUpgradeBlocked,
+      absl::StrCat("these nodes have not registered with a program that supports format level ",
+                   level, ": ", nodes,
+                   "; start them with this version, or name those that are lost with --without"));
+  judgement.result.blocking_nodes.assign(blocking.begin(), blocking.end());
+  return judgement;
+}
+
+Judgement JudgeNextLevel(const ControllerState& state, const ClusterUpgrade& upgrade,
+                         uint32_t level) {
+  const std::set<NodeId> behind = FindBlocking(state, level);
+  std::set<NodeId> blocking = behind;
+  for (const NodeId id : upgrade.without) {
+    if (state.live.count(id) > 0) {
+      return RefuseField(
+          state, "without",
+          absl::StrCat("node ", id.value(), " is alive; only lost nodes can be left out"));
+    }
+    if (behind.count(id) == 0 && state.catalog.FindBroker(id) == nullptr) {
+      return RefuseField(state, "without", absl::StrCat("the cluster has no node ", id.value()));
+    }
+    blocking.erase(id);
+  }
+  if (!blocking.empty()) return RefuseUpgrade(state, level, blocking);
+  Judgement judgement;
+  AddUpgrade(state.catalog, level, &judgement);
+  return judgement;
+}
+
+}  // namespace
+
+std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported) {
+  return absl::StrCat("the cluster has format level ", cluster.level,
+                      ", and this program supports only level ", supported,
+                      "; start a newer version");
+}
+
+Judgement Judge(const ControllerState& state, const BrokerRegistration& registration) {
+  std::string fault = FindFault(registration);
+  if (!fault.empty()) return Refuse(state, ControllerError::kInvalidRequest, std::move(fault));
+  if (registration.lane_count != state.config.lane_count) {
+    return Refuse(
+        state, ControllerError::kInconsistentLaneCount,
+        absl::StrCat("the cluster has ", state.config.lane_count,
+                     " lanes, the directory was formatted with ", registration.lane_count));
+  }
+  const ClusterLevel cluster{state.catalog.format_level()};
+  if (registration.format_level < cluster.level) {
+    return Refuse(state, ControllerError::kUnsupportedLevel,
+                  ExplainUnsupportedLevel(cluster, registration.format_level));
+  }
+  const StartVerdict verdict = JudgeStart(state, registration);
+  if (verdict != StartVerdict::kAccepted) return RefuseStart(state, registration, verdict);
+  Broker broker = MakeBroker(registration);
+  broker.format_level = std::min(registration.format_level, state.config.format_level_max);
+  const Broker* known = state.catalog.FindBroker(registration.key.id);
+  if (known != nullptr && known->key != broker.key && state.live.count(registration.key.id) > 0) {
+    return Refuse(state, ControllerError::kDuplicateRegistration,
+                  "another data directory of this node id is alive");
+  }
+  Judgement judgement;
+  if (const auto directory = RecordVerdict(state, registration, true)) {
+    judgement.records.push_back(EncodeCatalogRecord(*directory));
+  }
+  if (known == nullptr || !(*known == broker)) {
+    judgement.records.push_back(EncodeCatalogRecord(broker));
+  }
+  // In the same batch, so that the level is there when the last founder is ready.
+  if (CompletesFounding(state, broker)) AddUpgrade(state.catalog, kLevelOfPoints, &judgement);
+  return judgement;
+}
+
+Judgement Judge(const ControllerState& state, const ClusterUpgrade& upgrade) {
+  const uint32_t present = state.catalog.format_level();
+  const uint32_t next = std::min(present + 1, state.config.format_level_max);
+  const uint32_t level = upgrade.level.value_or(next);
+  if (level < present || level > next) {
+    return RefuseField(
+        state, "level",
+        absl::StrCat(
+            "must be in [", present, ", ", next,
+            "]: the level never falls, rises by one step, and needs a program that supports it"));
+  }
+  Judgement judgement = level == present ? Judgement() : JudgeNextLevel(state, upgrade, level);
+  judgement.result.previous_format_level = present;
+  judgement.result.format_level = judgement.records.empty() ? present : level;
+  return judgement;
+}
+
+// No two blocks share an id, even if different controllers gave them out. Each block starts at the
+// first unused id of the committed catalog, and is committed and read back before the caller gets
+// it.
+Judgement Judge(const ControllerState& state, const ProducerIdAllocation& allocation) {
+  if (allocation.count < 1 || allocation.count > kProducerIdsMax) {
+    return RefuseField(state, "count", absl::StrCat("must be in [1, ", kProducerIdsMax, "]"));
+  }
+  Judgement judgement;
+  judgement.first_producer_id = state.catalog.next_producer_id();
+  if (judgement.first_producer_id > kNamedProducerIds - int64_t{allocation.count}) {
+    return Refuse(state, ControllerError::kThrottled, "all producer ids are used up");
+  }
+  judgement.records.push_back(EncodeCatalogRecord(NextIds{
+      state.catalog.next_topic_id(), judgement.first_producer_id + int64_t{allocation.count}}));
+  return judgement;
+}
+
+}  // namespace quorum::controller

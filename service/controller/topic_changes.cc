@@ -1,0 +1,204 @@
+// Decides about the creation, change and deletion of topics (judgement.h).
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
+#include "service/controller/catalog_records.h"
+#include "service/controller/judgement.h"
+#include "service/controller/placement.h"
+#include "service/controller/topic_config.h"
+#include "service/controller/topic_name.h"
+
+namespace quorum::controller {
+
+namespace {
+
+constexpr uint32_t kReplicasDefault = 3;
+// The most tombstones in one batch of a sweep. Their size is far below the limit of a batch.
+constexpr size_t kSweptAtOnceMax = 5'000;
+
+std::vector<ReplicaKey> LiveReplicas(const ControllerState& state) {
+  std::vector<ReplicaKey> live;
+  for (const auto& [id, broker] : state.catalog.brokers()) {
+    if (state.live.count(id) > 0) live.push_back(broker.key);
+  }
+  return live;
+}
+
+bool HasPoints(const Catalog& catalog) { return catalog.format_level() >= kLevelOfPoints; }
+
+Judgement RefuseLevel(const ControllerState& state) {
+  return Refuse(
+      state, ControllerError::kLevelTooLow,
+      absl::StrCat("topic settings and restores need format level ", kLevelOfPoints,
+                   ", and the cluster has level ", state.catalog.format_level(),
+                   "; start all nodes with this version, then run 'quorumctl cluster upgrade'"));
+}
+
+// The refusal for a call that names no topic of a user; absent if it names one.
+template <typename Request>
+std::optional<Judgement> RefuseTarget(const ControllerState& state, const Request& request,
+                                      const char* verb) {
+  if (IsInternalTopicName(request.name)) return Refuse(state, ControllerError::kInternalTopic);
+  const Topic* topic = state.catalog.FindTopic(request.name);
+  if (topic == nullptr) return Refuse(state, ControllerError::kUnknownTopic);
+  if (request.id.value_or(topic->id) == topic->id) return std::nullopt;
+  return Refuse(state, ControllerError::kUnknownTopic,
+                absl::StrCat("the topic ", topic->name, " has the id ", topic->id.value(), ", not ",
+                             request.id->value(), ", so it was not ", verb));
+}
+
+// Programs of level 0 skip all tombstones, so they need a record that names the topic.
+std::vector<RecordFields> EncodeDeletion(const Catalog& catalog, const Topic& topic) {
+  std::vector<RecordFields> records = {
+      EncodeCatalogRecord(TopicDeletion{topic.id, HasPoints(catalog) ? "" : topic.name})};
+  for (uint32_t index = 0; index < topic.partition_count; ++index) {
+    records.push_back(EncodePartitionTombstone(PartitionId{topic.id, index}));
+  }
+  return records;
+}
+
+std::optional<OffsetAndEpoch> OriginOf(const TopicCreation& creation, size_t index) {
+  return index < creation.origins.size() ? creation.origins[index] : std::nullopt;
+}
+
+std::optional<Judgement> RefuseNumbers(const ControllerState& state,
+                                       const TopicCreation& creation) {
+  if (creation.partitions < 1 || creation.partitions > state.config.partitions_max) {
+    return RefuseField(state, "partitions",
+                       absl::StrCat("must be in [1, ", state.config.partitions_max, "]"));
+  }
+  if (creation.replicas == 0u) return RefuseField(state, "replicas", "must be at least 1");
+  if (!creation.origins.empty() && creation.origins.size() != creation.partitions) {
+    return RefuseField(state, "origins", "must be empty, or have one entry for each partition");
+  }
+  for (const std::optional<OffsetAndEpoch>& origin : creation.origins) {
+    if (origin.has_value() && !IsLegalOrigin(*origin)) {
+      return RefuseField(state, "origins", "each offset and epoch must be in [1, 2^61]");
+    }
+  }
+  return std::nullopt;
+}
+
+// The name belongs to `existing`. That is a success if the same replacement has made it.
+Judgement JudgeTakenName(const ControllerState& state, const TopicCreation& creation,
+                         const CleanupPolicy& policy, const Topic& existing) {
+  const auto view = MakeTopicView(state.catalog, existing);
+  bool repeated = creation.replaces.has_value() && creation.replaces == existing.replaces &&
+                  creation.partitions == existing.partition_count && policy == existing.policy &&
+                  creation.replicas.value_or(existing.replica_count) == existing.replica_count;
+  for (size_t index = 0; repeated && index < view->partitions.size(); ++index) {
+    repeated = view->partitions[index].origin == OriginOf(creation, index);
+  }
+  Judgement judgement =
+      repeated ? Judgement() : Refuse(state, ControllerError::kTopicAlreadyExists);
+  judgement.result.topic = view;
+  return judgement;
+}
+
+Judgement PlaceTopic(const ControllerState& state, const TopicCreation& creation,
+                     const CleanupPolicy& policy) {
+  const std::vector<ReplicaKey> live = LiveReplicas(state);
+  const auto live_count = static_cast<uint32_t>(live.size());
+  const uint32_t replicas = creation.replicas.value_or(std::min(kReplicasDefault, live_count));
+  if (replicas > live_count || replicas == 0) {
+    Judgement judgement = Refuse(
+        state, ControllerError::kNotEnoughNodes,
+        absl::StrCat(replicas, " replicas need as many live nodes; ", live_count, " are alive"));
+    judgement.result.live_nodes = live_count;
+    return judgement;
+  }
+  Judgement judgement;
+  if (creation.replaces.has_value()) {
+    judgement.records = EncodeDeletion(state.catalog, *state.catalog.FindTopic(*creation.replaces));
+  }
+  judgement.topic = state.catalog.next_topic_id();
+  judgement.records.push_back(EncodeCatalogRecord(Topic{
+      judgement.topic, creation.name, creation.partitions, replicas, policy, creation.replaces}));
+  const auto assignments = Place(live, creation.partitions, replicas, CountLoad(state.catalog));
+  for (uint32_t index = 0; index < creation.partitions; ++index) {
+    PartitionPlan plan;
+    plan.id = PartitionId{judgement.topic, index};
+    plan.assignment = assignments[index];
+    plan.origin = OriginOf(creation, index);
+    judgement.records.push_back(EncodeCatalogRecord(plan));
+  }
+  judgement.records.push_back(EncodeCatalogRecord(
+      NextIds{TopicId(judgement.topic.value() + 1), state.catalog.next_producer_id()}));
+  return judgement;
+}
+
+}  // namespace
+
+Judgement Judge(const ControllerState& state, const TopicCreation& creation) {
+  const std::string fault = FindTopicNameFault(creation.name);
+  if (!fault.empty()) return RefuseField(state, "name", fault);
+  const auto policy = ParseTopicConfig(creation.config, {}, state.config.segment_bytes_min);
+  if (!policy.ok()) return RefuseField(state, "config", std::string(policy.status().message()));
+  const Topic* existing = state.catalog.FindTopic(creation.name);
+  if (existing != nullptr && creation.replaces != existing->id) {
+    return JudgeTakenName(state, creation, *policy, *existing);
+  }
+  if (auto refusal = RefuseNumbers(state, creation)) return *std::move(refusal);
+  if (existing == nullptr && creation.replaces.has_value()) {
+    return Refuse(state, ControllerError::kUnknownTopic,
+                  absl::StrCat("there is no topic ", creation.name, " to replace"));
+  }
+  const bool plain = *policy == CleanupPolicy() && creation.origins.empty() && existing == nullptr;
+  if (!plain && !HasPoints(state.catalog)) return RefuseLevel(state);
+  return PlaceTopic(state, creation, *policy);
+}
+
+Judgement Judge(const ControllerState& state, const TopicAlteration& alteration) {
+  if (auto refusal = RefuseTarget(state, alteration, "changed")) return *std::move(refusal);
+  if (alteration.config.empty()) return RefuseField(state, "config", "must name a setting");
+  Topic topic = *state.catalog.FindTopic(alteration.name);
+  const auto policy =
+      ParseTopicConfig(alteration.config, topic.policy, state.config.segment_bytes_min);
+  if (!policy.ok()) return RefuseField(state, "config", std::string(policy.status().message()));
+  // Other logs may hold records without a key, and a folded log has lost its history.
+  constexpr auto kCompact = CleanupPolicy::Kind::kCompact;
+  if ((policy->kind == kCompact) != (topic.policy.kind == kCompact)) {
+    return RefuseField(
+        state, "config",
+        absl::StrCat("cleanup.policy cannot change from ", PolicyName(topic.policy.kind), " to ",
+                     PolicyName(policy->kind), "; create a new topic instead"));
+  }
+  Judgement judgement;
+  if (*policy != topic.policy) {
+    if (!HasPoints(state.catalog)) return RefuseLevel(state);
+    topic.policy = *policy;
+    judgement.records.push_back(EncodeCatalogRecord(topic));
+  }
+  judgement.topic = topic.id;
+  judgement.result.topic = MakeTopicView(state.catalog, topic);
+  return judgement;
+}
+
+Judgement Judge(const ControllerState& state, const TopicRemoval& removal) {
+  if (auto refusal = RefuseTarget(state, removal, "deleted")) return *std::move(refusal);
+  const Topic& topic = *state.catalog.FindTopic(removal.name);
+  Judgement judgement;
+  judgement.topic = topic.id;
+  judgement.result.deleted = topic.id;
+  judgement.records = EncodeDeletion(state.catalog, topic);
+  return judgement;
+}
+
+Judgement Judge(const ControllerState& state, const DeletionSweep&) {
+  Judgement judgement;
+  for (const TopicId id : state.catalog.kept_deletions()) {
+    if (judgement.records.size() == kSweptAtOnceMax) break;
+    judgement.records.push_back(EncodeCatalogRecord(TopicDeletion{id, ""}));
+  }
+  return judgement;
+}
+
+}  // namespace quorum::controller
