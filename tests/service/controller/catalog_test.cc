@@ -1,9 +1,13 @@
 #include "service/controller/catalog.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "absl/strings/str_cat.h"
+#include "service/base/prng.h"
 #include "service/controller/catalog_records.h"
 #include "service/controller/placement.h"
+#include "service/controller/topic_config.h"
 #include "service/controller/topic_name.h"
 
 namespace quorum::controller {
@@ -58,12 +62,175 @@ TEST(CatalogTest, CreatedPartition_NeverGoesBackToCreating) {
   Catalog catalog;
   ASSERT_TRUE(catalog.Apply(Offset(0), Topic{TopicId(2), "a", 1, 3}));
   ASSERT_TRUE(catalog.Apply(Offset(1), Plan(2, 0, PartitionLife::kCreating)));
-  ASSERT_TRUE(catalog.Apply(Offset(9), Plan(2, 0, PartitionLife::kCreated)));
+  PartitionPlan marked = catalog.partitions().begin()->second;
+  marked.life = PartitionLife::kCreated;
+  ASSERT_TRUE(catalog.Apply(Offset(9), marked));
   EXPECT_FALSE(catalog.Apply(Offset(10), Plan(2, 0, PartitionLife::kCreating)));
   const PartitionPlan* plan = catalog.FindPartition(PartitionId{TopicId(2), 0});
   EXPECT_EQ(plan->life, PartitionLife::kCreated);
   EXPECT_EQ(plan->created_at, Offset(1));
   EXPECT_EQ(plan->version, Offset(9));
+}
+
+TEST(CatalogTest, TopicNewerThanTheCatalog_IsNotDeleted) {
+  Catalog catalog;
+  ASSERT_TRUE(catalog.Apply(Offset(1), Topic{TopicId(3), "a", 1, 1}));
+  EXPECT_FALSE(catalog.IsDeleted(kMetadataPartition.topic));
+  EXPECT_TRUE(catalog.IsDeleted(TopicId(2)));
+  EXPECT_FALSE(catalog.IsDeleted(TopicId(3)));
+  EXPECT_FALSE(catalog.IsDeleted(TopicId(4)));
+}
+
+void ApplyFields(size_t index, const RecordFields& fields, Catalog* catalog) {
+  const auto record = DecodeCatalogRecord(fields);
+  ASSERT_TRUE(record.ok()) << record.status();
+  if (!record->has_value()) return;
+  ASSERT_TRUE(catalog->Apply(Offset(static_cast<int64_t>(index) + 1), **record)) << *fields.key;
+}
+
+// A random log as controllers write it, first at level 0 and then at level 1.
+class History {
+ public:
+  explicit History(uint64_t seed) : prng_(seed) {
+    for (int step = 0; step < 20; ++step) Step();
+    Add(ClusterLevel{1});
+    for (int step = 0; step < 25; ++step) Step();
+  }
+
+  std::vector<RecordFields> log;
+  Catalog catalog;
+
+ private:
+  uint32_t Below(uint32_t limit) { return static_cast<uint32_t>(prng_.Next() % limit); }
+
+  void Add(const CatalogRecord& record) {
+    log.push_back(EncodeCatalogRecord(record));
+    ApplyFields(log.size() - 1, log.back(), &catalog);
+  }
+
+  void Create(const std::string& name, bool old) {
+    const Topic topic{catalog.next_topic_id(), name, 1 + Below(2), 3};
+    Add(topic);
+    for (uint32_t index = 0; index < topic.partition_count; ++index) {
+      PartitionPlan plan = Plan(topic.id.value(), index, PartitionLife::kCreating);
+      if (!old && Below(2) == 0) plan.origin = OffsetAndEpoch{Offset(70), Epoch(4)};
+      Add(plan);
+    }
+    Add(NextIds{catalog.next_topic_id(), catalog.next_producer_id() + Below(9)});
+  }
+
+  void Step() {
+    const bool old = catalog.format_level() == 0;
+    const std::string name = absl::StrCat("t", Below(4));
+    if (catalog.FindTopic(name) == nullptr) return Create(name, old);
+    Topic topic = *catalog.FindTopic(name);
+    const uint32_t kind = Below(old ? 3 : 6);
+    if (kind == 0) {
+      Add(TopicDeletion{topic.id, old ? name : ""});
+      for (uint32_t index = 0; index < topic.partition_count; ++index) {
+        log.push_back(EncodePartitionTombstone(PartitionId{topic.id, index}));
+      }
+    } else if (kind == 1) {
+      PartitionPlan plan = *catalog.FindPartition({topic.id, Below(topic.partition_count)});
+      plan.life = PartitionLife::kCreated;
+      if (old) plan.created_at = Offset(0);
+      Add(plan);
+    } else if (kind == 2) {
+      const ReplicaKey key{NodeId(1), DirectoryId{7, Below(3)}};
+      Add(Directory{key.directory, key.id, {{}, {Incarnation(log.size()), 5}}, {}});
+      Add(Broker{key, Incarnation(log.size()), {}, "", catalog.format_level()});
+    } else if (kind == 3 && !catalog.kept_deletions().empty()) {
+      Add(TopicDeletion{*catalog.kept_deletions().begin(), ""});
+    } else {
+      topic.policy = {CleanupPolicy::Kind::kDelete};
+      if (Below(2) == 0) topic.policy.retention_ms = Below(1000);
+      Add(topic);
+    }
+  }
+
+  Prng prng_;
+};
+
+// Every fact of a catalog.
+std::string Facts(const Catalog& catalog) {
+  std::string facts = absl::StrCat(catalog.next_topic_id().value(), " ", catalog.next_producer_id(),
+                                   " ", catalog.format_level(), " ", catalog.has_retention(), " ",
+                                   catalog.CountLiveRecords());
+  const auto add = [&](const auto& records) {
+    for (const auto& [id, record] : records) facts += "\n" + *EncodeCatalogRecord(record).value;
+  };
+  add(catalog.brokers());
+  add(catalog.directories());
+  add(catalog.topics());
+  add(catalog.partitions());
+  for (const auto& [name, id] : catalog.names()) absl::StrAppend(&facts, name, "=", id.value());
+  for (const auto& [id, plan] : catalog.partitions())
+    absl::StrAppend(&facts, " ", plan.version.value());
+  return facts;
+}
+
+TEST(CatalogTest, C187_FoldAtAnyOffset_GivesTheSameCatalogInAnyOrderOfKeys) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    const History history(seed);
+    const std::vector<RecordFields>& log = history.log;
+    std::map<std::string, size_t> live;
+    for (size_t last = 0; last < log.size(); ++last) {
+      live[*log[last].key] = last;
+      if (!log[last].value.has_value()) live.erase(*log[last].key);
+      // A fold may only end with a batch, and a deletion is one batch with its partitions.
+      const RecordFields& next = log[(last + 1) % log.size()];
+      if (!next.value.has_value() && next.key->front() == 'p') continue;
+      std::vector<size_t> by_key;
+      for (const auto& [key, index] : live) by_key.push_back(index);
+      std::vector<size_t> by_offset = by_key;
+      std::sort(by_offset.begin(), by_offset.end());
+      for (const std::vector<size_t>& image : {by_offset, by_key}) {
+        Catalog folded;
+        for (const size_t index : image) ApplyFields(index, log[index], &folded);
+        ASSERT_EQ(folded.CountLiveRecords(), image.size());
+        for (size_t i = last + 1; i < log.size(); ++i) ApplyFields(i, log[i], &folded);
+        ASSERT_EQ(Facts(folded), Facts(history.catalog)) << "seed " << seed << " at " << last;
+      }
+    }
+  }
+}
+
+TEST(CatalogRecordsTest, SettingsAndOriginsOutOfRange_AreErrors) {
+  PartitionPlan plan = Plan(2, 0, PartitionLife::kCreating);
+  plan.origin = OffsetAndEpoch{Offset(5), Epoch(0)};
+  EXPECT_FALSE(DecodeCatalogRecord(EncodeCatalogRecord(plan)).ok());
+  Topic topic{TopicId(2), "a", 1, 1};
+  topic.policy.segment_bytes = 0;
+  EXPECT_FALSE(DecodeCatalogRecord(EncodeCatalogRecord(topic)).ok());
+}
+
+TEST(TopicConfigTest, Settings_SurviveTheirTextAndChangeOneByOne) {
+  const CleanupPolicy policy{CleanupPolicy::Kind::kDelete, 0, 7, 4096};
+  EXPECT_EQ(*ParseTopicConfig(FormatTopicConfig(policy)), policy);
+  EXPECT_EQ(*ParseTopicConfig(FormatTopicConfig({})), CleanupPolicy());
+  EXPECT_EQ(*ParseTopicConfig({{"retention.ms", "-1"}, {"segment.bytes", ""}}, policy),
+            (CleanupPolicy{CleanupPolicy::Kind::kDelete, std::nullopt, 7}));
+  EXPECT_EQ(*ParseTopicConfig({{"cleanup.policy", "delete"}}, policy), policy);
+  EXPECT_EQ(ParseTopicConfig({{"cleanup.policy", "none"}}, policy)->retention_bytes, std::nullopt);
+}
+
+TEST(TopicConfigTest, BadSetting_IsNamed) {
+  const TopicConfig::value_type settings[] = {{"cleanup.policy", "compact,delete"},
+                                              {"retention", "1"},
+                                              {"retention.ms", "-2"},
+                                              {"retention.ms", "7d"},
+                                              {"retention.ms", " 1"},
+                                              {"retention.ms", "3153600000001"},
+                                              {"retention.bytes", std::string(9000, '9')},
+                                              {"segment.bytes", "4095"},
+                                              {"segment.bytes", "-1"}};
+  for (const auto& setting : settings) {
+    const auto parsed = ParseTopicConfig({setting}, {CleanupPolicy::Kind::kDelete});
+    EXPECT_THAT(std::string(parsed.status().message()), testing::HasSubstr(setting.first));
+    EXPECT_LT(parsed.status().message().size(), 200u);
+  }
+  EXPECT_EQ(ParseTopicConfig({{"retention.ms", "5"}}).status().message(),
+            "retention.ms needs cleanup.policy=delete, but the policy is none");
 }
 
 TEST(CatalogRecordsTest, EveryKindSurvivesItsBytes) {

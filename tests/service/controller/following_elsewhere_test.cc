@@ -24,6 +24,7 @@ class FollowingElsewhereTest : public testing::Test {
 
   void DamageCatalogOfVictim() {
     victim().Stop();
+    victim().PreventRefills();
     Prng prng(1);
     ASSERT_TRUE(victim().disk().FlipBitOfLog(kMetadataPartition, &prng));
     victim().Start();

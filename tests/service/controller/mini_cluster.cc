@@ -23,30 +23,30 @@ BatchDraft DraftOf(const std::string& value, int64_t now_ms) {
   return builder.Finish(now_ms);
 }
 
-// Passes all calls on to a shard. In the results of reads, it replaces each batch by one that no
-// controller can decode.
-class GarblingShard : public shard::ShardApi {
+// In the result of a read, replaces each batch by one that no controller can decode.
+void Garble(shard::ReadCall* read) {
+  read->done = [id = read->partition, done = std::move(read->done)](shard::ReadResult result) {
+    for (RecordBatch& batch : result.batches) {
+      batch = RecordBatch::Seal(id, batch.base_offset(), batch.epoch(), DraftOf("garbled", 0));
+    }
+    done(std::move(result));
+  };
+}
+
+// Passes on to a shard the calls that `watch` allows.
+class WatchedShard : public shard::ShardApi {
  public:
-  explicit GarblingShard(shard::ShardApi* shard) : shard_(*shard) {}
+  WatchedShard(shard::ShardApi* shard, std::function<bool(shard::ShardCall&)> watch)
+      : shard_(*shard), watch_(std::move(watch)) {}
 
   bool Post(shard::LaneRequest request, shard::PeerReply reply) override {
     return shard_.Post(std::move(request), std::move(reply));
   }
-
-  bool Post(shard::ShardCall call) override {
-    if (auto* read = std::get_if<shard::ReadCall>(&call)) {
-      read->done = [id = read->partition, done = std::move(read->done)](shard::ReadResult result) {
-        for (RecordBatch& batch : result.batches) {
-          batch = RecordBatch::Seal(id, batch.base_offset(), batch.epoch(), DraftOf("garbled", 0));
-        }
-        done(std::move(result));
-      };
-    }
-    return shard_.Post(std::move(call));
-  }
+  bool Post(shard::ShardCall call) override { return watch_(call) && shard_.Post(std::move(call)); }
 
  private:
   shard::ShardApi& shard_;
+  const std::function<bool(shard::ShardCall&)> watch_;
 };
 
 }  // namespace
@@ -71,7 +71,20 @@ void MiniNode::Wipe(DirectoryId directory) {
   Format(std::nullopt);
 }
 
-void MiniNode::GarbleCatalog() { garbling_shard_ = std::make_unique<GarblingShard>(shard_.get()); }
+void MiniNode::GarbleCatalog() { garbled_ = true; }
+
+void MiniNode::PreventRefills() {
+  on_answer = [](shard::LaneResponse& response) {
+    if (auto* answer = std::get_if<shard::FetchAnswer>(&response.body)) {
+      for (shard::FetchAnswerEntry& entry : answer->entries) entry.leader_end.reset();
+    }
+  };
+}
+
+MiniNode* MiniNode::Reach(NodeId id) {
+  MiniNode* target = cluster_.Find(id);
+  return isolated || target == nullptr || !target->up() || target->isolated ? nullptr : target;
+}
 
 void MiniNode::Start() {
   CHECK(!up());
@@ -85,12 +98,19 @@ void MiniNode::Start() {
   shard_config.lane_count = store.node.lanes;
   shard_config.seed =
       static_cast<uint64_t>(key_.id.value()) * 1'000 + store.node.incarnation.value();
+  shard_config.format_level = store.format_level;
   starts_ = store.starts;
   shard_ = std::make_unique<shard::Shard>(
       shard_config,
-      shard::ShardSeams{cluster_.clock(), disk_, disk_, *this, observer_, *store.starts, pulse_},
+      shard::ShardSeams{cluster_.clock(), disk_, disk_, *this, observer_, *store.starts, pulse_,
+                        disk_.images()},
       [] {});
   shard_->Open(store.replicas);
+  watched_shard_ = std::make_unique<WatchedShard>(shard_.get(), [this](shard::ShardCall& call) {
+    auto* read = std::get_if<shard::ReadCall>(&call);
+    if (garbled_ && read != nullptr) Garble(read);
+    return !on_call || on_call(call);
+  });
   ControllerConfig config;
   config.cluster_id = kClusterId;
   config.self = key_;
@@ -99,6 +119,7 @@ void MiniNode::Start() {
   config.creations_asked_max = cluster_.creations_asked_max;
   config.endpoints = {
       NodeEndpoint{"client", "127.0.0.1:" + std::to_string(7100 + key_.id.value())}};
+  if (cluster_.configure) cluster_.configure(&config);
   controller_ = std::make_unique<NodeController>(
       config, ControllerSeams{cluster_.clock(), *this, *this, *this, *store.starts}, [] {});
   LocalReplicas local;
@@ -110,6 +131,7 @@ void MiniNode::Start() {
       local.open.push_back(replica.partition);
     }
   }
+  found_tombstones_ = local.tombstones.size();
   controller_->Open(local);
 }
 
@@ -119,7 +141,8 @@ void MiniNode::Stop() {
   refused_ = false;
   disk_.Crash(storage::CrashOutcome{0, 0});
   controller_.reset();
-  garbling_shard_.reset();
+  watched_shard_.reset();
+  garbled_ = false;
   shard_.reset();
 }
 
@@ -139,19 +162,20 @@ void MiniNode::Send(shard::LaneRequest request, Duration, shard::PeerDone done) 
   const NodeId to = request.envelope.to.key.id;
   const uint64_t asker = life_;
   cluster_.Post([this, asker, to, request = std::move(request), done = std::move(done)]() mutable {
-    MiniNode* target = cluster_.Find(to);
+    MiniNode* target = Reach(to);
     if (life_ != asker) return;
-    if (target == nullptr || !target->up()) {
+    if (target == nullptr) {
       done(raft::PeerFailure::kUnknown);
       return;
     }
     // If the process that asked has ended, its answer is dropped.
-    (void)target->shard_->Post(std::move(request),
-                               [this, asker, done = std::move(done)](shard::LaneResponse response) {
-                                 cluster_.Post([this, asker, done, response = std::move(response)] {
-                                   if (life_ == asker) done(response);
-                                 });
-                               });
+    (void)target->shard_->Post(
+        std::move(request), [this, asker, done = std::move(done)](shard::LaneResponse response) {
+          cluster_.Post([this, asker, done, response = std::move(response)]() mutable {
+            if (on_answer) on_answer(response);
+            if (life_ == asker) done(response);
+          });
+        });
   });
 }
 
@@ -159,9 +183,9 @@ void MiniNode::Register(const ReplicaKey& leader, const BrokerRegistration& regi
                         std::function<void(std::optional<ControllerResult>)> done) {
   const uint64_t asker = life_;
   cluster_.Post([this, asker, leader, registration, done] {
-    MiniNode* target = cluster_.Find(leader.id);
+    MiniNode* target = Reach(leader.id);
     if (life_ != asker) return;
-    if (target == nullptr || !target->up()) {
+    if (target == nullptr) {
       done(std::nullopt);
       return;
     }
@@ -173,9 +197,23 @@ void MiniNode::Register(const ReplicaKey& leader, const BrokerRegistration& regi
   });
 }
 
+void MiniNode::ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
+                              std::function<void(std::optional<Offset>)> done) {
+  const auto answer = [this, asker = life_, done](const shard::PartitionDescription& found) {
+    if (life_ != asker) return;
+    done(found.error == raft::RaftError::kNone ? found.high_watermark : std::nullopt);
+  };
+  const shard::DescribeCall call{kMetadataPartition, answer, true,
+                                 cluster_.clock().Now() + timeout};
+  MiniNode* target = Reach(leader.id);
+  if (target == nullptr || !target->shard_->Post(call)) done(std::nullopt);
+}
+
 void MiniNode::OnNode(const NodeView&) {}
 
-MiniCluster::MiniCluster(int voters, int observers) {
+MiniCluster::MiniCluster(int voters, int observers,
+                         std::function<void(ControllerConfig*)> first_configure)
+    : configure(std::move(first_configure)) {
   std::vector<Voter> initial;
   for (int id = 1; id <= voters; ++id) {
     initial.push_back(
@@ -256,39 +294,24 @@ bool MiniCluster::AllRegistered() {
 
 ControllerResult MiniCluster::Create(const std::string& name, uint32_t partitions,
                                      std::optional<uint32_t> replicas) {
-  std::optional<ControllerResult> answer;
   TopicCreation creation;
   creation.name = name;
   creation.partitions = partitions;
   creation.replicas = replicas;
-  creation.deadline = clock_.Now() + std::chrono::seconds(10);
-  Controller()->controller().CreateTopic(
-      creation, [&](ControllerResult result) { answer = std::move(result); });
-  EXPECT_TRUE(RunUntil([&] { return answer.has_value(); }));
-  return *answer;
+  return Ask(&ControllerApi::CreateTopic, creation);
 }
 
 ControllerResult MiniCluster::Delete(const std::string& name, std::optional<TopicId> id) {
-  std::optional<ControllerResult> answer;
   TopicRemoval removal;
   removal.name = name;
   removal.id = id;
-  removal.deadline = clock_.Now() + std::chrono::seconds(10);
-  Controller()->controller().DeleteTopic(
-      removal, [&](ControllerResult result) { answer = std::move(result); });
-  EXPECT_TRUE(RunUntil([&] { return answer.has_value(); }));
-  return *answer;
+  return Ask(&ControllerApi::DeleteTopic, removal);
 }
 
 ControllerResult MiniCluster::AllocateProducerIds(uint32_t count) {
-  std::optional<ControllerResult> answer;
   ProducerIdAllocation allocation;
   allocation.count = count;
-  allocation.deadline = clock_.Now() + std::chrono::seconds(10);
-  Controller()->controller().AllocateProducerIds(
-      allocation, [&](ControllerResult result) { answer = std::move(result); });
-  EXPECT_TRUE(RunUntil([&] { return answer.has_value(); }));
-  return *answer;
+  return Ask(&ControllerApi::AllocateProducerIds, allocation);
 }
 
 shard::AppendResult MiniCluster::Append(MiniNode& leader, PartitionId partition,
@@ -311,6 +334,7 @@ BrokerRegistration RegistrationOf(MiniCluster& cluster, const Broker& broker) {
   registration.endpoints = {NodeEndpoint{"", "elsewhere:1"}};
   registration.lane_count = 16;
   registration.software_version = broker.software_version;
+  registration.format_level = broker.format_level;
   registration.deadline = cluster.clock().Now() + std::chrono::seconds(10);
   return registration;
 }

@@ -12,11 +12,13 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "service/base/check.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
-#include "service/controller/controller_state.h"
+#include "service/controller/catalog.h"
 #include "service/controller/node_controller.h"
 #include "service/shard/shard.h"
 #include "storage/memory/memory_disk.h"
@@ -52,9 +54,21 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
   // from now on.
   void GarbleCatalog();
 
+  // Sees each call of the controller to the shard, and may change it. False: the mailbox is full.
+  std::function<bool(shard::ShardCall&)> on_call;
+  // The same for each answer of another shard, which cannot be refused.
+  std::function<void(shard::LaneResponse&)> on_answer;
+  // No request of this node arrives, and none reaches it.
+  bool isolated = false;
+  // From now on, no leader's permission for a refill arrives, so quarantines last.
+  void PreventRefills();
+
   const ReplicaKey& key() const { return key_; }
   NodeController& controller() { return *controller_; }
   const raft::Replica* Find(PartitionId partition) const;
+  const LogStart* FindStart(PartitionId partition) const { return shard_->FindStart(partition); }
+  // The tombstones that the last start has found on the disk.
+  size_t found_tombstones() const { return found_tombstones_; }
   bool HasReplica(PartitionId partition) const { return Find(partition) != nullptr; }
   const std::string& fenced() const { return fenced_; }
   // The catalog has refused its directory permanently.
@@ -69,12 +83,12 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
 
   // The interfaces that the shard and the controller call.
   void Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) override;
-  shard::ShardApi& ForPartition(PartitionId) override {
-    return garbling_shard_ == nullptr ? *shard_ : *garbling_shard_;
-  }
-  shard::ShardApi& ForLane(Lane) override { return *shard_; }
+  shard::ShardApi& ForPartition(PartitionId) override { return *watched_shard_; }
+  shard::ShardApi& ForLane(Lane) override { return *watched_shard_; }
   void Register(const ReplicaKey& leader, const BrokerRegistration& registration, Duration timeout,
                 std::function<void(std::optional<ControllerResult>)> done) override;
+  void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
+                      std::function<void(std::optional<Offset>)> done) override;
   void OnNode(const NodeView& node) override;
   void OnRegistrationRefused(const std::string& reason) override { refusals_.push_back(reason); }
   void OnCatalogFailure(const std::string& reason) override { failure_ = reason; }
@@ -86,6 +100,9 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
   shard::ShardApi* shard() { return shard_.get(); }
 
  private:
+  // Null if a request to the node would be lost.
+  MiniNode* Reach(NodeId id);
+
   MiniCluster& cluster_;
   ReplicaKey key_;
   storage::MemoryDisk disk_;
@@ -93,7 +110,9 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
   PeerPulse pulse_;
   shard::ShardObserver observer_;
   std::unique_ptr<shard::Shard> shard_;
-  std::unique_ptr<shard::ShardApi> garbling_shard_;
+  std::unique_ptr<shard::ShardApi> watched_shard_;
+  bool garbled_ = false;
+  size_t found_tombstones_ = 0;
   std::unique_ptr<NodeController> controller_;
   // Raised when the process stops, so that answers to an earlier process are dropped.
   uint64_t life_ = 0;
@@ -106,7 +125,11 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
 class MiniCluster {
  public:
   // Nodes 1..voters found the cluster, the next `observers` join it.
-  MiniCluster(int voters, int observers);
+  MiniCluster(int voters, int observers,
+              std::function<void(ControllerConfig*)> first_configure = nullptr);
+
+  // Changes the settings of each process that starts.
+  std::function<void(ControllerConfig*)> configure;
 
   // The setting of ControllerConfig for nodes that start from now on.
   size_t creations_asked_max = 1'000;
@@ -121,6 +144,17 @@ class MiniCluster {
   // False when `condition` does not hold within `limit`.
   bool RunUntil(const std::function<bool()>& condition, Duration limit = std::chrono::seconds(30));
 
+  // Makes any call of the controller and waits for its answer.
+  template <typename Request>
+  ControllerResult Ask(void (ControllerApi::*call)(Request, ControllerDone), Request request) {
+    std::optional<ControllerResult> answer;
+    CHECK(RunUntil([&] { return Controller() != nullptr; }));
+    request.deadline = clock_.Now() + std::chrono::seconds(10);
+    (Controller()->controller().*call)(request,
+                                       [&](ControllerResult got) { answer = std::move(got); });
+    CHECK(RunUntil([&] { return answer.has_value(); }));
+    return *answer;
+  }
   // Asks the controller and waits for its answer.
   ControllerResult Create(const std::string& name, uint32_t partitions,
                           std::optional<uint32_t> replicas);
