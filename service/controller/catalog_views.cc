@@ -75,6 +75,7 @@ void CatalogViews::Update(const Catalog& catalog, const std::set<TopicId>& chang
     if (before != nodes_.end()) node.live = before->second.live;
   }
   nodes_ = std::move(nodes);
+  position_ = catalog.position();
   format_level_.store(catalog.format_level());
   counts_.topics = static_cast<uint32_t>(catalog.topics().size());
   counts_.partitions = static_cast<uint32_t>(catalog.partitions().size());
@@ -149,6 +150,11 @@ std::vector<NodeView> CatalogViews::Nodes() const {
 CatalogCounts CatalogViews::Counts() const {
   MutexLock lock(&mutex_);
   return counts_;
+}
+
+Offset CatalogViews::Position() const {
+  MutexLock lock(&mutex_);
+  return position_;
 }
 
 }  // namespace quorum::controller

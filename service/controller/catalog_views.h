@@ -44,6 +44,7 @@ class CatalogViews : public CatalogView {
   CatalogCounts Counts() const override;
   bool CaughtUp() const override { return caught_up_.load(); }
   uint32_t FormatLevel() const override { return format_level_.load(); }
+  Offset Position() const override;
 
  private:
   void Remove(TopicId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -56,6 +57,7 @@ class CatalogViews : public CatalogView {
   std::map<std::string, TopicId> names_ ABSL_GUARDED_BY(mutex_);
   std::map<NodeId, NodeView> nodes_ ABSL_GUARDED_BY(mutex_);
   CatalogCounts counts_ ABSL_GUARDED_BY(mutex_);
+  Offset position_ ABSL_GUARDED_BY(mutex_);
 };
 
 // Makes the view of one topic.

@@ -124,11 +124,12 @@ Judgement JudgeNextLevel(const ControllerState& state, const ClusterUpgrade& upg
   for (const NodeId id : upgrade.without) {
     if (state.live.count(id) > 0) {
       return RefuseField(
-          state, "without",
+          state, "without_node_ids",
           absl::StrCat("node ", id.value(), " is alive; only lost nodes can be left out"));
     }
     if (behind.count(id) == 0 && state.catalog.FindBroker(id) == nullptr) {
-      return RefuseField(state, "without", absl::StrCat("the cluster has no node ", id.value()));
+      return RefuseField(state, "without_node_ids",
+                         absl::StrCat("the cluster has no node ", id.value()));
     }
     blocking.erase(id);
   }
@@ -187,7 +188,7 @@ Judgement Judge(const ControllerState& state, const ClusterUpgrade& upgrade) {
   const uint32_t level = upgrade.level.value_or(next);
   if (level < present || level > next) {
     return RefuseField(
-        state, "level",
+        state, "format_level",
         absl::StrCat(
             "must be in [", present, ", ", next,
             "]: the level never falls, rises by one step, and needs a program that supports it"));

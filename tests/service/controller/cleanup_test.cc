@@ -199,10 +199,10 @@ TEST_F(UpgradeTest, C190_BeforeTheCommand_NothingNewIsWritten) {
   EXPECT_FALSE(HasNewRecords());
   EXPECT_EQ(CatalogOf(observer()).kept_deletions().size(), 1u);
 
-  EXPECT_EQ(Upgrade({2, {}}).field, "level");
+  EXPECT_EQ(Upgrade({2, {}}).field, "format_level");
   EXPECT_EQ(Upgrade().format_level, 1u);
   EXPECT_EQ(Upgrade().previous_format_level, 1u);
-  EXPECT_EQ(Upgrade({0, {}}).field, "level");
+  EXPECT_EQ(Upgrade({0, {}}).field, "format_level");
   EXPECT_EQ(Create(Retained("new")).error, Error::kNone);
   Settle();
   EXPECT_TRUE(HasNewRecords());
@@ -214,8 +214,8 @@ TEST_F(UpgradeTest, C190_OldNode_BlocksUntilItIsLeftOutAndIsRefusedThen) {
   const ControllerResult blocked = Upgrade();
   EXPECT_EQ(blocked.error, Error::kUpgradeBlocked);
   EXPECT_EQ(blocked.blocking_nodes, std::vector{NodeId(4)});
-  EXPECT_EQ(Upgrade({1, {NodeId(4)}}).field, "without");
-  EXPECT_EQ(Upgrade({1, {NodeId(9)}}).field, "without");
+  EXPECT_EQ(Upgrade({1, {NodeId(4)}}).field, "without_node_ids");
+  EXPECT_EQ(Upgrade({1, {NodeId(9)}}).field, "without_node_ids");
   observer().Stop();
   cluster_.RunFor(seconds(5));
   EXPECT_EQ(Upgrade().error, Error::kUpgradeBlocked);

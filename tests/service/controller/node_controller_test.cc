@@ -426,6 +426,7 @@ TEST(NodeControllerTest, CreateTopic_IsSeenByAControllerWhoseOwnReplicaIsQuarant
   for (MiniNode* node : nodes) node->Stop();
   Prng prng(1);
   ASSERT_TRUE(first.disk().FlipBitOfLog(*led, &prng));
+  first.PreventRefills();
   // Two nodes can elect a controller, but no leader for that partition.
   MiniNode& last = nodes.back() == &first ? *nodes.front() : *nodes.back();
   for (MiniNode* node : nodes) {
@@ -460,6 +461,7 @@ TEST(NodeControllerTest, Registration_FencesAnOlderProcess) {
   stale.incarnation = Incarnation(1);
   stale.endpoints = {NodeEndpoint{"client", "127.0.0.1:1"}};
   stale.lane_count = 16;
+  stale.format_level = kFormatLevelMax;
   BrokerRegistration nobody = stale;
   nobody.incarnation = Incarnation(0);
   BrokerRegistration other = stale;
@@ -500,15 +502,12 @@ TEST(NodeControllerTest, Registration_IsBounded) {
   largest.key = ReplicaKey{NodeId(9), DirectoryId{9, 9}};
   largest.incarnation = Incarnation(shard::kIncarnationLimit.value() - 1);
   largest.lane_count = 16;
+  largest.format_level = kFormatLevelMax;
   largest.endpoints.assign(kEndpointsMax, NodeEndpoint{std::string(kEndpointTextMax, 'l'),
                                                        std::string(kEndpointTextMax, 'a')});
   largest.software_version = std::string(kSoftwareVersionMax, 'v');
   const auto answer = [&](const BrokerRegistration& registration) {
-    std::optional<ControllerResult> result;
-    cluster.Controller()->controller().RegisterBroker(
-        registration, [&](ControllerResult got) { result = std::move(got); });
-    EXPECT_TRUE(cluster.RunUntil([&] { return result.has_value(); }));
-    return result->error;
+    return Register(cluster, registration).error;
   };
   const auto known = [&] {
     return cluster.Controller()->controller().catalog().FindBroker(NodeId(9)) != nullptr;
