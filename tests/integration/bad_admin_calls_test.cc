@@ -3,9 +3,11 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "google/protobuf/text_format.h"
 #include "tests/integration/bad_call.h"
 
 namespace quorum::integration {
@@ -335,6 +337,123 @@ std::vector<BadCall> Metadata() {
 
 INSTANTIATE_TEST_SUITE_P(NotYet, BadCallTest, testing::ValuesIn(NotYet()));
 INSTANTIATE_TEST_SUITE_P(Metadata, BadCallTest, testing::ValuesIn(Metadata()));
+
+constexpr StatusCode kPrecondition = StatusCode::FAILED_PRECONDITION;
+
+// A call whose request is written in the text format of protobuf. For TrimTopic, the error of its
+// entry counts too.
+template <typename Request, typename Response>
+BadCall Written(const std::string& name,
+                grpc::Status (Admin::*method)(grpc::ClientContext*, const Request&, Response*),
+                const std::string& text, StatusCode code, const std::string& reason,
+                const std::string& field = "") {
+  const auto call = [method, text](const Stubs& stubs) {
+    Request request;
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &request));
+    Response response;
+    const grpc::Status status = Call(*stubs.admin, method, request, &response);
+    if constexpr (std::is_same_v<Response, v1::TrimTopicResponse>) {
+      if (status.ok()) return FailureOf(response.topics(0).partitions(0).error());
+    }
+    return FailureOf(status);
+  };
+  return BadCall{absl::StrCat(name, ": ", text), call, code, reason, field};
+}
+
+std::vector<BadCall> Settings() {
+  return {
+      Written("CreateTopic", &Admin::CreateTopic, "name: 'a' config {key: 'colour' value: 'red'}",
+              kInvalid, kInvalidRequest, "config"),
+      Written("CreateTopic", &Admin::CreateTopic,
+              "name: 'a' config {key: 'cleanup.policy' value: 'tidy'}", kInvalid, kInvalidRequest,
+              "config"),
+      Written("CreateTopic", &Admin::CreateTopic, "name: 'a' origins {offset: 1 epoch: 1}",
+              kInvalid, kInvalidRequest, "origins"),
+      Written("CreateTopic", &Admin::CreateTopic,
+              "name: 'a' origins {partition: 1 offset: 1 epoch: 1}", kInvalid, kInvalidRequest,
+              "origins"),
+      Written("CreateTopic", &Admin::CreateTopic,
+              "name: 'a' origins {partition: 0 offset: -1 epoch: 1}", kInvalid, kInvalidRequest,
+              "origins"),
+      Written("CreateTopic", &Admin::CreateTopic,
+              "name: 'a' origins {partition: 0} origins {partition: 0 offset: 1 epoch: 1}",
+              kInvalid, kInvalidRequest, "origins"),
+      Written("CreateTopic", &Admin::CreateTopic, "name: 'a' partitions: 4294967295 origins {}",
+              kInvalid, kInvalidRequest, "partitions"),
+      Written("CreateTopic", &Admin::CreateTopic, "name: 'a' replace_topic_id: 99",
+              StatusCode::NOT_FOUND, kUnknown),
+      Written("CreateTopic", &Admin::CreateTopic, "name: 'orders' replace_topic_id: 99",
+              StatusCode::ALREADY_EXISTS, "TOPIC_ALREADY_EXISTS"),
+      Written("AlterTopic", &Admin::AlterTopic, "name: 'orders'", kInvalid, kInvalidRequest,
+              "config"),
+      Written("AlterTopic", &Admin::AlterTopic,
+              "name: 'orders' config {key: 'cleanup.policy' value: 'compact'}", kInvalid,
+              kInvalidRequest, "config"),
+      Written("AlterTopic", &Admin::AlterTopic,
+              "name: 'orders' config {key: 'a'} remove_config: 'a'", kInvalid, kInvalidRequest,
+              "remove_config"),
+      Written("AlterTopic", &Admin::AlterTopic,
+              "name: 'orders' topic_id: 99 remove_config: 'segment.bytes'", StatusCode::NOT_FOUND,
+              kUnknown),
+      Written("AlterTopic", &Admin::AlterTopic, "name: '__metadata' remove_config: 'segment.bytes'",
+              kPrecondition, "INTERNAL_TOPIC"),
+  };
+}
+
+INSTANTIATE_TEST_SUITE_P(Settings, BadCallTest, testing::ValuesIn(Settings()));
+
+std::vector<BadCall> Trims() {
+  return {
+      Written("TrimTopic", &Admin::TrimTopic, "", kInvalid, kInvalidRequest, "topics"),
+      Written("TrimTopic", &Admin::TrimTopic, "topics {topic: 'orders'}", kInvalid, kInvalidRequest,
+              "topics.partitions"),
+      Written("TrimTopic", &Admin::TrimTopic,
+              "topics {topic: 'orders' partitions {before_offset: 1}}", kInvalid, kInvalidRequest,
+              "partition"),
+      Written("TrimTopic", &Admin::TrimTopic, "topics {topic: 'orders' partitions {partition: 0}}",
+              kInvalid, kInvalidRequest, "before_offset"),
+      Written("TrimTopic", &Admin::TrimTopic,
+              "topics {topic: 'orders' partitions {partition: 0 before_offset: -1}}", kInvalid,
+              kInvalidRequest, "before_offset"),
+      Written("TrimTopic", &Admin::TrimTopic,
+              "topics {topic: 'orders' partitions {partition: 2 before_offset: 1}}",
+              StatusCode::NOT_FOUND, kUnknown),
+      Written("TrimTopic", &Admin::TrimTopic,
+              "topics {topic: 'orders' partitions {partition: 0 before_offset: 1}}", kPrecondition,
+              "WRONG_CLEANUP_POLICY"),
+      Written("TrimTopic", &Admin::TrimTopic,
+              "topics {topic: 'orders' partitions {partition: 0 before_offset: 1 topic_id: 0}}",
+              kPrecondition, "TOPIC_REPLACED"),
+      Written("TrimTopic", &Admin::TrimTopic,
+              "topics {topic: '__metadata' partitions {partition: 0 before_offset: 1}}",
+              kPrecondition, "INTERNAL_TOPIC"),
+  };
+}
+
+INSTANTIATE_TEST_SUITE_P(Trims, BadCallTest, testing::ValuesIn(Trims()));
+
+std::vector<BadCall> UpgradesAndRefills() {
+  return {
+      Written("UpgradeCluster", &Admin::UpgradeCluster, "", StatusCode::OK, ""),
+      Written("UpgradeCluster", &Admin::UpgradeCluster, "format_level: 4294967295", kInvalid,
+              kInvalidRequest, "format_level"),
+      Written("RefillReplica", &Admin::RefillReplica, "topic: 'orders' node_id: 2", kInvalid,
+              kInvalidRequest, "partition"),
+      Written("RefillReplica", &Admin::RefillReplica, "topic: 'orders' partition: 2 node_id: 2",
+              StatusCode::NOT_FOUND, kUnknown),
+      Written("RefillReplica", &Admin::RefillReplica, "topic: 'orders' partition: 0", kInvalid,
+              kInvalidRequest, "node_id"),
+      Written("RefillReplica", &Admin::RefillReplica, "topic: 'orders' partition: 0 node_id: 9",
+              kInvalid, kInvalidRequest, "node_id"),
+      Written("RefillReplica", &Admin::RefillReplica,
+              "topic: 'orders' partition: 0 node_id: 2 no_forward: true", kInvalid, kInvalidRequest,
+              "node_id"),
+      Written("RefillReplica", &Admin::RefillReplica, "topic: 'orders' partition: 0 node_id: 2",
+              kPrecondition, "REFILL_REFUSED"),
+  };
+}
+
+INSTANTIATE_TEST_SUITE_P(UpgradesAndRefills, BadCallTest, testing::ValuesIn(UpgradesAndRefills()));
 
 }  // namespace
 }  // namespace quorum::integration

@@ -326,14 +326,17 @@ TEST_F(PeerTest, EpochOfMinePlus2To32IsAdopted) {
 
 TEST_F(PeerTest, CallsOfALaterVersionAreNotImplemented) {
   v1::UpdateVoterResponse updated;
+  const grpc::Status status =
+      Call(*stage().stubs().voter, &Voter::UpdateVoter, v1::UpdateVoterRequest(), &updated);
+  EXPECT_EQ(status.error_code(), grpc::StatusCode::UNIMPLEMENTED);
+  EXPECT_FALSE(status.error_message().empty());
+}
+
+TEST_F(PeerTest, AnEmptyFetchSnapshotIsInvalid) {
   v1::FetchSnapshotResponse piece;
-  const Stubs& stubs = stage().stubs();
-  for (const grpc::Status& status :
-       {Call(*stubs.voter, &Voter::UpdateVoter, v1::UpdateVoterRequest(), &updated),
-        Call(*stubs.observer, &Observer::FetchSnapshot, v1::FetchSnapshotRequest(), &piece)}) {
-    EXPECT_EQ(status.error_code(), grpc::StatusCode::UNIMPLEMENTED);
-    EXPECT_FALSE(status.error_message().empty());
-  }
+  const grpc::Status status =
+      Call(*stage().stubs().observer, &Observer::FetchSnapshot, v1::FetchSnapshotRequest(), &piece);
+  EXPECT_EQ(FailureOf(status).reason, "INVALID_REQUEST");
 }
 
 }  // namespace

@@ -54,6 +54,7 @@ class RegistrationTest : public testing::Test {
       endpoint->set_address(std::string(255, 'a'));
     }
     request.set_lane_count(16);
+    request.set_format_level_max(UINT32_MAX);
     request.set_software_version(std::string(255, 'v'));
     return request;
   }
@@ -89,6 +90,8 @@ TEST_F(RegistrationTest, BadRegistrationsAreRefused) {
   };
   const std::vector<Case> cases = {
       {"no endpoint", [](auto& r, auto&) { r.clear_endpoints(); }, "INVALID_REQUEST"},
+      {"an older program", [](auto& r, auto&) { r.clear_format_level_max(); },
+       "UNSUPPORTED_VERSION"},
       {"17 endpoints", [](auto& r, auto&) { r.add_endpoints()->set_address("a:1"); },
        "INVALID_REQUEST"},
       {"a listener of 256 bytes",

@@ -65,7 +65,7 @@ class HealthTest : public testing::Test {
   Cluster cluster_;
 };
 
-TEST_F(HealthTest, ADamagedFile_TakesReadinessAndIsNamed) {
+TEST_F(HealthTest, ADamagedFile_IsNamedAndItsReplicaIsRefilled) {
   Append();
   Restart(3);
   ASSERT_EQ(cluster_.node(3).Terminate(), 0);
@@ -77,21 +77,19 @@ TEST_F(HealthTest, ADamagedFile_TakesReadinessAndIsNamed) {
   blob.close();
   cluster_.node(3).Start();
   EXPECT_TRUE(cluster_.AwaitHealth(3, kServes));
-  EXPECT_TRUE(cluster_.AwaitHealth(3, kReady, false));
   const fs::path name = fs::path(file).filename();
   EXPECT_TRUE(Await("the log names partition and file", [&]() -> std::string {
     const std::string log = ReadFile(cluster_.node(3).log_path());
-    const size_t line = log.find("[p=orders:0] quarantined");
+    const size_t line = log.find("[p=orders:0] refill begun");
     if (line == std::string::npos) return "no line about orders:0";
     const std::string text = log.substr(line, log.find('\n', line) - line);
     return text.find(name.string()) == std::string::npos ? text : "";
   }));
-  // Only two of three voters are left.
-  EXPECT_TRUE(cluster_.AwaitHealth(1, kStoppable, false));
-  EXPECT_TRUE(cluster_.AwaitHealth(1, kReady)) << "one that serves is not taken from its clients";
+  EXPECT_TRUE(cluster_.AwaitHealth(3, kReady));
+  EXPECT_TRUE(cluster_.AwaitHealth(1, kStoppable));
 }
 
-TEST_F(HealthTest, ADeletedFile_TakesReadinessWhileTheNodeRunsAndAfterItsStart) {
+TEST_F(HealthTest, ADeletedFile_TakesReadinessUntilItsReplicasAreRefilled) {
   Append();
   Restart(3);
   const std::string file = BlobFile(3);
@@ -105,9 +103,9 @@ TEST_F(HealthTest, ADeletedFile_TakesReadinessWhileTheNodeRunsAndAfterItsStart) 
   EXPECT_TRUE(cluster_.AwaitHealth(3, kServes));
   EXPECT_TRUE(Await("the log names the partition", [&]() -> std::string {
     const std::string log = ReadFile(cluster_.node(3).log_path());
-    return log.find("[p=orders:0] quarantined") == std::string::npos ? "not yet" : "";
+    return log.find("[p=orders:0] refill begun") == std::string::npos ? "not yet" : "";
   }));
-  EXPECT_TRUE(cluster_.AwaitHealth(3, kReady, false));
+  EXPECT_TRUE(cluster_.AwaitHealth(3, kReady));
 }
 
 TEST_F(HealthTest, WithAVoterLost_NoNodeMayStopAndAStartedOneIsNotReady) {

@@ -26,6 +26,7 @@ class DiskSpaceMonitorTest : public testing::Test {
   FakeClock clock_;
   std::optional<storage::DiskSpace> space_ = storage::DiskSpace{10'000, 5'000};
   bool can_tell_ = true;
+  uint64_t largest_fold_ = 0;
   std::vector<DiskRoom> told_;
   DiskSpaceMonitor monitor_{&clock_,
                             kMark,
@@ -33,7 +34,8 @@ class DiskSpaceMonitorTest : public testing::Test {
                              [this](DiskRoom room) {
                                if (can_tell_) told_.push_back(room);
                                return can_tell_;
-                             }}};
+                             },
+                             [this] { return largest_fold_; }}};
 };
 
 TEST_F(DiskSpaceMonitorTest, PlentyOfRoomIsNotReported) {
@@ -72,6 +74,20 @@ TEST_F(DiskSpaceMonitorTest, AFileSystemThatDoesNotAnswerChangesNothing) {
   space_.reset();
   monitor_.Round();
   EXPECT_EQ(monitor_.room(), DiskRoom::kLow);
+}
+
+TEST_F(DiskSpaceMonitorTest, TheLargestFoldRaisesTheMarkButNeverStopsReplication) {
+  const auto room_with = [this](uint64_t fold) {
+    largest_fold_ = fold;
+    monitor_.Round();
+    return monitor_.room();
+  };
+  EXPECT_EQ(room_with(4'200), DiskRoom::kPlenty);
+  EXPECT_EQ(monitor_.low_water_mark(), 5'000u);
+  EXPECT_EQ(room_with(4'201), DiskRoom::kLow);
+  EXPECT_EQ(room_with(1'000'000), DiskRoom::kLow);
+  EXPECT_EQ(room_with(4'150), DiskRoom::kLow) << "the way back needs an eighth of the mark more";
+  EXPECT_EQ(room_with(4'000), DiskRoom::kPlenty);
 }
 
 }  // namespace

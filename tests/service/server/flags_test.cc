@@ -318,5 +318,22 @@ INSTANTIATE_TEST_SUITE_P(
                     TextCase{"partition", "orders:0"}, TextCase{"partition", "0:0"},
                     TextCase{"partition", "1"}, TextCase{"format", "xml"}));
 
+TEST_F(FlagsTest, TheBudgetsOfSnapshotsAndOfTheScrubHaveRanges) {
+  ASSERT_EQ(Serve({}), "");
+  EXPECT_EQ(serve_.scrub_period, std::chrono::hours(24));
+  for (const char* bad :
+       {"--snapshot-rate=0", "--snapshot-memory=1048575", "--fold-memory=64M",
+        "--scrub-period-ms=-1", "--scrub-rate=65535", "--metadata-segment-bytes=1023"}) {
+    EXPECT_EQ(Serve({bad}), "BAD_FLAG") << bad;
+  }
+  ASSERT_EQ(Serve({"--snapshot-memory=2000000", "--fold-memory=3000000", "--scrub-period-ms=0",
+                   "--scrub-rate=70000"}),
+            "");
+  EXPECT_EQ(serve_.snapshot_memory, 2'000'000u);
+  EXPECT_EQ(serve_.fold_memory, 3'000'000u);
+  EXPECT_EQ(serve_.scrub_period, Duration::zero());
+  EXPECT_EQ(serve_.scrub_rate, 70'000u);
+}
+
 }  // namespace
 }  // namespace quorum::server

@@ -158,5 +158,17 @@ TEST_F(MetricsTest, EachFamilyHasHelpAndTypeOnce) {
   EXPECT_GT(families, 20);
 }
 
+TEST_F(MetricsTest, AlarmsAndHoldersHaveARowEachAndTheSlowestScrubCounts) {
+  first_.alarms[1] = 2;
+  second_.alarms[1] = 1;
+  first_.scrub_lag_ms = 4'000;
+  second_.scrub_lag_ms = 3'000;
+  stats_.disk_use.blobs_garbage = 70;
+  EXPECT_EQ(Row("quorum_alarms{alarm=\"digests_differ\"}"), "3");
+  EXPECT_EQ(Row("quorum_alarms{alarm=\"no_room\"}"), "0");
+  EXPECT_EQ(Row("quorum_scrub_lag_seconds"), "4");
+  EXPECT_EQ(Row("quorum_stored_bytes{holder=\"garbage\"}"), "70");
+}
+
 }  // namespace
 }  // namespace quorum::server

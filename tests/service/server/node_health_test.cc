@@ -194,5 +194,17 @@ TEST_F(NodeHealthTest, OnlyChangesArePublished) {
   EXPECT_EQ(messages_, first);
 }
 
+TEST_F(NodeHealthTest, ALoadingOrRefillingReplicaTakesReadinessButNotTheService) {
+  for (const auto count : {&HealthInputs::loading, &HealthInputs::refilling}) {
+    HealthInputs inputs = Settled();
+    (void)health_.Update(inputs);
+    EXPECT_TRUE(health_.ready());
+    inputs.*count = 2;
+    (void)health_.Update(inputs);
+    EXPECT_FALSE(health_.ready());
+    EXPECT_TRUE(said_.at("quorum.v1.LogService"));
+  }
+}
+
 }  // namespace
 }  // namespace quorum::server

@@ -218,5 +218,30 @@ TEST(TraceFileTest, APathThatCannotBeOpenedIsBadConfiguration) {
   EXPECT_EQ(error->reason, kTraceFile);
 }
 
+TEST_F(NodeObserverTest, ARefillEndsOneQuarantineAndLogsItsReason) {
+  observer_->OnQuarantine(kPartition, "a flipped bit");
+  observer_->OnQuarantine(kMetadataPartition, "another reason");
+  const std::string log =
+      LogOf([&] { observer_->OnStart(kPartition, shard::StartChange::kRefillBegun, {}); });
+  EXPECT_NE(log.find("a flipped bit"), std::string::npos) << log;
+  ASSERT_EQ(observer_->Quarantined().size(), 1u);
+  EXPECT_EQ(observer_->Quarantined()[0].partition, kMetadataPartition);
+  EXPECT_EQ(stats_.refills, 1u);
+  EXPECT_EQ(stats_.refilling, 1u);
+}
+
+TEST_F(NodeObserverTest, AnAlarmCountsOnceUntilItEndsOrItsReplicaCloses) {
+  const shard::Alarm alarm = kAlarms[1].first;
+  observer_->OnAlarm(kPartition, alarm, "");
+  observer_->OnAlarm(kPartition, alarm, "two digests");
+  observer_->OnAlarm(kPartition, alarm, "three digests");
+  observer_->OnAlarm(kMetadataPartition, alarm, "two digests");
+  EXPECT_EQ(stats_.alarms[1], 2u);
+  observer_->OnAlarm(kPartition, alarm, "");
+  EXPECT_EQ(stats_.alarms[1], 1u);
+  observer_->Forget([](PartitionId) { return false; });
+  EXPECT_EQ(stats_.alarms[1], 0u);
+}
+
 }  // namespace
 }  // namespace quorum::server

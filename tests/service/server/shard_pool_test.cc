@@ -12,6 +12,7 @@
 #include "service/base/known_starts.h"
 #include "service/base/system_clock.h"
 #include "service/server/loop_thread.h"
+#include "storage/memory/memory_disk.h"
 
 namespace quorum::server {
 namespace {
@@ -52,12 +53,14 @@ class ShardPoolTest : public testing::Test {
     NodeObserver::Outputs outputs;
     outputs.topic_name = [](TopicId) { return std::string("t"); };
     pool_ = std::make_unique<ShardPool>(
-        Config(), 3, ShardPool::Parts{clock_, writer_, reader_, transport_, starts_, outputs});
+        Config(), 3,
+        ShardPool::Parts{clock_, writer_, reader_, disk_.images(), transport_, starts_, outputs});
   }
 
   SystemClock clock_;
   NoWriter writer_;
   NoReader reader_;
+  storage::MemoryDisk disk_{&clock_};
   NoTransport transport_;
   KnownStarts starts_{StoredStarts{}};
   std::unique_ptr<ShardPool> pool_;
@@ -77,8 +80,9 @@ TEST_F(ShardPoolTest, ThereAreNoMoreShardsThanLanes) {
   config.lane_count = 2;
   NodeObserver::Outputs outputs;
   outputs.topic_name = [](TopicId) { return std::string("t"); };
-  const ShardPool pool(config, 3,
-                       ShardPool::Parts{clock_, writer_, reader_, transport_, starts_, outputs});
+  const ShardPool pool(
+      config, 3,
+      ShardPool::Parts{clock_, writer_, reader_, disk_.images(), transport_, starts_, outputs});
   EXPECT_EQ(pool.stats().size(), 2u);
 }
 
@@ -128,6 +132,19 @@ TEST_F(ShardPoolTest, CallsReachEachShard) {
   EXPECT_EQ(made, 3);
   EXPECT_EQ(pool_->stats().size(), 3u);
   EXPECT_EQ(pool_->replica_count(), 0u);
+}
+
+TEST(ShareOfTest, TheBudgetsOfANodeAreDividedAndAPieceFitsThem) {
+  shard::SnapshotConfig node;
+  node.rate = 400'000;
+  node.memory = 2'000'000;
+  node.scrub_rate = 800;
+  const shard::SnapshotConfig part = ShareOf(node, 4);
+  EXPECT_EQ(part.rate, 100'000u);
+  EXPECT_EQ(part.memory, 500'000u);
+  EXPECT_EQ(part.scrub_rate, 200u);
+  EXPECT_EQ(part.piece_bytes_max, 100'000u);
+  EXPECT_EQ(part.request_cost_min, 100'000u);
 }
 
 }  // namespace

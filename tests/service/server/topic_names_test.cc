@@ -2,7 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <string>
+
 #include "service/base/record_codec.h"
+#include "service/base/record_image.h"
 #include "service/base/system_clock.h"
 #include "service/controller/catalog_records.h"
 
@@ -35,6 +38,21 @@ class FakeReader : public storage::LogReader {
   std::vector<RecordBatch> batches_;
 };
 
+// Holds one image, and returns it in short pieces.
+class FakeImages : public storage::ImageStore {
+ public:
+  void Fold(const storage::FoldRequest&, std::function<void(absl::StatusOr<ImageId>)>) override {}
+  void Write(PartitionId, const ImageId&, uint64_t, std::string,
+             std::function<void(absl::StatusOr<storage::ImageWriteProgress>)>) override {}
+  void Delete(PartitionId, const ImageId&) override {}
+  void ReadImage(PartitionId, const ImageId&, uint64_t position, size_t,
+                 std::function<void(absl::StatusOr<std::string>)> done) override {
+    done(bytes.substr(position, 7));
+  }
+
+  std::string bytes;
+};
+
 class TopicNamesTest : public testing::Test {
  protected:
   TopicNamesTest() {
@@ -49,16 +67,33 @@ class TopicNamesTest : public testing::Test {
 
   SystemClock clock_;
   FakeReader reader_;
+  FakeImages images_;
   storage::RecoveredReplica catalog_;
 };
 
 TEST_F(TopicNamesTest, AreThoseOfTheCommittedTopicsThatExist) {
-  EXPECT_EQ(ReadTopicNames(catalog_, clock_, &reader_), (TopicNames{{TopicId(2), "orders"}}));
+  EXPECT_EQ(ReadTopicNames(catalog_, clock_, &reader_, &images_),
+            (TopicNames{{TopicId(2), "orders"}}));
 }
 
 TEST_F(TopicNamesTest, ADamagedCatalogGivesNoNamesAndNoFailure) {
   reader_.broken = true;
-  EXPECT_TRUE(ReadTopicNames(catalog_, clock_, &reader_).empty());
+  EXPECT_TRUE(ReadTopicNames(catalog_, clock_, &reader_, &images_).empty());
+}
+
+TEST_F(TopicNamesTest, AFoldedCatalogGivesTheNamesOfItsImageAndOfItsLog) {
+  RecordImageBuilder builder;
+  reader_.Read({kMetadataPartition, Offset(0), Offset(1), 1}, [&](storage::ReadResult batches) {
+    std::vector<RecordView> records;
+    ASSERT_TRUE(ViewRecords(batches->front().bytes(), &records).ok());
+    ASSERT_TRUE(builder.Add(records.front()).ok());
+  });
+  images_.bytes = builder.Finish();
+  catalog_.log_start = Offset(3);
+  catalog_.start.image = {ImageKind::kFold, Offset(3), images_.bytes.size()};
+  catalog_.high_watermark_bound = Offset(4);
+  EXPECT_EQ(ReadTopicNames(catalog_, clock_, &reader_, &images_),
+            (TopicNames{{TopicId(2), "orders"}, {TopicId(4), "perhaps"}}));
 }
 
 }  // namespace

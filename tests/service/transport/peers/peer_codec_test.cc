@@ -14,6 +14,7 @@
 
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
+#include "service/base/digest.h"
 #include "service/base/overloaded.h"
 #include "service/base/prng.h"
 #include "service/shard/shard_api.h"
@@ -50,6 +51,9 @@ absl::StatusOr<shard::LaneRequest> RoundTrip(const shard::LaneRequest& request) 
                         },
                         [&](const shard::FetchBatch& batch) {
                           return Decode(Sent(EncodeFetch(envelope, batch)), TestReceiver());
+                        },
+                        [&](const shard::SnapshotBatch& batch) {
+                          return Decode(Sent(EncodeFetchSnapshot(envelope, batch)), TestReceiver());
                         },
                     },
                     request.body);
@@ -362,6 +366,135 @@ TEST(PeerCodecTest, AnAnswerOutOfRangeIsRefused) {
 TEST(PeerCodecTest, AnUnknownErrorMeansThatThePeerCannotAnswer) {
   EXPECT_EQ(ToRaftError(static_cast<v1::ErrorCode>(4711)), raft::RaftError::kBrokerNotAvailable);
   EXPECT_EQ(ToSessionError(static_cast<v1::ErrorCode>(4711)), shard::SessionError::kInvalidRequest);
+}
+
+// --- Logs that begin above zero
+
+constexpr int64_t kPositionLimit = int64_t{1} << 62;
+constexpr OffsetAndEpoch kStart{Offset(1000), Epoch(9)};
+
+ImageId Fold() { return {ImageKind::kFold, Offset(1000), 5, DigestOf("image")}; }
+
+template <typename Message>
+using Changes = std::vector<std::function<void(typename Message::Partition&)>>;
+
+// `decode` must accept `good`, and refuse it after each change of its first entry.
+template <typename Message, typename Decoder>
+void ExpectEachRefused(const Message& good, const Changes<Message>& changes,
+                       const Decoder& decode) {
+  ASSERT_TRUE(decode(good).ok()) << decode(good).status();
+  for (const auto& change : changes) {
+    Message bad = good;
+    change(*bad.mutable_topics(0)->mutable_partitions(0));
+    EXPECT_TRUE(absl::IsInvalidArgument(decode(bad).status())) << bad.ShortDebugString();
+  }
+}
+
+v1::FetchSnapshotRequest AnonymousSnapshotRequest() {
+  v1::FetchSnapshotRequest request =
+      EncodeFetchSnapshot({}, {true, 100, {{kMetadataPartition, Fold(), 0}}});
+  request.clear_envelope();
+  return request;
+}
+
+TEST(PeerCodecTest, AMalformedReportFailsTheFetch) {
+  Prng prng(40);
+  shard::FetchBatch batch;
+  shard::FetchEntry& entry = batch.entries.emplace_back();
+  entry.partition = kMetadataPartition;
+  entry.loading = kStart;
+  entry.report = {raft::PointDigest{Offset(7), 8}, Fold()};
+  const Changes<v1::FetchRequest> changes = {
+      [](auto& p) { p.mutable_loading_snapshot()->clear_epoch(); },
+      [](auto& p) { p.mutable_loading_snapshot()->set_end_offset(kPositionLimit); },
+      [](auto& p) { p.set_refill(static_cast<v1::FetchRequest::Partition::Refill>(4)); },
+      [](auto& p) { p.mutable_log_digest()->set_offset(0); },
+      [](auto& p) { p.mutable_held_image()->clear_digest(); },
+  };
+  ExpectEachRefused(EncodeFetch(RandomEnvelope(&prng), batch), changes,
+                    [](const auto& message) { return Decode(message, TestReceiver()); });
+}
+
+TEST(PeerCodecTest, AClockOutOfRangeIsLeftOut) {
+  Prng prng(41);
+  for (const int64_t time_ms : {INT64_MIN, int64_t{-1}, kPositionLimit}) {
+    shard::FetchBatch batch;
+    batch.session.emplace().wall_time_ms = time_ms;
+    const auto received = RoundTrip({RandomEnvelope(&prng), batch});
+    ASSERT_TRUE(received.ok());
+    EXPECT_FALSE(std::get<shard::FetchBatch>(received->body).session->wall_time_ms.has_value());
+  }
+}
+
+TEST(PeerCodecTest, AMalformedOfferFailsTheFetchAnswer) {
+  shard::FetchAnswer answer;
+  shard::FetchAnswerEntry& entry = answer.entries.emplace_back();
+  entry.partition = kMetadataPartition;
+  entry.snapshot = entry.leader_end = kStart;
+  v1::FetchResponse good;
+  ASSERT_TRUE(good.ParseFromString(
+      Flatten(EncodeFetchAnswer({TestReceiver().self, Incarnation(1)}, answer))));
+  const Changes<v1::FetchResponse> changes = {
+      [](auto& p) { p.mutable_snapshot_id()->set_end_offset(-1); },
+      [](auto& p) { p.mutable_snapshot_id()->set_epoch(kPositionLimit); },
+      [](auto& p) { p.mutable_leader_end()->clear_end_offset(); },
+      [](auto& p) { p.mutable_majority_digest()->set_offset(kPositionLimit); },
+      [](auto& p) { *p.mutable_diverging_epoch() = p.leader_end(); },
+      [](auto& p) { p.add_records(); },
+  };
+  ExpectEachRefused(good, changes, [](const auto& message) {
+    return DecodeFetchAnswer(message.SerializeAsString());
+  });
+}
+
+TEST(PeerCodecTest, AMalformedEntryFailsTheFetchSnapshot) {
+  const Changes<v1::FetchSnapshotRequest> changes = {
+      [](auto& p) { p.clear_partition(); },
+      [](auto& p) { p.set_position(-1); },
+      [](auto& p) { p.clear_image(); },
+      [](auto& p) { p.mutable_snapshot_id(); },
+      [](auto& p) {
+        p.clear_image();
+        p.mutable_snapshot_id()->set_end_offset(5);
+      },
+      [](auto& p) { p.mutable_image()->set_kind(v1::IMAGE_KIND_EMPTY); },
+      [](auto& p) { p.mutable_image()->set_kind(static_cast<v1::ImageKind>(5)); },
+      [](auto& p) { p.mutable_image()->set_end_offset(-1); },
+      [](auto& p) { p.mutable_image()->set_size(kPositionLimit); },
+      [](auto& p) { p.mutable_image()->mutable_digest()->pop_back(); },
+  };
+  ExpectEachRefused(AnonymousSnapshotRequest(), changes,
+                    [](const auto& message) { return Decode(message, TestReceiver()); });
+}
+
+TEST(PeerCodecTest, AFetchSnapshotHasOneClusterOneLaneAndLimitedEntries) {
+  v1::FetchSnapshotRequest request = AnonymousSnapshotRequest();
+  const auto good = Decode(request, TestReceiver());
+  ASSERT_TRUE(good.ok());
+  EXPECT_TRUE(std::get<shard::SnapshotBatch>(good->body).anonymous);
+  request.mutable_envelope()->set_lane(good->envelope.lane.value() ^ 1);
+  EXPECT_TRUE(absl::IsInvalidArgument(Decode(request, TestReceiver()).status()));
+  request.mutable_envelope()->set_cluster_id("other");
+  EXPECT_TRUE(absl::IsFailedPrecondition(Decode(request, TestReceiver()).status()));
+
+  request = AnonymousSnapshotRequest();
+  const auto topic = request.topics(0);
+  for (size_t i = 1; i < kSnapshotEntriesMax; ++i) *request.add_topics() = topic;
+  EXPECT_TRUE(Decode(request, TestReceiver()).ok());
+  *request.add_topics() = topic;
+  EXPECT_TRUE(absl::IsInvalidArgument(Decode(request, TestReceiver()).status()));
+}
+
+TEST(PeerCodecTest, APieceOutsideOfItsSnapshotIsRefused) {
+  const shard::SnapshotPiece piece{kMetadataPartition, {}, Fold().digest, 5, 2, "age"};
+  v1::FetchSnapshotResponse good;
+  Encode({TestReceiver().self, Incarnation(1)}, {{piece}}, AnonymousSnapshotRequest(), &good);
+  const Changes<v1::FetchSnapshotResponse> changes = {
+      [](auto& p) { p.set_position(3); },         [](auto& p) { p.set_position(-1); },
+      [](auto& p) { p.set_position(INT64_MAX); }, [](auto& p) { p.set_size(INT64_MIN); },
+      [](auto& p) { p.clear_position(); },        [](auto& p) { p.clear_digest(); },
+  };
+  ExpectEachRefused(good, changes, [](const auto& message) { return Decode(message); });
 }
 
 }  // namespace

@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/observer.grpc.pb.h"
 #include "quorum/v1/voter.grpc.pb.h"
+#include "service/base/digest.h"
 #include "service/base/prng.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/call_error.h"
@@ -133,7 +134,8 @@ TEST_F(PeerLoopbackTest, AFencedSenderGetsAnAnswer) {
            shard::RefusedRequest{shard::EnvelopeError::kFencedStart}});
   };
   const std::vector<shard::LaneRequestBody> kinds = {shard::VoteBatch{}, shard::BeginBatch{},
-                                                     shard::EndBatch{}, shard::FetchBatch{}};
+                                                     shard::EndBatch{}, shard::FetchBatch{},
+                                                     shard::SnapshotBatch{}};
   for (const shard::LaneRequestBody& kind : kinds) {
     shard::LaneRequest request{RandomEnvelope(&prng), kind};
     request.envelope.to.key = TestReceiver().self;
@@ -143,7 +145,7 @@ TEST_F(PeerLoopbackTest, AFencedSenderGetsAnAnswer) {
     ASSERT_NE(refused, nullptr) << kind.index();
     EXPECT_EQ(refused->error, shard::EnvelopeError::kFencedStart);
   }
-  EXPECT_EQ(ErrorsOf("FENCED_INCARNATION"), 4u);
+  EXPECT_EQ(ErrorsOf("FENCED_INCARNATION"), 5u);
 }
 
 TEST_F(PeerLoopbackTest, CallsThatFailAreCountedByReason) {
@@ -341,22 +343,38 @@ TEST_F(PeerLoopbackTest, BytesThatAreNoFetchAreRefused) {
 
 TEST_F(PeerLoopbackTest, MethodsThatAreNotImplementedSaySo) {
   const auto voter = v1::VoterService::NewStub(Channel());
-  const auto observer = v1::ObserverService::NewStub(Channel());
-  std::vector<grpc::Status> statuses;
-  {
-    grpc::ClientContext context;
-    v1::UpdateVoterResponse response;
-    statuses.push_back(voter->UpdateVoter(&context, {}, &response));
+  grpc::ClientContext context;
+  v1::UpdateVoterResponse response;
+  const grpc::Status status = voter->UpdateVoter(&context, {}, &response);
+  EXPECT_EQ(status.error_code(), grpc::StatusCode::UNIMPLEMENTED);
+  EXPECT_TRUE(HasReason(RpcStatusOf(status), v1::ERROR_REASON_NOT_IMPLEMENTED));
+  EXPECT_EQ(status.error_message().back(), '.');
+}
+
+TEST_F(PeerLoopbackTest, PiecesAboveFourGibTravelOnAConnectionOfTheirOwn) {
+  constexpr uint64_t kFar = uint64_t{1} << 40;
+  const ImageId image{ImageKind::kUpload, Offset(70), 2 * kFar, DigestOf("image")};
+  shard::SnapshotBatch batch{false, 100, {{kMetadataPartition, image, kFar}}};
+  shard::SnapshotAnswer pieces{{{kMetadataPartition, {}, image.digest, image.size, kFar, "bytes"}}};
+  for (int error = 1; error <= static_cast<int>(shard::SnapshotError::kThrottled); ++error) {
+    batch.entries.push_back({kMetadataPartition, OffsetAndEpoch{Offset(60), Epoch(error)}, 0});
+    pieces.entries.push_back({kMetadataPartition, static_cast<shard::SnapshotError>(error)});
   }
-  {
-    grpc::ClientContext context;
-    v1::FetchSnapshotResponse response;
-    statuses.push_back(observer->FetchSnapshot(&context, {}, &response));
-  }
-  for (const grpc::Status& status : statuses) {
-    EXPECT_EQ(status.error_code(), grpc::StatusCode::UNIMPLEMENTED);
-    EXPECT_TRUE(HasReason(RpcStatusOf(status), v1::ERROR_REASON_NOT_IMPLEMENTED));
-    EXPECT_EQ(status.error_message().back(), '.');
+  Prng prng(40);
+  shard::LaneRequest request = RequestToNode2(&prng);
+  request.envelope.lane = shard::LaneOf(kMetadataPartition, kLaneCount);
+  request.body = batch;
+  const shard::LaneResponse answer{{TestReceiver().self, Incarnation(5)}, pieces};
+  shards_.on_request = [&](const shard::LaneRequest& received, const shard::PeerReply& reply) {
+    EXPECT_EQ(Print(received), Print(request));
+    reply(answer);
+  };
+
+  const std::optional<shard::LaneResponse> response = Send(request);
+  ASSERT_TRUE(response.has_value());
+  EXPECT_EQ(Print(*response), Print(answer));
+  for (const ChannelUse use : {ChannelUse::kControl, ChannelUse::kFetch, ChannelUse::kForward}) {
+    EXPECT_EQ(channels_.Get(NodeId(2), use)->GetState(false), GRPC_CHANNEL_IDLE);
   }
 }
 
@@ -393,6 +411,7 @@ TEST_F(PeerLoopbackTest, ARegistrationReachesTheControllerAndItsResultComesBack)
   registration.endpoints = {{"peer", "host:1"}, {"client", "host:2"}};
   registration.lane_count = 16;
   registration.software_version = "v";
+  registration.format_level = 3;
   Latch answered;
   std::optional<controller::ControllerResult> result;
   link.Register(KeyOf(2), registration, kTimeout, [&](auto got) {
@@ -408,6 +427,7 @@ TEST_F(PeerLoopbackTest, ARegistrationReachesTheControllerAndItsResultComesBack)
   EXPECT_EQ(controller_.registrations[0].key, KeyOf(1));
   EXPECT_EQ(controller_.registrations[0].incarnation, Incarnation(6));
   EXPECT_EQ(controller_.registrations[0].endpoints[1].address, "host:2");
+  EXPECT_EQ(controller_.registrations[0].format_level, 3u);
 
   controller::NodeView node;
   node.key = KeyOf(1);
