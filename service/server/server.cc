@@ -96,6 +96,7 @@ struct Server::Node {
   MonoTime KeepHouse();
   void UpdateHealth();
   void LookForLeader();
+  void Introduce(std::vector<ReplicaKey> known);
   void HandOver(StopGuard* guard);
   [[noreturn]] void GiveUpStop() const;
   NodeStats Stats() const;
@@ -146,6 +147,8 @@ struct Server::Node {
   std::atomic<bool> caught_up{false};
   std::atomic<bool> catalog_failed{false};
   std::atomic<bool> leader_known{false};
+  // The replica of `__metadata` is being refilled, and has not read its voters again yet.
+  std::atomic<bool> voters_forgotten{false};
   std::atomic<bool> draining{false};
   FencedNotice fenced;
   bool stopped = false;
@@ -273,13 +276,8 @@ void Server::Node::MakeController() {
       [this] { controller_waker.Wake(); });
   discovery = std::make_unique<Discovery>(
       identity().cluster_id, own_address(), config.bootstrap,
-      Discovery::Parts{addresses, founding, [this](std::vector<ReplicaKey> known) {
-                         controller->Introduce(known);
-                         shard::DiscoveryCall call{kMetadataPartition, std::move(known)};
-                         // If the mailbox is full, the call is lost. That does no harm, because the
-                         // next round asks again.
-                         (void)shards->ForPartition(kMetadataPartition).Post(std::move(call));
-                       }});
+      Discovery::Parts{addresses, founding,
+                       [this](std::vector<ReplicaKey> known) { Introduce(std::move(known)); }});
 }
 
 void Server::Node::MakeHealth() {
@@ -380,15 +378,33 @@ void Server::Node::UpdateHealth() {
             << " after_ms=" << after.count();
 }
 
+void Server::Node::Introduce(std::vector<ReplicaKey> known) {
+  controller->Introduce(known);
+  shard::DiscoveryCall call{kMetadataPartition, std::move(known)};
+  // If the mailbox is full, the call is lost. That does no harm, because the
+  // next round asks again.
+  (void)shards->ForPartition(kMetadataPartition).Post(std::move(call));
+}
+
 void Server::Node::LookForLeader() {
   shard::DescribeCall call{kMetadataPartition, [this](const shard::PartitionDescription& found) {
                              founding.Learn(found.first_voters);
+                             voters_forgotten =
+                                 found.voters.empty() && found.promised_end.has_value();
                              // A quarantined replica learns of no later leader, so its knowledge
                              // does not count.
                              leader_known = !found.quarantine.has_value() && FindsItsWay(found);
                            }};
   (void)shards->ForPartition(kMetadataPartition).Post(std::move(call));
   discovery->Ask(leader_known);
+  if (!voters_forgotten || !config.bootstrap.empty()) return;
+  // A founder needs no bootstrap list, so it knows nobody if it restarts in a refill. But leaders
+  // announce themselves to their voters, with their addresses.
+  std::vector<ReplicaKey> known;
+  for (const KnownAddress& node : addresses.List()) {
+    if (node.key.id != config.node) known.push_back(node.key);
+  }
+  if (!known.empty()) Introduce(std::move(known));
 }
 
 void Server::Node::HandOver(StopGuard* guard) {

@@ -163,12 +163,13 @@ class SnapshotsTest : public testing::Test {
     ASSERT_TRUE(cluster_.AwaitHealth(follower_, kReady));
   }
 
-  // Flips one bit of a value of Fill, in each of the follower's files whose path contains `kind`.
+  // Flips one bit in the last run of the letter b, in each of the follower's files whose path
+  // contains `kind`.
   bool FlipBit(const std::string& kind) {
     bool flipped = false;
     for (const auto& entry : fs::recursive_directory_iterator(follower().data_dir())) {
       if (!entry.is_regular_file() || !absl::StrContains(entry.path().string(), kind)) continue;
-      const size_t at = ReadFile(entry.path()).find(std::string(100, 'b'));
+      const size_t at = ReadFile(entry.path()).rfind(std::string(100, 'b'));
       if (at == std::string::npos) continue;
       std::fstream file(entry.path(), std::ios::binary | std::ios::in | std::ios::out);
       flipped = file.seekp(static_cast<std::streamoff>(at + 50)).put('c').good();
@@ -424,6 +425,49 @@ TEST_F(SnapshotsTest, Catalog_IsFolded_ANewNodeAndAnAbsentOneKnowTheTopics) {
   EXPECT_TRUE(AwaitTable(follower_));
   EXPECT_EQ(Metric(follower_, "quorum_replicas"), 2);
   EXPECT_TRUE(cluster_.CreateTopic("wide", 1, 4, 4));
+}
+
+TEST_F(SnapshotsTest, Catalog_AFounderIsKilledInItsRefill_FindsANewLeaderWithoutBootstrap) {
+  ASSERT_NO_FATAL_FAILURE(Start(
+      {}, {"--metadata-segment-bytes=150000", "--scrub-period-ms=2000", "--snapshot-rate=65536"}));
+  // Long registrations make an image whose download takes seconds.
+  ASSERT_TRUE(cluster_.AwaitQuorum("__metadata", 0, &quorum_));
+  for (int32_t id = 10; id < 34; ++id) {
+    v1::RegisterBrokerRequest request;
+    request.mutable_envelope()->set_cluster_id("test");
+    v1::PeerIdentity* from = request.mutable_envelope()->mutable_from();
+    from->set_node_id(id);
+    from->set_directory_id(std::string(16, static_cast<char>(id)));
+    from->set_incarnation(1);
+    request.set_lane_count(16);
+    request.set_format_level_max(1);
+    request.add_endpoints()->set_address("127.0.0.1:1");
+    for (int i = 0; i < 15; ++i) {
+      v1::Endpoint* endpoint = request.add_endpoints();
+      endpoint->set_listener(std::string(255, 'b'));
+      endpoint->set_address(std::string(255, 'a'));
+    }
+    Observer& controller = *cluster_.stubs(quorum_.leader_id()).observer;
+    ASSERT_EQ(Ask(controller, &Observer::RegisterBroker, request).error(), v1::ERROR_CODE_NONE);
+  }
+  for (const int32_t id : cluster_.Running()) ASSERT_TRUE(AwaitMetric(id, "quorum_trims_total"));
+  ASSERT_NO_FATAL_FAILURE(RestartFollower());
+  ASSERT_TRUE(FlipBit(".blob"));
+  ASSERT_TRUE(AwaitMetric(follower_, "quorum_snapshot_downloaded_bytes_total"));
+  follower().Kill();
+
+  ASSERT_TRUE(cluster_.AwaitQuorum("__metadata", 0, &quorum_));
+  v1::ElectLeaderRequest elect;
+  elect.add_topics()->set_topic("__metadata");
+  auto* entry = elect.mutable_topics(0)->add_partitions();
+  entry->set_partition(0);
+  for (const int32_t id : cluster_.Running()) {
+    if (id != quorum_.leader_id()) entry->set_node_id(id);
+  }
+  Ask(admin(), &Admin::ElectLeader, elect);
+  follower().Start();
+  EXPECT_TRUE(cluster_.AwaitHealth(follower_, kReady));
+  EXPECT_EQ(Metric(follower_, "quorum_snapshot_installs_total"), 1);
 }
 
 }  // namespace
