@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/digest.h"
 #include "tests/integration/await.h"
@@ -145,7 +146,10 @@ class SnapshotsTest : public testing::Test {
         RunProgram({"/usr/bin/env", "curl", "-s", "--noproxy", "*", pages_[id] + "/metrics"})
             .output;
     const size_t at = page.find("\n" + row + " ");
-    return at == std::string::npos ? -1 : std::stod(page.substr(at + row.size() + 2));
+    if (at == std::string::npos) return -1;
+    const size_t from = at + row.size() + 2;
+    double value = 0;
+    return absl::SimpleAtod(page.substr(from, page.find('\n', from) - from), &value) ? value : -1;
   }
 
   testing::AssertionResult AwaitMetric(int32_t id, const std::string& row, double least = 1) {
