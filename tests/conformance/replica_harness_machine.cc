@@ -21,6 +21,12 @@ bool IsReply(const raft::Effect& effect) {
          Is<raft::ReplyEndQuorumEpoch>(effect) || Is<raft::ReplyFetch>(effect);
 }
 
+bool WaitsForLog(const raft::Effect& effect) {
+if (const auto* send = std::get_if<raft::Send>(&effect)) return send->gate == raft::Gate::kLog;
+const auto* reply = std::get_if<raft::ReplyFetch>(&effect);
+return reply != nullptr && reply->leader_end.has_value();
+}
+
 bool IsLogWrite(const raft::Effect& effect) {
   return Is<raft::AppendClientBatch>(effect) || Is<raft::AppendControlBatch>(effect) ||
          Is<raft::AppendFetchedBatches>(effect) || Is<raft::TruncateTo>(effect);
@@ -39,7 +45,9 @@ void ReplicaHarness::Run(const raft::Event* event) {
   }
   for (const raft::Effect& effect : effects) {
     effects_.push_back(effect);
-    if (Is<raft::PersistElection>(effect)) election_write_ = number;
+    if (Is<raft::PersistElection>(effect) || Is<raft::InstallSnapshot>(effect)) {
+election_write_ = number;
+}
     if (IsLogWrite(effect)) log_write_ = number;
     Carry(effect, event);
   }
@@ -50,7 +58,7 @@ void ReplicaHarness::Run(const raft::Event* event) {
     outbound.effect = effect;
     outbound.incarnation = send != nullptr ? send->incarnation : replica_->incarnation();
     outbound.waits_for = election_write_;
-    if (send != nullptr && send->gate == raft::Gate::kLog) {
+    if (WaitsForLog(effect)) {
       outbound.waits_for = std::max(election_write_, log_write_);
     }
     outbound.at = now_;
@@ -79,6 +87,8 @@ void ReplicaHarness::Carry(const raft::Effect& effect, const raft::Event* event)
                  [&](const raft::AppendFetchedBatches& e) { AppendFetched(e, *event); },
                  [&](const raft::TruncateTo& e) { TruncateTo(e.end); },
                  [&](const raft::ArmTimer& e) { armed_ = e.deadline; },
+[&](const raft::InstallSnapshot&) { Install(std::get<raft::SnapshotLoaded>(*event)); },
+[](const raft::BeginRefill&) {},
                  [](const raft::Send&) {},
                  [](const raft::ReplyVote&) {},
                  [](const raft::ReplyBeginQuorumEpoch&) {},
@@ -129,9 +139,20 @@ void ReplicaHarness::TruncateTo(Offset end) {
   }
 }
 
+void ReplicaHarness::Install(const raft::SnapshotLoaded& snapshot) {
+disk_.start = snapshot.start;
+disk_.end = snapshot.start.offset;
+disk_.epoch_starts.clear();
+disk_.voters = VoterSetHistory(disk_.voters.initial());
+if (snapshot.voters.has_value()) {
+disk_.voters.Append(snapshot.voters->first, snapshot.voters->second);
+}
+}
+
 void ReplicaHarness::CheckDisk() const {
   EXPECT_EQ(disk_.election, replica_->election());
   EXPECT_EQ(disk_.end, replica_->log().end());
+EXPECT_EQ(disk_.start, replica_->log().StartPoint());
   EXPECT_TRUE(disk_.epoch_starts == replica_->log().epochs().starts());
   EXPECT_TRUE(disk_.voters.entries() == replica_->voters().entries());
 }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 #include <variant>
+#include <iterator>
 
 #include "service/base/check.h"
 #include "service/base/overloaded.h"
@@ -14,26 +15,38 @@ namespace {
 
 constexpr Duration kLatency = Ms(1);
 
+ShardConfig WithLanes(uint32_t lanes) {
+ShardConfig config;
+config.lane_count = lanes;
+return config;
+}
+
 }  // namespace
 
-struct ShardCluster::Node : public PeerTransport, public ShardObserver {
-  Node(ShardCluster* owner, int32_t node, uint32_t lanes)
-      : cluster(*owner), id(node), disk(&owner->clock_) {
+struct ShardCluster::Node : public PeerTransport, public ShardObserver, public Clock {
+  Node(ShardCluster* owner, int32_t node, const ShardConfig& common) : cluster(*owner), id(node), disk(&owner->clock_), config(common) {
     config.cluster_id = kCluster;
     config.self = Key(node);
-    config.lane_count = lanes;
     config.seed = static_cast<uint64_t>(node);
     storage::FormatPlan plan;
     plan.identity.cluster_id = kCluster;
     plan.identity.node = config.self.id;
     plan.identity.directory = config.self.directory;
-    plan.identity.lanes = lanes;
+    plan.identity.lanes = config.lane_count;
     CHECK(!disk.Format(plan).has_value());
-    storage::RecoveredStore store;
+    Start();
+}
+
+void Start() {
+store = {};
+due = true;
+seen.alarms.clear();
+pulse.emplace();
     CHECK(!disk.Recover({kCluster, config.self.id}, &store).has_value());
     config.incarnation = store.node.incarnation;
+config.format_level = store.format_level;
     shard = std::make_unique<Shard>(
-        config, ShardSeams{cluster.clock_, disk, disk, *this, *this, *store.starts, pulse},
+        config, ShardSeams{*this, disk, disk, *this, *this, *store.starts, *pulse, disk.images()},
         [this] { due = true; });
     shard->Open(store.replicas);
   }
@@ -41,6 +54,29 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver {
   void Send(LaneRequest request, Duration timeout, PeerDone done) override {
     cluster.Send(id, std::move(request), timeout, std::move(done));
   }
+
+MonoTime Now() const override { return cluster.now(); }
+int64_t WallTimeMs() const override {
+return cluster.clock_.WallTimeMs() + (Now() - At(0) + clock_error) / Ms(1);
+}
+
+void OnStart(PartitionId, StartChange change, const LogStart&) override {
+if (change == StartChange::kTrimmed) ++seen.trims;
+if (change == StartChange::kInstalled) ++seen.installations;
+if (change == StartChange::kRefillBegun) ++seen.refills;
+}
+void OnQuarantine(PartitionId, const std::string&) override { ++seen.quarantines; }
+void OnDownloaded(size_t bytes) override { seen.downloaded += bytes; }
+void OnScrubbed(size_t bytes, Duration behind) override {
+seen.scrubbed += bytes;
+seen.scrub_behind = behind;
+}
+void OnAlarm(PartitionId, Alarm alarm, const std::string& text) override {
+seen.alarms[alarm] = text;
+if (text.empty()) seen.alarms.erase(alarm);
+}
+
+bool IsBusy() const { return due || (!disk.stuck() && (disk.HasPending() || disk.HasPendingReads())); }
 
   void RunDue(MonoTime now) {
     if (disk.HasPending()) {
@@ -57,30 +93,51 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver {
   ShardCluster& cluster;
   const int32_t id;
   storage::MemoryDisk disk;
-  PeerPulse pulse;
+  storage::RecoveredStore store;
+std::optional<PeerPulse> pulse;
+Duration clock_error = {};
+Seen seen;
   ShardConfig config;
   std::unique_ptr<Shard> shard;
   bool due = true;
   MonoTime next = kNever;
 };
 
-ShardCluster::ShardCluster(uint32_t lanes) {
-  for (int32_t id = 1; id <= kNodes; ++id) {
-    nodes_[static_cast<size_t>(id - 1)] = std::make_unique<Node>(this, id, lanes);
-  }
+ShardCluster::ShardCluster(uint32_t lanes) : ShardCluster(kNodes, WithLanes(lanes)) {}
+
+ShardCluster::ShardCluster(int32_t nodes, const ShardConfig& config) {
+for (int32_t id = 1; id <= nodes; ++id) {
+nodes_.push_back(std::make_unique<Node>(this, id, config));
+}
 }
 
 ShardCluster::~ShardCluster() = default;
 
 ShardCluster::Node* ShardCluster::Find(int32_t node) const {
-  return nodes_.at(static_cast<size_t>(node - 1)).get();
+  return Machine(node).shard == nullptr ? nullptr : &Machine(node);
 }
+
+ShardCluster::Node& ShardCluster::Machine(int32_t node) const { return *nodes_.at(static_cast<size_t>(node - 1)); }
+
+Shard& ShardCluster::shard(int32_t node) const {
+CHECK(Runs(node));
+return *Machine(node).shard;
+}
+
+storage::MemoryDisk& ShardCluster::disk(int32_t node) const { return Machine(node).disk; }
+
+const ShardCluster::Seen& ShardCluster::seen(int32_t node) const { return Machine(node).seen; }
+
+const storage::RecoveredStore& ShardCluster::recovered(int32_t node) const { return Machine(node).store; }
+
+void ShardCluster::SetClockError(int32_t node, Duration error) { Machine(node).clock_error = error; }
 
 void ShardCluster::Send(int32_t from, LaneRequest request, Duration timeout, PeerDone done) {
   std::visit(Overloaded{
                  [&](const VoteBatch&) { ++traffic_.votes; },
                  [&](const BeginBatch&) { ++traffic_.begins; },
                  [&](const EndBatch&) { ++traffic_.ends; },
+[&](const SnapshotBatch&) { ++traffic_.snapshots; },
                  [&](const FetchBatch& fetch) {
                    ++traffic_.fetches;
                    traffic_.fetch_entries += fetch.entries.size();
@@ -99,9 +156,10 @@ void ShardCluster::Arrive(uint64_t call, LaneRequest request) {
   const int32_t to = request.envelope.to.key.id.value();
   if (refusing_.count(to) > 0) return EndSoon(call, raft::PeerFailure::kRefused);
   if (Find(to) == nullptr) return;
-  CHECK(Find(to)->shard->Post(std::move(request), [this, call](LaneResponse response) {
-    EndSoon(call, std::move(response));
-  }));
+  PeerReply reply = [this, call, request](LaneResponse response) {
+if (tap_ == nullptr || tap_(request, &response)) EndSoon(call, std::move(response));
+};
+CHECK(shard(to).Post(std::move(request), std::move(reply)));
 }
 
 void ShardCluster::EndSoon(uint64_t call, PeerResult result) {
@@ -123,22 +181,31 @@ void ShardCluster::RunDue() {
     message.mapped()();
   }
   for (const auto& node : nodes_) {
-    if (node != nullptr) node->RunDue(clock_.Now());
+    if (Runs(node->id)) node->RunDue(clock_.Now());
   }
+}
+
+MonoTime ShardCluster::NextEvent() const {
+MonoTime next = net_.empty() ? kNever : net_.begin()->first;
+for (const auto& node : nodes_) {
+if (Runs(node->id)) next = std::min(next, node->IsBusy() ? now() : node->next);
+}
+return next;
 }
 
 void ShardCluster::Advance(Duration by) {
   const MonoTime end = clock_.Now() + by;
   RunDue();
   while (clock_.Now() < end) {
-    clock_.Advance(Ms(1));
+    clock_.Advance(Ms(std::max<int64_t>((std::min(end, NextEvent()) - now()) / Ms(1), 1)));
     RunDue();
   }
 }
 
 void ShardCluster::Birth(PartitionId partition, size_t first) {
   for (const auto& node : nodes_) {
-    BirthCall call;
+    if (node->id > kNodes) break;
+BirthCall call;
     call.partition = partition;
     call.initial_voters = VotersOf(kNodes);
     call.position = (static_cast<size_t>(node->id - 1) + kNodes - first) % kNodes;
@@ -147,12 +214,24 @@ void ShardCluster::Birth(PartitionId partition, size_t first) {
   }
 }
 
-void ShardCluster::Stop(int32_t node) { nodes_.at(static_cast<size_t>(node - 1)).reset(); }
+void ShardCluster::Stop(int32_t node) {
+disk(node).Crash({});
+Machine(node).shard.reset();
+for (auto call = calls_.begin(); call != calls_.end();) {
+call = call->second.from == node ? calls_.erase(call) : std::next(call);
+}
+}
+
+void ShardCluster::Restart(int32_t node) {
+if (Runs(node)) Kill(node);
+refusing_.erase(node);
+Machine(node).Start();
+}
 
 void ShardCluster::Kill(int32_t node) {
   Stop(node);
   refusing_.insert(node);
-  for (int32_t from = 1; from <= kNodes; ++from) Reset(from, node);
+  for (int32_t from = 1; from <= size(); ++from) Reset(from, node);
 }
 
 void ShardCluster::Reset(int32_t from, int32_t to) {
@@ -163,7 +242,7 @@ void ShardCluster::Reset(int32_t from, int32_t to) {
 
 int32_t ShardCluster::LeaderOf(PartitionId partition) const {
   for (const auto& node : nodes_) {
-    if (node == nullptr) continue;
+    if (!Runs(node->id)) continue;
     const raft::Replica* replica = node->shard->Find(partition);
     if (replica != nullptr && replica->is_ready_leader()) return node->id;
   }
