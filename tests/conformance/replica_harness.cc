@@ -49,10 +49,10 @@ std::optional<OffsetAndEpoch> FetchResult::Divergence() const {
 }
 
 std::optional<OffsetAndEpoch> FetchResult::Snapshot() const {
-if (!reply.has_value()) return std::nullopt;
-const auto* snapshot = std::get_if<raft::FetchedSnapshot>(&reply->payload);
-if (snapshot == nullptr) return std::nullopt;
-return snapshot->start;
+  if (!reply.has_value()) return std::nullopt;
+  const auto* snapshot = std::get_if<raft::FetchedSnapshot>(&reply->payload);
+  if (snapshot == nullptr) return std::nullopt;
+  return snapshot->start;
 }
 
 ReplicaHarness::ReplicaHarness(uint64_t seed, ReplicaKey self) : self_(self), prng_(seed) {
@@ -86,33 +86,33 @@ void ReplicaHarness::RecoverHighWatermarkBound(int64_t offset) {
 }
 
 void ReplicaHarness::RecoverStart(OffsetAndEpoch start) {
-disk_.start = start;
-disk_.end = start.offset;
-disk_.voters.Append(Offset(0), *disk_.voters.initial());
+  disk_.start = start;
+  disk_.end = start.offset;
+  disk_.voters.Append(Offset(0), *disk_.voters.initial());
 }
 
 void ReplicaHarness::MoveStart(int64_t start) {
-disk_.start.offset = Offset(start);
-auto& epochs = disk_.epoch_starts;
-while (!epochs.empty() && epochs.front().second < Offset(start)) {
-disk_.start.epoch = epochs.front().first;
-epochs.erase(epochs.begin());
-}
-disk_.voters.TrimPrefix(Offset(start));
-Step(raft::StartMoved{Offset(start)});
-if (!hold_writes_) synced_ = disk_;
+  disk_.start.offset = Offset(start);
+  auto& epochs = disk_.epoch_starts;
+  while (!epochs.empty() && epochs.front().second < Offset(start)) {
+    disk_.start.epoch = epochs.front().first;
+    epochs.erase(epochs.begin());
+  }
+  disk_.voters.TrimPrefix(Offset(start));
+  Step(raft::StartMoved{Offset(start)});
+  if (!hold_writes_) synced_ = disk_;
 }
 
 void ReplicaHarness::Refill() {
-const std::vector<raft::BeginRefill> allowed = Effects<raft::BeginRefill>();
-CHECK_EQ(allowed.size(), 1u);
-raft::DiscoveryPeers peers;
-for (const Voter& voter : disk_.voters.Latest()) peers.peers.push_back(voter.key);
-synced_ = Disk{};
-synced_.election = allowed[0].election;
-high_watermark_bound_ = Offset(0);
-Restart();
-Step(peers);
+  const std::vector<raft::BeginRefill> allowed = Effects<raft::BeginRefill>();
+  CHECK_EQ(allowed.size(), 1u);
+  raft::DiscoveryPeers peers;
+  for (const Voter& voter : disk_.voters.Latest()) peers.peers.push_back(voter.key);
+  synced_ = Disk{};
+  synced_.election = allowed[0].election;
+  high_watermark_bound_ = Offset(0);
+  Restart();
+  Step(peers);
 }
 
 void ReplicaHarness::Start() {
@@ -142,9 +142,9 @@ void ReplicaHarness::StartNewLife() {
   recovered.leader_epochs = disk_.epoch_starts;
   recovered.voters = disk_.voters;
   recovered.high_watermark_bound = std::clamp(high_watermark_bound_, disk_.start.offset, disk_.end);
-recovered.log_start = disk_.start.offset;
-recovered.start_epoch = disk_.start.epoch;
-if (disk_.damaged) recovered.damage = "the last batch is damaged";
+  recovered.log_start = disk_.start.offset;
+  recovered.start_epoch = disk_.start.epoch;
+  if (disk_.damaged) recovered.damage = "the last batch is damaged";
   if (life_ == 1) recovered.first_campaign_after = first_campaign_after_;
   replica_.emplace(self_, config_, std::move(recovered));
   Run(nullptr);
@@ -288,9 +288,8 @@ void ReplicaHarness::AnswerFetch(const raft::FetchResponse& response) {
   Step(raft::FetchResponded{sent.back().correlation, response});
 }
 
-void ReplicaHarness::AnswerFetch(
-    decltype(raft::FetchResponse::payload) payload,
-    std::optional<int64_t> high_watermark) {
+void ReplicaHarness::AnswerFetch(decltype(raft::FetchResponse::payload) payload,
+                                 std::optional<int64_t> high_watermark) {
   raft::FetchResponse response;
   response.header = HeaderNow();
   if (high_watermark.has_value()) response.high_watermark = Offset(*high_watermark);

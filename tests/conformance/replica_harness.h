@@ -73,7 +73,7 @@ struct FetchResult {
 
   bool HasRecords() const;
   std::optional<OffsetAndEpoch> Divergence() const;
-std::optional<OffsetAndEpoch> Snapshot() const;
+  std::optional<OffsetAndEpoch> Snapshot() const;
 };
 
 enum class AppendOutcome { kPending, kCommitted, kRefused, kUnknown };
@@ -91,11 +91,11 @@ class ReplicaHarness {
   // {{epoch, number of records}, ...}, from offset 0.
   void RecoverLog(std::initializer_list<std::pair<int64_t, int64_t>> epochs);
   void RecoverHighWatermarkBound(int64_t offset);
-// The log begins at `start` instead of 0. Call this after Voters and before RecoverLog.
-void RecoverStart(OffsetAndEpoch start);
-// Call this after Recover.
-void RecoverPromise(OffsetAndEpoch end) { disk_.election.promised_end = end; }
-void RecoverDamage() { disk_.damaged = true; }
+  // The log begins at `start` instead of 0. Call this after Voters and before RecoverLog.
+  void RecoverStart(OffsetAndEpoch start);
+  // Call this after Recover.
+  void RecoverPromise(OffsetAndEpoch end) { disk_.election.promised_end = end; }
+  void RecoverDamage() { disk_.damaged = true; }
   // Only for a new partition: how long the replica waits before it first campaigns.
   void CampaignFirstAfter(Duration wait) { first_campaign_after_ = wait; }
   raft::Config& config() { return config_; }
@@ -106,10 +106,10 @@ void RecoverDamage() { disk_.damaged = true; }
 
   // Handles any event.
   void Step(const raft::Event& event);
-// Trims the log on the disk, and tells the replica.
-void MoveStart(int64_t start);
-// Replaces the replica by a blank one, as the shard does after BeginRefill.
-void Refill();
+  // Trims the log on the disk, and tells the replica.
+  void MoveStart(int64_t start);
+  // Replaces the replica by a blank one, as the shard does after BeginRefill.
+  void Refill();
 
   // Requests of peers. Each returns the answer, even if the answer still waits at its gate.
   raft::VoteResponse RequestVote(int32_t from, Epoch epoch, OffsetAndEpoch log_end,
@@ -148,8 +148,7 @@ void Refill();
   // Answers the last Fetch that has left.
   void AnswerFetch(const raft::FetchResponse& response);
   // A successful answer of the current leader and epoch, with this content.
-  void AnswerFetch(decltype(raft::FetchResponse::payload)
-                       payload = raft::FetchedNothing{},
+  void AnswerFetch(decltype(raft::FetchResponse::payload) payload = raft::FetchedNothing{},
                    std::optional<int64_t> high_watermark = std::nullopt);
   template <typename Message>
   void FailRequest(int32_t to) {
@@ -253,8 +252,8 @@ void Refill();
     std::vector<std::pair<Epoch, Offset>> epoch_starts;
     Offset end;
     VoterSetHistory voters;
-OffsetAndEpoch start;
-bool damaged = false;
+    OffsetAndEpoch start;
+    bool damaged = false;
   };
 
   template <typename Message>
@@ -285,7 +284,7 @@ bool damaged = false;
   void StartEpoch(Epoch epoch, Offset offset);
   void AppendFetched(const raft::AppendFetchedBatches& effect, const raft::Event& event);
   void TruncateTo(Offset end);
-void Install(const raft::SnapshotLoaded& snapshot);
+  void Install(const raft::SnapshotLoaded& snapshot);
   // Checks that the log in the replica's memory is equal to the one on the disk.
   void CheckDisk() const;
   void Release();

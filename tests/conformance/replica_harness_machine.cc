@@ -22,9 +22,9 @@ bool IsReply(const raft::Effect& effect) {
 }
 
 bool WaitsForLog(const raft::Effect& effect) {
-if (const auto* send = std::get_if<raft::Send>(&effect)) return send->gate == raft::Gate::kLog;
-const auto* reply = std::get_if<raft::ReplyFetch>(&effect);
-return reply != nullptr && reply->leader_end.has_value();
+  if (const auto* send = std::get_if<raft::Send>(&effect)) return send->gate == raft::Gate::kLog;
+  const auto* reply = std::get_if<raft::ReplyFetch>(&effect);
+  return reply != nullptr && reply->leader_end.has_value();
 }
 
 bool IsLogWrite(const raft::Effect& effect) {
@@ -46,8 +46,8 @@ void ReplicaHarness::Run(const raft::Event* event) {
   for (const raft::Effect& effect : effects) {
     effects_.push_back(effect);
     if (Is<raft::PersistElection>(effect) || Is<raft::InstallSnapshot>(effect)) {
-election_write_ = number;
-}
+      election_write_ = number;
+    }
     if (IsLogWrite(effect)) log_write_ = number;
     Carry(effect, event);
   }
@@ -71,40 +71,41 @@ election_write_ = number;
 }
 
 void ReplicaHarness::Carry(const raft::Effect& effect, const raft::Event* event) {
-  std::visit(Overloaded{
-                 [&](const raft::PersistElection& e) { WriteElection(e.election); },
-                 [&](const raft::AppendClientBatch& e) {
-                   EXPECT_EQ(e.base_offset, disk_.end);
-                   if (e.starts_epoch) StartEpoch(e.epoch, e.base_offset);
-                   disk_.end = disk_.end + std::get<raft::AppendRequested>(*event).record_count;
-                 },
-                 [&](const raft::AppendControlBatch& e) {
-                   EXPECT_EQ(e.base_offset, disk_.end);
-                   if (e.starts_epoch) StartEpoch(e.epoch, e.base_offset);
-                   if (e.voters.has_value()) disk_.voters.Append(e.voters->first, e.voters->second);
-                   disk_.end = disk_.end + static_cast<int64_t>(e.records.size());
-                 },
-                 [&](const raft::AppendFetchedBatches& e) { AppendFetched(e, *event); },
-                 [&](const raft::TruncateTo& e) { TruncateTo(e.end); },
-                 [&](const raft::ArmTimer& e) { armed_ = e.deadline; },
-[&](const raft::InstallSnapshot&) { Install(std::get<raft::SnapshotLoaded>(*event)); },
-[](const raft::BeginRefill&) {},
-                 [](const raft::Send&) {},
-                 [](const raft::ReplyVote&) {},
-                 [](const raft::ReplyBeginQuorumEpoch&) {},
-                 [](const raft::ReplyEndQuorumEpoch&) {},
-                 [](const raft::ReplyFetch&) {},
-                 [](const raft::ParkFetch&) {},
-                 [](const raft::AppendCommitted&) {},
-                 [](const raft::AppendRefused&) {},
-                 [](const raft::AppendUnknown&) {},
-                 [](const raft::CommitAdvanced&) {},
-                 [](const raft::LeadershipChanged&) {},
-                 [](const raft::WithdrawFromSessions&) {},
-                 [](const raft::Quarantined&) {},
-                 [](const raft::Trace&) {},
-             },
-             effect);
+  std::visit(
+      Overloaded{
+          [&](const raft::PersistElection& e) { WriteElection(e.election); },
+          [&](const raft::AppendClientBatch& e) {
+            EXPECT_EQ(e.base_offset, disk_.end);
+            if (e.starts_epoch) StartEpoch(e.epoch, e.base_offset);
+            disk_.end = disk_.end + std::get<raft::AppendRequested>(*event).record_count;
+          },
+          [&](const raft::AppendControlBatch& e) {
+            EXPECT_EQ(e.base_offset, disk_.end);
+            if (e.starts_epoch) StartEpoch(e.epoch, e.base_offset);
+            if (e.voters.has_value()) disk_.voters.Append(e.voters->first, e.voters->second);
+            disk_.end = disk_.end + static_cast<int64_t>(e.records.size());
+          },
+          [&](const raft::AppendFetchedBatches& e) { AppendFetched(e, *event); },
+          [&](const raft::TruncateTo& e) { TruncateTo(e.end); },
+          [&](const raft::ArmTimer& e) { armed_ = e.deadline; },
+          [&](const raft::InstallSnapshot&) { Install(std::get<raft::SnapshotLoaded>(*event)); },
+          [](const raft::BeginRefill&) {},
+          [](const raft::Send&) {},
+          [](const raft::ReplyVote&) {},
+          [](const raft::ReplyBeginQuorumEpoch&) {},
+          [](const raft::ReplyEndQuorumEpoch&) {},
+          [](const raft::ReplyFetch&) {},
+          [](const raft::ParkFetch&) {},
+          [](const raft::AppendCommitted&) {},
+          [](const raft::AppendRefused&) {},
+          [](const raft::AppendUnknown&) {},
+          [](const raft::CommitAdvanced&) {},
+          [](const raft::LeadershipChanged&) {},
+          [](const raft::WithdrawFromSessions&) {},
+          [](const raft::Quarantined&) {},
+          [](const raft::Trace&) {},
+      },
+      effect);
 }
 
 void ReplicaHarness::WriteElection(const ElectionState& election) {
@@ -140,19 +141,19 @@ void ReplicaHarness::TruncateTo(Offset end) {
 }
 
 void ReplicaHarness::Install(const raft::SnapshotLoaded& snapshot) {
-disk_.start = snapshot.start;
-disk_.end = snapshot.start.offset;
-disk_.epoch_starts.clear();
-disk_.voters = VoterSetHistory(disk_.voters.initial());
-if (snapshot.voters.has_value()) {
-disk_.voters.Append(snapshot.voters->first, snapshot.voters->second);
-}
+  disk_.start = snapshot.start;
+  disk_.end = snapshot.start.offset;
+  disk_.epoch_starts.clear();
+  disk_.voters = VoterSetHistory(disk_.voters.initial());
+  if (snapshot.voters.has_value()) {
+    disk_.voters.Append(snapshot.voters->first, snapshot.voters->second);
+  }
 }
 
 void ReplicaHarness::CheckDisk() const {
   EXPECT_EQ(disk_.election, replica_->election());
   EXPECT_EQ(disk_.end, replica_->log().end());
-EXPECT_EQ(disk_.start, replica_->log().StartPoint());
+  EXPECT_EQ(disk_.start, replica_->log().StartPoint());
   EXPECT_TRUE(disk_.epoch_starts == replica_->log().epochs().starts());
   EXPECT_TRUE(disk_.voters.entries() == replica_->voters().entries());
 }

@@ -87,14 +87,16 @@ std::string Text(const raft::FetchResponse& response) {
                                [](const raft::FetchedDivergence& diverging) {
                                  return " diverging " + Text(diverging.point);
                                },
-[](const raft::FetchedSnapshot& snapshot) { return " snapshot " + Text(snapshot.start); },
+                               [](const raft::FetchedSnapshot& snapshot) {
+                                 return " snapshot " + Text(snapshot.start);
+                               },
                            },
                            response.payload);
 }
 
 std::string Text(const ControlRecord& record) {
   return std::visit(Overloaded{
-[](const LogPoint&) { return std::string("LogPoint"); },
+                        [](const LogPoint&) { return std::string("LogPoint"); },
                         [](const LeaderChange& change) {
                           return "LeaderChange leader=" + Text(std::optional(change.leader)) +
                                  " voters=" + Text(change.voters) +
@@ -242,8 +244,8 @@ std::string Describe(const raft::Effect& effect) {
                  [&](const raft::LeadershipChanged& e) { out << Text(e); },
                  [&](const raft::WithdrawFromSessions& e) { out << "withdraw " << Text(e.header); },
                  [&](const raft::Quarantined& e) { out << "quarantined: " << e.reason; },
-[&](const raft::InstallSnapshot&) { out << "install snapshot"; },
-[&](const raft::BeginRefill&) { out << "begin refill"; },
+                 [&](const raft::InstallSnapshot&) { out << "install snapshot"; },
+                 [&](const raft::BeginRefill&) { out << "begin refill"; },
                  [&](const raft::Trace& e) { out << Text(e.event); },
              },
              effect);

@@ -32,8 +32,8 @@
 #include "service/shard/steps.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"
-#include "tests/service/shard/shard_fixtures.h"
 #include "storage/memory/memory_disk.h"
+#include "tests/service/shard/shard_fixtures.h"
 
 namespace quorum::shard {
 
@@ -72,8 +72,8 @@ class PartWorld : public storage::LogWriter,
   std::vector<std::function<void(storage::ReadResult)>> reads;
 
   ManualClock clock;
-// Only its image store is used.
-storage::MemoryDisk disk{&clock};
+  // Only its image store is used.
+  storage::MemoryDisk disk{&clock};
   KnownStarts starts;
   PeerPulse pulse;
   Mailbox<MailboxItem> mailbox;

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
 #include <variant>
-#include <iterator>
 
 #include "service/base/check.h"
 #include "service/base/overloaded.h"
@@ -16,15 +16,16 @@ namespace {
 constexpr Duration kLatency = Ms(1);
 
 ShardConfig WithLanes(uint32_t lanes) {
-ShardConfig config;
-config.lane_count = lanes;
-return config;
+  ShardConfig config;
+  config.lane_count = lanes;
+  return config;
 }
 
 }  // namespace
 
 struct ShardCluster::Node : public PeerTransport, public ShardObserver, public Clock {
-  Node(ShardCluster* owner, int32_t node, const ShardConfig& common) : cluster(*owner), id(node), disk(&owner->clock_), config(common) {
+  Node(ShardCluster* owner, int32_t node, const ShardConfig& common)
+      : cluster(*owner), id(node), disk(&owner->clock_), config(common) {
     config.cluster_id = kCluster;
     config.self = Key(node);
     config.seed = static_cast<uint64_t>(node);
@@ -35,16 +36,16 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
     plan.identity.lanes = config.lane_count;
     CHECK(!disk.Format(plan).has_value());
     Start();
-}
+  }
 
-void Start() {
-store = {};
-due = true;
-seen.alarms.clear();
-pulse.emplace();
+  void Start() {
+    store = {};
+    due = true;
+    seen.alarms.clear();
+    pulse.emplace();
     CHECK(!disk.Recover({kCluster, config.self.id}, &store).has_value());
     config.incarnation = store.node.incarnation;
-config.format_level = store.format_level;
+    config.format_level = store.format_level;
     shard = std::make_unique<Shard>(
         config, ShardSeams{*this, disk, disk, *this, *this, *store.starts, *pulse, disk.images()},
         [this] { due = true; });
@@ -55,35 +56,36 @@ config.format_level = store.format_level;
     cluster.Send(id, std::move(request), timeout, std::move(done));
   }
 
-MonoTime Now() const override { return cluster.now(); }
-int64_t WallTimeMs() const override {
-return cluster.clock_.WallTimeMs() + (Now() - At(0) + clock_error) / Ms(1);
-}
+  MonoTime Now() const override { return cluster.now(); }
+  int64_t WallTimeMs() const override {
+    return cluster.clock_.WallTimeMs() + (Now() - At(0) + clock_error) / Ms(1);
+  }
 
-void OnStart(PartitionId, StartChange change, const LogStart&) override {
-if (change == StartChange::kTrimmed) ++seen.trims;
-if (change == StartChange::kInstalled) ++seen.installations;
-if (change == StartChange::kRefillBegun) ++seen.refills;
-}
-void OnQuarantine(PartitionId, const std::string&) override { ++seen.quarantines; }
-void OnDownloaded(size_t bytes) override { seen.downloaded += bytes; }
-void OnScrubbed(size_t bytes, Duration behind) override {
-seen.scrubbed += bytes;
-seen.scrub_behind = behind;
-}
-void OnAlarm(PartitionId, Alarm alarm, const std::string& text) override {
-seen.alarms[alarm] = text;
-if (text.empty()) seen.alarms.erase(alarm);
-}
+  void OnStart(PartitionId, StartChange change, const LogStart&) override {
+    if (change == StartChange::kTrimmed) ++seen.trims;
+    if (change == StartChange::kInstalled) ++seen.installations;
+    if (change == StartChange::kRefillBegun) ++seen.refills;
+  }
+  void OnQuarantine(PartitionId, const std::string&) override { ++seen.quarantines; }
+  void OnDownloaded(size_t bytes) override { seen.downloaded += bytes; }
+  void OnScrubbed(size_t bytes, Duration behind) override {
+    seen.scrubbed += bytes;
+    seen.scrub_behind = behind;
+  }
+  void OnAlarm(PartitionId, Alarm alarm, const std::string& text) override {
+    seen.alarms[alarm] = text;
+    if (text.empty()) seen.alarms.erase(alarm);
+  }
 
-bool IsBusy() const { return due || (!disk.stuck() && (disk.HasPending() || disk.HasPendingReads())); }
+  bool MayRead() const { return !holds_reads && disk.HasPendingReads(); }
+bool IsBusy() const { return due || disk.HasPending() || MayRead(); }
 
   void RunDue(MonoTime now) {
     if (disk.HasPending()) {
       ++cluster.traffic_.syncs;
       disk.CompleteWrites(disk.PendingWriteSets());
     }
-    if (disk.HasPendingReads()) disk.CompleteReads(SIZE_MAX);
+    if (MayRead()) disk.CompleteReads(SIZE_MAX);
     while (due || next <= now) {
       due = false;
       next = shard->RunOnce();
@@ -94,9 +96,10 @@ bool IsBusy() const { return due || (!disk.stuck() && (disk.HasPending() || disk
   const int32_t id;
   storage::MemoryDisk disk;
   storage::RecoveredStore store;
-std::optional<PeerPulse> pulse;
-Duration clock_error = {};
-Seen seen;
+  std::optional<PeerPulse> pulse;
+  Duration clock_error = {};
+  Seen seen;
+bool holds_reads = false;
   ShardConfig config;
   std::unique_ptr<Shard> shard;
   bool due = true;
@@ -106,9 +109,9 @@ Seen seen;
 ShardCluster::ShardCluster(uint32_t lanes) : ShardCluster(kNodes, WithLanes(lanes)) {}
 
 ShardCluster::ShardCluster(int32_t nodes, const ShardConfig& config) {
-for (int32_t id = 1; id <= nodes; ++id) {
-nodes_.push_back(std::make_unique<Node>(this, id, config));
-}
+  for (int32_t id = 1; id <= nodes; ++id) {
+    nodes_.push_back(std::make_unique<Node>(this, id, config));
+  }
 }
 
 ShardCluster::~ShardCluster() = default;
@@ -117,27 +120,35 @@ ShardCluster::Node* ShardCluster::Find(int32_t node) const {
   return Machine(node).shard == nullptr ? nullptr : &Machine(node);
 }
 
-ShardCluster::Node& ShardCluster::Machine(int32_t node) const { return *nodes_.at(static_cast<size_t>(node - 1)); }
+ShardCluster::Node& ShardCluster::Machine(int32_t node) const {
+  return *nodes_.at(static_cast<size_t>(node - 1));
+}
 
 Shard& ShardCluster::shard(int32_t node) const {
-CHECK(Runs(node));
-return *Machine(node).shard;
+  CHECK(Runs(node));
+  return *Machine(node).shard;
 }
 
 storage::MemoryDisk& ShardCluster::disk(int32_t node) const { return Machine(node).disk; }
 
 const ShardCluster::Seen& ShardCluster::seen(int32_t node) const { return Machine(node).seen; }
 
-const storage::RecoveredStore& ShardCluster::recovered(int32_t node) const { return Machine(node).store; }
+const storage::RecoveredStore& ShardCluster::recovered(int32_t node) const {
+  return Machine(node).store;
+}
 
-void ShardCluster::SetClockError(int32_t node, Duration error) { Machine(node).clock_error = error; }
+void ShardCluster::SetClockError(int32_t node, Duration error) {
+  Machine(node).clock_error = error;
+}
+
+void ShardCluster::HoldReads(int32_t node, bool hold) { Machine(node).holds_reads = hold; }
 
 void ShardCluster::Send(int32_t from, LaneRequest request, Duration timeout, PeerDone done) {
   std::visit(Overloaded{
                  [&](const VoteBatch&) { ++traffic_.votes; },
                  [&](const BeginBatch&) { ++traffic_.begins; },
                  [&](const EndBatch&) { ++traffic_.ends; },
-[&](const SnapshotBatch&) { ++traffic_.snapshots; },
+                 [&](const SnapshotBatch&) { ++traffic_.snapshots; },
                  [&](const FetchBatch& fetch) {
                    ++traffic_.fetches;
                    traffic_.fetch_entries += fetch.entries.size();
@@ -157,9 +168,9 @@ void ShardCluster::Arrive(uint64_t call, LaneRequest request) {
   if (refusing_.count(to) > 0) return EndSoon(call, raft::PeerFailure::kRefused);
   if (Find(to) == nullptr) return;
   PeerReply reply = [this, call, request](LaneResponse response) {
-if (tap_ == nullptr || tap_(request, &response)) EndSoon(call, std::move(response));
-};
-CHECK(shard(to).Post(std::move(request), std::move(reply)));
+    if (tap_ == nullptr || tap_(request, &response)) EndSoon(call, std::move(response));
+  };
+  CHECK(shard(to).Post(std::move(request), std::move(reply)));
 }
 
 void ShardCluster::EndSoon(uint64_t call, PeerResult result) {
@@ -186,11 +197,11 @@ void ShardCluster::RunDue() {
 }
 
 MonoTime ShardCluster::NextEvent() const {
-MonoTime next = net_.empty() ? kNever : net_.begin()->first;
-for (const auto& node : nodes_) {
-if (Runs(node->id)) next = std::min(next, node->IsBusy() ? now() : node->next);
-}
-return next;
+  MonoTime next = net_.empty() ? kNever : net_.begin()->first;
+  for (const auto& node : nodes_) {
+    if (Runs(node->id)) next = std::min(next, node->IsBusy() ? now() : node->next);
+  }
+  return next;
 }
 
 void ShardCluster::Advance(Duration by) {
@@ -205,7 +216,7 @@ void ShardCluster::Advance(Duration by) {
 void ShardCluster::Birth(PartitionId partition, size_t first) {
   for (const auto& node : nodes_) {
     if (node->id > kNodes) break;
-BirthCall call;
+    BirthCall call;
     call.partition = partition;
     call.initial_voters = VotersOf(kNodes);
     call.position = (static_cast<size_t>(node->id - 1) + kNodes - first) % kNodes;
@@ -215,17 +226,17 @@ BirthCall call;
 }
 
 void ShardCluster::Stop(int32_t node) {
-disk(node).Crash({});
-Machine(node).shard.reset();
-for (auto call = calls_.begin(); call != calls_.end();) {
-call = call->second.from == node ? calls_.erase(call) : std::next(call);
-}
+  disk(node).Crash({});
+  Machine(node).shard.reset();
+  for (auto call = calls_.begin(); call != calls_.end();) {
+    call = call->second.from == node ? calls_.erase(call) : std::next(call);
+  }
 }
 
 void ShardCluster::Restart(int32_t node) {
-if (Runs(node)) Kill(node);
-refusing_.erase(node);
-Machine(node).Start();
+  if (Runs(node)) Kill(node);
+  refusing_.erase(node);
+  Machine(node).Start();
 }
 
 void ShardCluster::Kill(int32_t node) {

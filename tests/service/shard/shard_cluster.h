@@ -11,7 +11,6 @@
 
 #pragma once
 
-
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -28,9 +27,9 @@
 #include "service/shard/disk_room.h"
 #include "service/shard/peer_messages.h"
 #include "service/shard/shard.h"
-#include "tests/service/shard/shard_fixtures.h"
-#include "storage/memory/memory_disk.h"
 #include "service/shard/shard_config.h"
+#include "storage/memory/memory_disk.h"
+#include "tests/service/shard/shard_fixtures.h"
 
 namespace quorum::shard {
 
@@ -46,29 +45,30 @@ class ShardCluster {
     size_t fetches = 0;
     size_t fetch_entries = 0;
     size_t snapshots = 0;
-size_t syncs = 0;
+    size_t syncs = 0;
     size_t requests() const { return votes + begins + ends + fetches + snapshots; }
   };
 
   // The reports of a node's shard to its observer, over all starts of the process.
-struct Seen {
-int trims = 0;
-int installations = 0;
-int refills = 0;
-int quarantines = 0;
-size_t downloaded = 0;
-size_t scrubbed = 0;
-Duration scrub_behind = {};
-// The alarms that are raised now.
-std::map<Alarm, std::string> alarms;
-};
+  struct Seen {
+    int trims = 0;
+    int installations = 0;
+    int refills = 0;
+    int quarantines = 0;
+    size_t downloaded = 0;
+    size_t scrubbed = 0;
+    Duration scrub_behind = {};
+    // The alarms that are raised now.
+    std::map<Alarm, std::string> alarms;
+  };
 
-// Sees each answer before it travels, and may change it. The answer is lost if the result is false.
-using Tap = std::function<bool(const LaneRequest&, LaneResponse*)>;
+  // Sees each answer before it travels, and may change it. The answer is lost if the result is
+  // false.
+  using Tap = std::function<bool(const LaneRequest&, LaneResponse*)>;
 
-explicit ShardCluster(uint32_t lanes = 1);
-// Nodes above kNodes are not voters of the partitions that Birth creates.
-ShardCluster(int32_t nodes, const ShardConfig& config);
+  explicit ShardCluster(uint32_t lanes = 1);
+  // Nodes above kNodes are not voters of the partitions that Birth creates.
+  ShardCluster(int32_t nodes, const ShardConfig& config);
   ~ShardCluster();
 
   // Creates the partition on all nodes. Node 1 + `first` campaigns at once.
@@ -81,21 +81,24 @@ ShardCluster(int32_t nodes, const ShardConfig& config);
   // Ends the process of a node, but not its machine: connections to it break, and further ones are
   // refused.
   void Kill(int32_t node);
-// Starts the process of a node again with the synced content of its disk. A running one is killed first.
-void Restart(int32_t node);
-void SetTap(Tap tap) { tap_ = std::move(tap); }
-// Sets the error of a node's wall clock.
-void SetClockError(int32_t node, Duration error);
+  // Starts the process of a node again with the synced content of its disk. A running one is killed
+  // first.
+  void Restart(int32_t node);
+  void SetTap(Tap tap) { tap_ = std::move(tap); }
+  // Sets the error of a node's wall clock.
+  void SetClockError(int32_t node, Duration error);
+// While `hold` is set, the disk of the node syncs writes, but does no reads and no work on images.
+void HoldReads(int32_t node, bool hold);
 
-int32_t size() const { return static_cast<int32_t>(nodes_.size()); }
-MonoTime now() const { return clock_.Now(); }
-bool Runs(int32_t node) const { return Find(node) != nullptr; }
-// The node must run.
-Shard& shard(int32_t node) const;
-storage::MemoryDisk& disk(int32_t node) const;
-const Seen& seen(int32_t node) const;
-// The content of the disk at the last start.
-const storage::RecoveredStore& recovered(int32_t node) const;
+  int32_t size() const { return static_cast<int32_t>(nodes_.size()); }
+  MonoTime now() const { return clock_.Now(); }
+  bool Runs(int32_t node) const { return Find(node) != nullptr; }
+  // The node must run.
+  Shard& shard(int32_t node) const;
+  storage::MemoryDisk& disk(int32_t node) const;
+  const Seen& seen(int32_t node) const;
+  // The content of the disk at the last start.
+  const storage::RecoveredStore& recovered(int32_t node) const;
 
   // Breaks the connections from one node to another. The next request makes new ones.
   void Reset(int32_t from, int32_t to);
@@ -131,14 +134,14 @@ const storage::RecoveredStore& recovered(int32_t node) const;
   void End(uint64_t call, const PeerResult& result);
   void RunDue();
   // The next time at which something happens.
-MonoTime NextEvent() const;
-Node& Machine(int32_t node) const;
-// Null unless the process runs.
-Node* Find(int32_t node) const;
+  MonoTime NextEvent() const;
+  Node& Machine(int32_t node) const;
+  // Null unless the process runs.
+  Node* Find(int32_t node) const;
 
   ManualClock clock_;
   std::vector<std::unique_ptr<Node>> nodes_;
-Tap tap_;
+  Tap tap_;
   std::multimap<MonoTime, std::function<void()>> net_;
   std::map<uint64_t, Call> calls_;
   uint64_t last_call_ = 0;
