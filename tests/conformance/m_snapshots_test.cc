@@ -206,7 +206,8 @@ TEST_F(ConformanceSnapshots, C164_ASnapshotBelowTheWatermarkReplacesNothing) {
   replica_.AnswerFetch(FetchedSnapshot{kStart});
   FinishLoading();
   EXPECT_EQ(replica_.end_point(), End(1500, 3));
-EXPECT_STREQ(replica_.Effects<raft::Trace>().back().event.reason, "its snapshot does not reach above the high watermark");
+  EXPECT_STREQ(replica_.Effects<raft::Trace>().back().event.reason,
+               "its snapshot does not reach above the high watermark");
 }
 
 TEST_F(ConformanceSnapshots, C165_BUG105_ATrimKeepsEveryVoterSetThatCanReturn) {

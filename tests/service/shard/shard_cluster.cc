@@ -78,7 +78,7 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
   }
 
   bool MayRead() const { return !holds_reads && disk.HasPendingReads(); }
-bool IsBusy() const { return due || disk.HasPending() || MayRead(); }
+  bool IsBusy() const { return due || disk.HasPending() || MayRead(); }
 
   void RunDue(MonoTime now) {
     if (disk.HasPending()) {
@@ -99,7 +99,7 @@ bool IsBusy() const { return due || disk.HasPending() || MayRead(); }
   std::optional<PeerPulse> pulse;
   Duration clock_error = {};
   Seen seen;
-bool holds_reads = false;
+  bool holds_reads = false;
   ShardConfig config;
   std::unique_ptr<Shard> shard;
   bool due = true;

@@ -87,8 +87,9 @@ class ShardCluster {
   void SetTap(Tap tap) { tap_ = std::move(tap); }
   // Sets the error of a node's wall clock.
   void SetClockError(int32_t node, Duration error);
-// While `hold` is set, the disk of the node syncs writes, but does no reads and no work on images.
-void HoldReads(int32_t node, bool hold);
+  // While `hold` is set, the disk of the node syncs writes, but does no reads and no work on
+  // images.
+  void HoldReads(int32_t node, bool hold);
 
   int32_t size() const { return static_cast<int32_t>(nodes_.size()); }
   MonoTime now() const { return clock_.Now(); }
