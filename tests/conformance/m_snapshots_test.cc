@@ -157,7 +157,7 @@ TEST_F(ConformanceSnapshots, C117_C163_AFetchAtTheStartIsAnOrdinaryOne) {
 
 TEST_F(ConformanceSnapshots, C120_C126_AnImpossibleStartIsNotLoaded) {
   for (const OffsetAndEpoch start : {End(0, 0), End(1000, 0), End(0, 3), End(-1, 3), End(1000, 6),
-                                     End(kOffsetLimit.value(), 5)}) {
+                                     End(kOffsetLimit.value() - 1, 5)}) {
     ReplicaHarness replica;
     Follow(replica);
     replica.AnswerFetch(FetchedSnapshot{start});

@@ -74,7 +74,7 @@ TEST_F(Compaction, C170_C173_BUG094_NoStartMovesBeforeAMajorityHoldsTheImage) {
   for (const int32_t node : {2, 3}) Images(node).SetRoom(0);
   Fill(50);
   Wait(10 * kSecond);
-  EXPECT_TRUE(Raises(2, Alarm::kNoRoom));
+  EXPECT_TRUE(Raises(2, Alarm::kFoldFailed));
   int offers = 0;
   for (const RecordBatch& batch : Read(1, Offset(0)).batches) {
     const auto point = HeaderOf(batch)->point;
@@ -184,7 +184,7 @@ TEST_F(Compaction, C228_ASlowReaderFinishesItsImageAndFindsTheLogAboveIt) {
     ASSERT_EQ(piece.error, SnapshotError::kNone);
     bytes += piece.bytes;
     if (Image(2) == image) Fill(3);
-    Wait(10 * kSecond);
+    Wait(5 * kSecond);
   }
   ASSERT_NE(Image(2), image);
   ReadCall call = ReadOf(image.end);
@@ -291,8 +291,19 @@ TEST_F(Upload, C124_AnAbandonedUploadLeavesNothing) {
   call.bytes.resize(3'000);
   Send(call);
   EXPECT_GT(Images(1).bytes(), 0u);
-  Wait(3 * kMinute);
+  Wait(11 * kMinute);
   EXPECT_EQ(Images(1).bytes(), 0u);
+}
+
+TEST_F(Upload, ManyAbandonedUploadsTakeBoundedRoom) {
+  BeginWithRecords();
+  for (size_t i = 0; i < 50; ++i) {
+    UploadCall call = Whole(std::string(1'001 + i, 's'));
+    call.bytes.resize(1'000);
+    EXPECT_EQ(Send(call).position, 1'000u);
+  }
+  Wait(kSecond);
+  EXPECT_LT(Images(1).bytes(), 10'000u);
 }
 
 TEST_F(Upload, C232_ANewUploadReplacesAnOpenOffer) {

@@ -101,7 +101,7 @@ TEST_F(Download, C178_C228_ASlowDownloadKeepsItsRateAndItsLeader) {
   ASSERT_TRUE(Until([&] { return Replica(3).loading().has_value(); }));
   cluster_->Stop(2);
   Wait(8 * kMinute);
-  EXPECT_LE(Seen(3).downloaded, 8 * 60 * 4 + 400u);
+  EXPECT_LE(Seen(3).downloaded, 8 * 60 * 4 + 4u);
   ExpectInStep(3, 10 * kMinute);
   EXPECT_EQ(Replica(1).election().epoch, Epoch(1));
 }
@@ -425,11 +425,11 @@ TEST_F(Repair, AReplicaThatMayHaveForgottenAVoteIsNeverRefilled) {
 TEST_F(Repair, AScrubThatIsTooSlowKeepsItsRateAndSaysSo) {
   config_.snapshots.scrub_period = 10 * kSecond;
   config_.snapshots.scrub_rate = 100;
-  config_.snapshots.piece_bytes_max = 200;
   Begin(Kind::kDelete);
   Fill(100);
-  ASSERT_TRUE(Until([&] { return Seen(2).scrub_behind > 10 * kSecond; }));
-  EXPECT_LT(Seen(2).scrubbed, 7'000u);
+  Wait(kMinute);
+  EXPECT_GT(Seen(2).scrub_behind, 10 * kSecond);
+  EXPECT_LT(Seen(2).scrubbed, 2 * Describe(2).log_bytes.value());
 }
 
 }  // namespace

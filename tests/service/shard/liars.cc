@@ -96,7 +96,8 @@ std::vector<RecordBatch> Liars::AnyBatches(PartitionId id, int64_t from) {
   for (uint64_t left = prng_.Below(5); left > 0; --left) {
     if (Odds(15)) epoch = std::max(epoch, std::min(EpochOf(id), epoch + 1));
     if (Wrong()) epoch = prng_.Between(1, 5);
-    const BatchDraft draft = Odds(30) ? AnyControlBatch() : AnyDraft();
+    BatchDraft draft = Odds(30) ? AnyControlBatch() : AnyDraft();
+    if (moves_starts_ && Odds(40)) draft = AnyLogPoint(id, from);
     batches.push_back(RecordBatch::Seal(id, OffsetNear(from), Epoch(epoch), draft));
     from = batches.back().next_offset().value();
   }
@@ -123,6 +124,7 @@ FetchEntry Liars::AnyFetchEntry(PartitionId id) {
   entry.withdraw = Odds(10);
   entry.known_high_watermark = static_cast<raft::KnownHighWatermark>(prng_.Below(3));
   entry.high_watermark = Offset(Near(EndOf(id)));
+  if (moves_starts_) AddReport(&entry);
   return entry;
 }
 
@@ -136,6 +138,7 @@ FetchBatch Liars::AnyFetch(size_t from) {
     const uint64_t number = Odds(97) ? ++requests_[from] : requests_[from] + prng_.Below(4);
     const uint64_t seen = Odds(50) ? 0 : prng_.Below(number + 2);
     batch.session = SessionRequestPlace{sessions_[from], number, seen, Odds(98) ? 1u : 2u};
+    if (moves_starts_) batch.session->wall_time_ms = Near(shard_.clock().WallTimeMs());
   } else {
     batch.anonymous = Odds(50);
   }
@@ -155,6 +158,7 @@ void Liars::Request() {
   if (Wrong()) envelope.from.key = AnyKey();
   LaneRequestBody body = AnyElection();
   if (Odds(60)) body = AnyFetch(static_cast<size_t>(from));
+  if (moves_starts_ && Odds(10)) body = AnySnapshotRequest();
   (void)shard_.Request(LaneRequest{envelope, std::move(body)});
 }
 
@@ -181,6 +185,7 @@ FetchAnswerEntry Liars::AnyAnswer(const FetchEntry& asked, const ReplicaKey& pee
     entry.batches = AnyBatches(id, asked.fetch_offset.value());
   }
   entry.damaged = Wrong();
+  if (moves_starts_) AddOffers(asked, &entry);
   return entry;
 }
 
@@ -227,6 +232,9 @@ void Liars::Answer() {
   if (request.done == nullptr) return;
   if (Odds(8)) return shard_.Fail(&request);
   if (const FetchBatch* fetch = request.As<FetchBatch>()) return AnswerFetch(&request, *fetch);
+  if (const SnapshotBatch* pieces = request.As<SnapshotBatch>()) {
+    return shard_.Answer(&request, AnyPiece(pieces->entries.at(0)));
+  }
   shard_.Answer(&request, AnyHeaders(request));
 }
 
@@ -275,6 +283,11 @@ void Liars::Call() {
 }
 
 void Liars::Step() {
+  if (moves_starts_ && Odds(15)) CallAboutStart(AnyPartition());
+  if (moves_starts_ && Odds(30)) {
+    shard_.Read();
+    shard_.Sync();
+  }
   const uint64_t what = prng_.Below(100);
   if (what < 25) return Request();
   if (what < 60) return Answer();

@@ -10,8 +10,10 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
+#include "service/base/log_point.h"
 #include "service/base/prng.h"
 #include "service/shard/peer_messages.h"
 #include "tests/service/shard/shard_harness.h"
@@ -28,6 +30,9 @@ class Liars {
   // Does one random thing: sends a request, answers one, makes a client's call, moves the clock, or
   // lets the disk work.
   void Step();
+
+  // From now on the messages also speak of points, snapshots and refills.
+  void MoveStarts() { moves_starts_ = true; }
 
  private:
   bool Odds(uint64_t percent) { return prng_.Chance(percent * 10'000); }
@@ -58,9 +63,21 @@ class Liars {
   void Append(PartitionId id);
   void Replace(PartitionId id);
 
+  // liars_of_starts.cc
+  Offset AnyPoint(PartitionId id);
+  ImageId AnyImage(Offset end);
+  BatchDraft AnyLogPoint(PartitionId id, int64_t offset);
+  std::string AnyHead(const OffsetAndEpoch& start);
+  void AddReport(FetchEntry* entry);
+  void AddOffers(const FetchEntry& asked, FetchAnswerEntry* entry);
+  SnapshotBatch AnySnapshotRequest();
+  SnapshotAnswer AnyPiece(const SnapshotEntry& asked);
+  void CallAboutStart(PartitionId id);
+
   ShardHarness& shard_;
   Prng prng_;
   const uint64_t wrong_ppm_;
+  bool moves_starts_ = false;
   // The sessions that nodes 2 to 4 have opened with the shard: the id, and the number of the last
   // request.
   std::array<uint64_t, 5> sessions_{};

@@ -141,6 +141,8 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
   storage::MemoryDisk& disk() { return disk_; }
   const ManualClock& clock() const { return clock_; }
   void MoveWall(int64_t by_ms) { clock_.MoveWall(by_ms); }
+  // Moves the clock without a round, as if the process was paused.
+  void Sleep(Duration time) { clock_.Advance(time); }
   MonoTime now() const { return clock_.Now(); }
   const ShardConfig& config() const { return config_; }
   const storage::RecoveredStore& recovered() const { return recovered_; }
@@ -157,6 +159,10 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
   void OnMisroutedAnswer(const ReplicaKey&, const ReplicaKey&) override { ++misrouted_answers_; }
   int misrouted_answers() const { return misrouted_answers_; }
   int votes_left() const { return votes_left_; }
+  void OnStart(PartitionId, StartChange change, const LogStart&) override {
+    start_changes_.push_back(change);
+  }
+  const std::vector<StartChange>& start_changes() const { return start_changes_; }
   int messages_left() const { return messages_left_; }
 
  private:
@@ -173,6 +179,7 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
   absl::Status read_failure_;
   std::vector<raft::RaftError> refusals_;
   std::vector<AppendRefusal> judged_;
+  std::vector<StartChange> start_changes_;
   int damaged_fetches_ = 0;
   int misrouted_answers_ = 0;
   int votes_left_ = 0;

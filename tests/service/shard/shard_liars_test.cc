@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
 #include <string>
 
 #include "service/base/check.h"
@@ -45,6 +46,32 @@ TEST(ShardLiarsTest, NoMessageStopsAReplica) {
   // Otherwise the wrong messages have met no interesting states.
   EXPECT_GT(led, kSeeds / 4);
   EXPECT_GT(records, static_cast<int64_t>(kSeeds));
+}
+
+// A leader may also dispute the start or the digest of a log. No lie may make a replica store
+// something that it cannot read again.
+TEST(ShardLiarsTest, NoPointSnapshotOrReportEndsTheProcessOrDamagesTheDisk) {
+  BugsAreFatal().store(true);
+  std::map<StartChange, size_t> changes;
+  for (uint64_t seed = 0; seed < kSeeds; ++seed) {
+    SCOPED_TRACE(seed);
+    ShardConfig config;
+    config.snapshots.points_max = 4;
+    config.snapshots.retry = Ms(50);
+    ShardHarness shard(1, config);
+    Liars liars(&shard, seed, seed % 2 == 0 ? 100'000 : 20'000);
+    liars.MoveStarts();
+    for (int step = 0; step < kSteps; ++step) liars.Step();
+    shard.Sync();
+    shard.Restart();
+    for (const storage::RecoveredReplica& replica : shard.recovered().replicas) {
+      EXPECT_EQ(replica.damage.value_or(""), "");
+    }
+    for (const StartChange change : shard.start_changes()) ++changes[change];
+  }
+  EXPECT_GT(changes[StartChange::kTrimmed], kSeeds);
+  EXPECT_GT(changes[StartChange::kInstalled], kSeeds / 3);
+  EXPECT_GT(changes[StartChange::kRefillBegun], kSeeds / 30);
 }
 
 }  // namespace

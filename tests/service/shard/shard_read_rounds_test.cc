@@ -112,6 +112,17 @@ TEST_F(ShardReadRoundsTest, TheFirstAnswerToARestartedFollowerIsProofEnough) {
   EXPECT_TRUE(gap->has_value());
 }
 
+TEST_F(ShardReadRoundsTest, C184_BUG074_ALeaderThatHasSleptResignsBeforeItAnswers) {
+  const int64_t end = End().value();
+  (void)FetchSeen(shard_, 1, 1, 0, {FetchAt(kJudged, 1, end, 1, end)});
+  const auto answer = AskNewest(&shard_);
+  shard_.Sleep(Ms(60'000));
+  // This request has waited in the mailbox during the pause.
+  (void)FetchSeen(shard_, 1, 2, 1, {});
+  ASSERT_TRUE(answer->has_value());
+  EXPECT_EQ((*answer)->error, raft::RaftError::kNotLeaderOrFollower);
+}
+
 TEST_F(ShardReadRoundsTest, AnObserverProvesNothing) {
   const int64_t end = End().value();
   const auto gap = Add(Stamp(1, 0, 4));
