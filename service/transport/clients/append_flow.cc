@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "service/transport/clients/append_result.h"
+#include "service/transport/clients/topic_ids.h"
 #include "service/transport/common/call_error.h"
 
 namespace quorum::transport {
@@ -37,10 +38,15 @@ AppendFlow::AppendFlow(ClientParts& parts, const AppendEntry& entry, const CallO
       done_(std::move(done)) {}
 
 std::variant<FoundPartition, CallError> AppendFlow::Find() const {
-  return FindToAppend(parts_, entry_.topic, *entry_.partition);
+  return WithTopicId(parts_, options(), entry_.topic, entry_.topic_id,
+                     FindToAppend(parts_, entry_.topic, *entry_.partition));
 }
 
 void AppendFlow::TryHere() {
+  if (partition().policy == CleanupPolicy::Kind::kCompact) {
+    const std::optional<CallError> keyless = CheckKeys(entry_);
+    if (keyless.has_value()) return Refuse(*keyless);
+  }
   auto encoded = EncodeRecords(entry_, parts_.limits, parts_.clock.WallTimeMs());
   if (auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
   shard::AppendCall call;
@@ -64,6 +70,7 @@ void AppendFlow::OnAppended(const shard::AppendResult& result) {
     outcome_.committed.set_base_offset(result.base_offset.value());
     outcome_.committed.set_leader_epoch(result.epoch.value());
     outcome_.committed.set_duplicate(result.duplicate);
+    outcome_.committed.set_topic_id(partition().id.topic.value());
     if (result.hint.leader.has_value()) {
       outcome_.committed.set_leader_id(result.hint.leader->id.value());
     }
@@ -84,7 +91,7 @@ void AppendFlow::TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& chan
   if (forwarder_ == nullptr) alone.emplace(forwarder);
   forwarder->Add(
       target, channel, entry_.topic,
-      [this](v1::AppendBatchRequest::Topic* topic) { AddTo(entry_, topic->add_partitions()); },
+      [this](v1::AppendBatchRequest::Topic* topic) { AddTo(entry_, topic); },
       [this, self = shared_from_this()](const google::rpc::Status& status,
                                         const v1::AppendBatchResponse::Partition& answer) {
         OnForwarded(status, answer);

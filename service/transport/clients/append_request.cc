@@ -5,10 +5,12 @@
 
 #include "service/transport/clients/append_request.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/record_codec.h"
+#include "service/transport/clients/topic_ids.h"
 
 namespace quorum::transport {
 namespace {
@@ -66,19 +68,29 @@ AppendEntry EntryOf(const v1::AppendRequest& request) {
   if (request.has_leader_epoch()) entry.leader_epoch = request.leader_epoch();
   if (request.has_expected_offset()) entry.expected_offset = request.expected_offset();
   if (request.has_producer()) entry.producer = &request.producer();
+  entry.topic_id = TopicIdIn(request);
   return entry;
 }
 
-AppendEntry EntryOf(const std::string& topic, const v1::AppendBatchRequest::Partition& partition) {
-  AppendEntry entry{topic, {}, partition.records(), {}, {}};
+AppendEntry EntryOf(const v1::AppendBatchRequest::Topic& topic,
+                    const v1::AppendBatchRequest::Partition& partition) {
+  AppendEntry entry{topic.topic(), {}, partition.records(), {}, {}};
   if (partition.has_partition()) entry.partition = partition.partition();
   if (partition.has_leader_epoch()) entry.leader_epoch = partition.leader_epoch();
   if (partition.has_expected_offset()) entry.expected_offset = partition.expected_offset();
   if (partition.has_producer()) entry.producer = &partition.producer();
+  entry.topic_id = TopicIdIn(topic);
   return entry;
 }
 
-void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Partition* partition) {
+void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic) {
+  // Entries of one name differ in their ids only if the topic was replaced during the call. The
+  // older id wins, so that no entry for the old topic reaches the new one.
+  if (entry.topic_id.has_value()) {
+    topic->set_topic_id(
+        std::min(*entry.topic_id, TopicIdIn(*topic).value_or(*entry.topic_id)).value());
+  }
+  v1::AppendBatchRequest::Partition* partition = topic->add_partitions();
   partition->set_partition(*entry.partition);
   *partition->mutable_records() = entry.records;
   if (entry.leader_epoch.has_value()) partition->set_leader_epoch(*entry.leader_epoch);
@@ -101,6 +113,16 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry) {
     return InvalidField("expected_offset", "must be in [0, 2^62]").Refused();
   }
   if (entry.producer != nullptr) return CheckProducer(*entry.producer, entry.records.size());
+  return std::nullopt;
+}
+
+std::optional<CallError> CheckKeys(const AppendEntry& entry) {
+  for (const v1::Record& record : entry.records) {
+    if (record.has_key()) continue;
+    return InvalidField("records.key", absl::StrCat("is required, because the topic ", entry.topic,
+                                                    " has cleanup.policy=compact"))
+        .Refused();
+  }
   return std::nullopt;
 }
 

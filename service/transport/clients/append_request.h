@@ -28,16 +28,21 @@ struct AppendEntry {
   std::optional<int64_t> expected_offset;
   // Null if the client sent none. Then the log cannot recognize a batch that is sent twice.
   const v1::ProducerStamp* producer = nullptr;
+  std::optional<TopicId> topic_id = std::nullopt;
 };
 
 AppendEntry EntryOf(const v1::AppendRequest& request);
-AppendEntry EntryOf(const std::string& topic, const v1::AppendBatchRequest::Partition& partition);
+AppendEntry EntryOf(const v1::AppendBatchRequest::Topic& topic,
+                    const v1::AppendBatchRequest::Partition& partition);
 
 // Writes the entry into a request to another node.
-void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Partition* partition);
+void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic);
 
 // Returns an error if a field is missing or out of range. EncodeRecords checks the sizes.
 std::optional<CallError> CheckEntry(const AppendEntry& entry);
+
+// For a compacted topic: returns an error if a record has no key.
+std::optional<CallError> CheckKeys(const AppendEntry& entry);
 
 // Encodes the records as one batch with the time `now_ms` and the producer's stamp. Returns an
 // error if a record or the batch is too large, or if a header has no name.

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/transport/clients/partition_lookup.h"
+#include "service/transport/clients/start_error.h"
 #include "service/transport/common/call_error.h"
 
 namespace quorum::transport {
@@ -54,6 +55,8 @@ std::optional<CallError> RefusalByLog(const shard::AppendResult& result) {
                        "the disks of most nodes that hold this partition are nearly full; records "
                        "are taken again when there is room")
           .WithRetryAfter(kRoomLookedForAfter);
+    case shard::AppendRefusal::kRestoring:
+      return Restoring();
   }
   return std::nullopt;
 }

@@ -29,6 +29,8 @@ struct CallOptions {
   MonoTime deadline = kNever;
   // Returns true once the client has gone or this node stops. Then no further attempt begins.
   std::function<bool()> cancelled;
+  // This node's catalog has every change that was committed before the call (topic_ids.h).
+  bool catalog_current = false;
 };
 
 // Returns the time by which the call must be answered. `timeout` is the one of the request, if any.

@@ -13,6 +13,7 @@ namespace quorum::transport {
 struct DescribeQuorumTraits {
   using Request = v1::DescribeQuorumRequest;
   using Response = v1::DescribeQuorumResponse;
+  static constexpr bool kForCursors = false;
 
   static const char* Method() { return "/quorum.v1.AdminService/DescribeQuorum"; }
   static bool IsLinearizable(const Request& /*request*/) { return false; }

@@ -12,6 +12,7 @@
 #include "service/transport/clients/forward_call.h"
 #include "service/transport/clients/partition_lookup.h"
 #include "service/transport/clients/routed_call.h"
+#include "service/transport/clients/topic_ids.h"
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
 
@@ -31,7 +32,7 @@ v1::InitProducerResponse Given(int64_t id, int32_t epoch) {
 
 std::optional<CallError> CheckRequest(const v1::InitProducerRequest& request) {
   if (request.name().empty()) {
-    if (request.has_partition() || !request.topic().empty()) {
+    if (request.has_partition() || !request.topic().empty() || request.has_topic_id()) {
       return InvalidField("name", "is required with a topic or a partition");
     }
     return std::nullopt;
@@ -57,7 +58,8 @@ class NamedInit : public RoutedCall {
 
  private:
   std::variant<FoundPartition, CallError> Find() const override {
-    return FindToAppend(parts_, request_.topic(), request_.partition());
+    return WithTopicId(parts_, options(), request_.topic(), TopicIdIn(request_),
+                       FindToAppend(parts_, request_.topic(), request_.partition()));
   }
 
   void TryHere() override {
@@ -78,6 +80,7 @@ class NamedInit : public RoutedCall {
     if (result.outcome == shard::AppendResult::Outcome::kCommitted) {
       status_ = grpc::Status::OK;
       response_ = Given(result.producer_id, result.producer_epoch);
+      response_.set_topic_id(partition().id.topic.value());
       return Ended(AttemptResult::kDone);
     }
     // The binding is a record in the log, so it fails in the same ways as an append.
@@ -150,7 +153,10 @@ void InitProducer(ClientParts& parts, const v1::InitProducerRequest& request,
   } else if (request.name().empty()) {
     InitAnonymous(parts, request, options, std::move(done));
   } else {
-    std::make_shared<NamedInit>(parts, request, options, std::move(done))->Start();
+    SettleTopicIds(parts, options, IsAheadOfCatalog(parts, request.topic(), TopicIdIn(request)),
+                   [&parts, request, done = std::move(done)](const CallOptions& settled) {
+                     std::make_shared<NamedInit>(parts, request, settled, done)->Start();
+                   });
   }
 }
 

@@ -1,5 +1,6 @@
 #include "service/transport/clients/log_service.h"
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -16,9 +17,12 @@
 #include "service/transport/clients/list_offsets.h"
 #include "service/transport/clients/partition_lookup.h"
 #include "service/transport/clients/partition_read.h"
+#include "service/transport/clients/range_read.h"
 #include "service/transport/clients/tail_stream.h"
 #include "service/transport/clients/text_records.h"
+#include "service/transport/clients/topic_ids.h"
 #include "service/transport/clients/unencoded_text.h"
+#include "service/transport/clients/upload_stream.h"
 
 namespace quorum::transport {
 namespace {
@@ -36,6 +40,7 @@ void EncodeCommitted(const BatchResponse::Committed& from, v1::AppendResponse* r
   response->set_leader_epoch(from.leader_epoch());
   if (from.has_leader_id()) response->set_leader_id(from.leader_id());
   response->set_duplicate(from.duplicate());
+  if (from.has_topic_id()) response->set_topic_id(from.topic_id());
 }
 
 void EncodeOutcome(AppendOutcome outcome, BatchResponse::Partition* entry) {
@@ -64,7 +69,7 @@ std::map<std::pair<std::string, uint32_t>, int> CountNames(const BatchRequest& r
 }
 
 struct BatchEntry {
-  const std::string* topic;
+  const BatchRequest::Topic* topic;
   BatchRequest::Partition* partition;
   BatchResponse::Partition* answer;
 };
@@ -78,7 +83,7 @@ std::vector<BatchEntry> MirrorEntries(BatchRequest* request, BatchResponse* resp
     for (BatchRequest::Partition& partition : *asked.mutable_partitions()) {
       BatchResponse::Partition* answer = topic->add_partitions();
       if (partition.has_partition()) answer->set_partition(partition.partition());
-      entries.push_back({&asked.topic(), &partition, answer});
+      entries.push_back({&asked, &partition, answer});
     }
   }
   return entries;
@@ -102,22 +107,27 @@ void ServeAppend(ClientParts& parts, const grpc::CallbackServerContext& context,
   std::optional<CallError> error = ReadOptions(parts, context, request, &options);
   if (!error.has_value()) error = ReadRecords(context, &request);
   if (error.has_value()) return answer(error->Refused().ToGrpc());
-  AppendFlow::Run(parts, EntryOf(request), options, /*forwarder=*/nullptr,
-                  [answer, response](const AppendOutcome& outcome) {
-                    if (outcome.kind != AppendOutcome::Kind::kCommitted) {
-                      return answer(StatusOf(outcome.error));
-                    }
-                    EncodeCommitted(outcome.committed, response);
-                    answer(grpc::Status::OK);
-                  });
+  auto done = [answer, response](const AppendOutcome& outcome) {
+    if (outcome.kind != AppendOutcome::Kind::kCommitted) return answer(StatusOf(outcome.error));
+    EncodeCommitted(outcome.committed, response);
+    answer(grpc::Status::OK);
+  };
+  SettleTopicIds(parts, options, IsAheadOfCatalog(parts, request.topic(), TopicIdIn(request)),
+                 [&parts, &request, done = std::move(done)](const CallOptions& settled) {
+                   AppendFlow::Run(parts, EntryOf(request), settled, /*forwarder=*/nullptr, done);
+                 });
 }
 
-void ServeAppendBatch(ClientParts& parts, const grpc::CallbackServerContext& context,
-                      BatchRequest& request, BatchResponse* response, const Answer& answer) {
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts, context, request, &options);
-  if (!error.has_value()) error = CheckTopics(parts, request);
-  if (error.has_value()) return answer(error->Refused().ToGrpc());
+template <typename Request>
+bool IsAnyAheadOfCatalog(const ClientParts& parts, const Request& request) {
+  return std::any_of(request.topics().begin(), request.topics().end(), [&](const auto& topic) {
+    return IsAheadOfCatalog(parts, topic.topic(), TopicIdIn(topic));
+  });
+}
+
+void AppendEntries(ClientParts& parts, const grpc::CallbackServerContext& context,
+                   const CallOptions& options, BatchRequest& request, BatchResponse* response,
+                   const Answer& answer) {
   const std::vector<BatchEntry> entries = MirrorEntries(&request, response);
   const auto named = CountNames(request);
   const auto forwarder = MakeAppendForwarder(parts, options.deadline);
@@ -126,7 +136,7 @@ void ServeAppendBatch(ClientParts& parts, const grpc::CallbackServerContext& con
     parts.workers.Run(count, [answer] { answer(grpc::Status::OK); });
   });
   for (const BatchEntry& entry : entries) {
-    const auto names = named.find({*entry.topic, entry.partition->partition()});
+    const auto names = named.find({entry.topic->topic(), entry.partition->partition()});
     if (entry.partition->has_partition() && names->second > 1) {
       *entry.answer->mutable_refused() =
           InvalidField("partition", "is named twice").Refused().ToRpc();
@@ -145,6 +155,18 @@ void ServeAppendBatch(ClientParts& parts, const grpc::CallbackServerContext& con
                     });
   }
   countdown->End();
+}
+
+void ServeAppendBatch(ClientParts& parts, const grpc::CallbackServerContext& context,
+                      BatchRequest& request, BatchResponse* response, const Answer& answer) {
+  CallOptions options;
+  std::optional<CallError> error = ReadOptions(parts, context, request, &options);
+  if (!error.has_value()) error = CheckTopics(parts, request);
+  if (error.has_value()) return answer(error->Refused().ToGrpc());
+  SettleTopicIds(parts, options, IsAnyAheadOfCatalog(parts, request),
+                 [&parts, &context, &request, response, answer](const CallOptions& settled) {
+                   AppendEntries(parts, context, settled, request, response, answer);
+                 });
 }
 
 // The positions of the methods in the schema of the service, by which gRPC finds them.
@@ -189,9 +211,16 @@ grpc::ServerUnaryReactor* LogService::ListOffsets(grpc::CallbackServerContext* c
   if (!error.has_value() && request->linearizable() && request->stale_ok()) {
     error = InvalidField("linearizable", "excludes stale_ok: choose one of the two");
   }
+  if (!error.has_value() && request->timestamp_ms() < 0) {
+    error = InvalidField("timestamp_ms", "must be at least 0");
+  }
   if (error.has_value()) return Finish(reactor, error->Refused().ToGrpc());
-  ReadPartitions<ListOffsetsTraits>(parts_, *request, options, response,
-                                    [reactor] { reactor->Finish(grpc::Status::OK); });
+  SettleTopicIds(parts_, options, IsAnyAheadOfCatalog(parts_, *request),
+                 [this, request, response, reactor](const CallOptions& settled) {
+                   ReadPartitions<ListOffsetsTraits>(
+                       parts_, *request, settled, response,
+                       [reactor] { reactor->Finish(grpc::Status::OK); });
+                 });
   return reactor;
 }
 
@@ -209,6 +238,17 @@ grpc::ServerUnaryReactor* LogService::InitProducer(grpc::CallbackServerContext* 
         reactor->Finish(status);
       });
   return reactor;
+}
+
+grpc::ServerUnaryReactor* LogService::Read(grpc::CallbackServerContext* context,
+                                           const v1::ReadRequest* request,
+                                           v1::ReadResponse* response) {
+  return ServeRead(parts_, *context, *request, response);
+}
+
+grpc::ServerReadReactor<v1::UploadSnapshotRequest>* LogService::UploadSnapshot(
+    grpc::CallbackServerContext* context, v1::UploadSnapshotResponse* response) {
+  return ServeUpload(parts_, restore_checks_, *context, response);
 }
 
 }  // namespace quorum::transport

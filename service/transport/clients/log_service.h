@@ -10,6 +10,7 @@
 
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/transport/clients/client_parts.h"
+#include "service/transport/clients/restore_checks.h"
 
 namespace quorum::transport {
 
@@ -17,7 +18,8 @@ namespace quorum::transport {
 using LogServiceBase =
     v1::LogService::WithRawCallbackMethod_Append<v1::LogService::WithRawCallbackMethod_AppendBatch<
         v1::LogService::WithRawCallbackMethod_Tail<v1::LogService::WithCallbackMethod_ListOffsets<
-            v1::LogService::WithCallbackMethod_InitProducer<v1::LogService::Service>>>>>;
+            v1::LogService::WithCallbackMethod_InitProducer<v1::LogService::WithCallbackMethod_Read<
+                v1::LogService::WithCallbackMethod_UploadSnapshot<v1::LogService::Service>>>>>>>;
 
 class LogService : public LogServiceBase {
  public:
@@ -32,9 +34,15 @@ class LogService : public LogServiceBase {
   grpc::ServerUnaryReactor* InitProducer(grpc::CallbackServerContext* context,
                                          const v1::InitProducerRequest* request,
                                          v1::InitProducerResponse* response) override;
+  grpc::ServerUnaryReactor* Read(grpc::CallbackServerContext* context,
+                                 const v1::ReadRequest* request,
+                                 v1::ReadResponse* response) override;
+  grpc::ServerReadReactor<v1::UploadSnapshotRequest>* UploadSnapshot(
+      grpc::CallbackServerContext* context, v1::UploadSnapshotResponse* response) override;
 
  private:
   ClientParts& parts_;
+  RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
 };
 
 }  // namespace quorum::transport

@@ -33,7 +33,7 @@ std::optional<FoundPartition> FindPartition(const controller::CatalogView& catal
                                             const std::string& topic, uint32_t partition) {
   const std::shared_ptr<const controller::TopicView> view = catalog.FindTopic(topic);
   if (view == nullptr || partition >= view->partitions.size()) return std::nullopt;
-  FoundPartition found{PartitionId{view->id, partition}, {}};
+  FoundPartition found{PartitionId{view->id, partition}, {}, view->policy.kind};
   for (const ReplicaKey& key : view->partitions[partition].assignment) {
     found.replicas.push_back(key.id);
   }

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "service/base/cleanup_policy.h"
 #include "service/controller/catalog_api.h"
 #include "service/transport/clients/client_parts.h"
 #include "service/transport/common/call_error.h"
@@ -22,6 +23,7 @@ struct FoundPartition {
   PartitionId id;
   // The nodes that the catalog assigns, the preferred leader first.
   std::vector<NodeId> replicas;
+  CleanupPolicy::Kind policy = CleanupPolicy::Kind::kNone;
 };
 
 // The error of a node that has just started, for a question about all topics.

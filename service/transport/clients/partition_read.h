@@ -12,6 +12,7 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,6 +23,8 @@
 #include "service/transport/clients/entry_forwarder.h"
 #include "service/transport/clients/partition_lookup.h"
 #include "service/transport/clients/routed_call.h"
+#include "service/transport/clients/time_search.h"
+#include "service/transport/clients/topic_ids.h"
 #include "service/transport/common/call_error.h"
 
 namespace quorum::transport {
@@ -33,6 +36,8 @@ namespace quorum::transport {
 //   static bool IsLinearizable(const Request&);
 //   // The request without its topics, as another node gets it.
 //   static Request Forwarded(const Request&);
+//   // True if topics have `topic_id`, and the request has `timestamp_ms`.
+//   static constexpr bool kForCursors;
 //   static void FillTopic(const controller::TopicView&, Response::Topic*);
 //   // Completes the response after all partitions have been answered.
 //   static void Finish(const ClientParts&, Response*);
@@ -53,11 +58,12 @@ class PartitionRead : public RoutedCall {
     const bool linearizable;
     const std::shared_ptr<Forwarder> forwarder;
     const std::shared_ptr<EntryCountdown> countdown;
+    const Request& request;
   };
 
   // A question that may not be forwarded does not wait for a leader. It is answered at once.
   PartitionRead(ClientParts& parts, const CallOptions& options, Shared shared, std::string topic,
-                Partition* answer)
+                TopicId topic_id, Partition* answer)
       : RoutedCall(parts, options,
                    RouteRules{{},
                               true,
@@ -66,13 +72,15 @@ class PartitionRead : public RoutedCall {
                               /*any_replica=*/shared.stale_ok}),
         shared_(std::move(shared)),
         topic_(std::move(topic)),
+        topic_id_(topic_id),
         answer_(answer) {
     shared_.countdown->Add();
   }
 
  private:
   std::variant<FoundPartition, CallError> Find() const override {
-    return LookUp(parts_, topic_, answer_->partition());
+    return WithTopicId(parts_, options(), topic_, topic_id_,
+                       LookUp(parts_, topic_, answer_->partition()));
   }
 
   void TryHere() override {
@@ -95,13 +103,34 @@ class PartitionRead : public RoutedCall {
     const bool leads = own.role == raft::RoleKind::kLeader;
     const bool filled = (leads || shared_.stale_ok) && Traits::Fill(parts_, own, !leads, answer_);
     if (filled) error_.Clear();
+    if constexpr (Traits::kForCursors) {
+      if (filled && shared_.request.has_timestamp_ms()) return Search(own);
+    }
     Ended(filled ? AttemptResult::kDone : AttemptResult::kElsewhere);
+  }
+
+  void Search(const shard::PartitionDescription& own) {
+    const auto done = [this, self = shared_from_this()](std::optional<Offset> found) {
+      if (found.has_value()) {
+        answer_->set_timestamp_offset(found->value());
+        return Ended(AttemptResult::kDone);
+      }
+      answer_->Clear();
+      answer_->set_partition(partition().id.index);
+      error_ = Throttled("this node cannot search the log now").ToRpc();
+      Ended(AttemptResult::kUnknown);
+    };
+    SearchTime(parts_.shards.ForPartition(partition().id),
+               {partition().id, shared_.request.timestamp_ms(), own.image.end, own.exposed, done});
   }
 
   void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
     shared_.forwarder->Add(
         target, channel, topic_,
-        [this](typename Request::Topic* topic) { topic->add_partitions(answer_->partition()); },
+        [this](typename Request::Topic* topic) {
+          if constexpr (Traits::kForCursors) topic->set_topic_id(topic_id_.value());
+          topic->add_partitions(answer_->partition());
+        },
         [this, self = shared_from_this()](const google::rpc::Status& status,
                                           const Partition& answer) {
           OnForwarded(status, answer);
@@ -143,6 +172,8 @@ class PartitionRead : public RoutedCall {
 
   const Shared shared_;
   const std::string topic_;
+  // The id that the answer names.
+  const TopicId topic_id_;
   Partition* const answer_;
   // Whether this node's own replica is quarantined.
   bool quarantined_ = false;
@@ -157,7 +188,7 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
                          std::function<void()> done) {
   using Read = PartitionRead<Traits>;
   using Forwarder = typename Read::Forwarder;
-  // The answer needs no disk and no other node, so a node that takes longer hangs.
+  // The answer needs at most a few reads or one round trip, so a node that takes longer hangs.
   constexpr Duration kHopMax = std::chrono::seconds(2);
   const typename Read::Shared shared{
       request.stale_ok(), Traits::IsLinearizable(request),
@@ -169,7 +200,8 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
           Traits::Finish(parts, response);
           done();
         });
-      })};
+      }),
+      request};
   // All entries are added to the response before the first one can be filled. Other threads fill
   // them, and a message must not grow meanwhile.
   std::vector<std::shared_ptr<Read>> reads;
@@ -181,6 +213,13 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
       *topic->mutable_error() = UnknownTopic(parts, asked.topic()).ToRpc();
       continue;
     }
+    if constexpr (Traits::kForCursors) {
+      const std::optional<CallError> replaced = CheckTopicId(options, *view, TopicIdIn(asked));
+      if (replaced.has_value()) {
+        *topic->mutable_error() = replaced->ToRpc();
+        continue;
+      }
+    }
     Traits::FillTopic(*view, topic);
     std::vector<uint32_t> indexes(asked.partitions().begin(), asked.partitions().end());
     for (uint32_t i = 0; asked.partitions().empty() && i < view->partitions.size(); ++i) {
@@ -189,7 +228,8 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
     for (const uint32_t index : indexes) {
       auto* answer = topic->add_partitions();
       answer->set_partition(index);
-      reads.push_back(std::make_shared<Read>(parts, options, shared, asked.topic(), answer));
+      reads.push_back(
+          std::make_shared<Read>(parts, options, shared, asked.topic(), view->id, answer));
     }
   }
   const typename Forwarder::Gathering gathering(shared.forwarder);

@@ -30,9 +30,7 @@ void RoutedCall::Start() {
 void RoutedCall::Begin() {
   // Checked first: a Tail that was cancelled may have outlived the gRPC server, and `parts_` with
   // it.
-  if (options_.cancelled()) {
-    return Refuse(CallError(v1::ERROR_REASON_SHUTTING_DOWN, "the call was cancelled"));
-  }
+  if (options_.cancelled()) return Refuse(Cancelled());
   std::variant<FoundPartition, CallError> found = Find();
   if (const auto* error = std::get_if<CallError>(&found)) return Refuse(*error);
   partition_ = std::get<FoundPartition>(std::move(found));
@@ -87,7 +85,8 @@ AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool prove
   if (hint.has_value()) Note(*hint);
   for (const v1::ErrorReason reason :
        {v1::ERROR_REASON_NOT_LEADER, v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-        v1::ERROR_REASON_SHUTTING_DOWN, v1::ERROR_REASON_STORAGE_FAILED}) {
+        v1::ERROR_REASON_SHUTTING_DOWN, v1::ERROR_REASON_STORAGE_FAILED,
+        v1::ERROR_REASON_REPLICA_BEHIND}) {
     if (HasReason(status, reason)) return AttemptResult::kElsewhere;
   }
   // The other node may not know a new topic yet, so the call is tried elsewhere. The controller
@@ -101,6 +100,10 @@ std::optional<NodeId> RoutedCall::Leader() const {
   const shard::LeaderHint hint = parts_.hints.Find(partition_.id);
   if (!hint.leader.has_value()) return std::nullopt;
   return hint.leader->id;
+}
+
+CallError RoutedCall::Cancelled() {
+  return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "the call was cancelled");
 }
 
 CallError RoutedCall::GivenUp() const {

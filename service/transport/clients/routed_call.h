@@ -67,6 +67,9 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // that the status names. `proven` is true if the status proves that the attempt was not executed.
   AttemptResult ResultOf(const google::rpc::Status& status, bool proven);
 
+  // The error for a call whose client has gone, or whose node stops.
+  static CallError Cancelled();
+
   const FoundPartition& partition() const { return partition_; }
   const CallOptions& options() const { return options_; }
 

@@ -1,6 +1,7 @@
 #include "service/transport/clients/tail_codec.h"
 
 #include <string>
+#include <utility>
 
 #include "service/transport/common/wire_rope.h"
 
@@ -31,6 +32,25 @@ grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
     }
   }
   rope.AddBytes(tail);
+  return rope.Finish();
+}
+
+grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token) {
+  v1::TailResponse rest;
+  rest.set_resume_token(std::move(resume_token));
+  if (page.piece.has_value()) {
+    rest.mutable_snapshot_piece()->set_data(*std::move(page.piece));
+    return EncodeTailMessage(rest);
+  }
+  size_t size = 0;
+  for (const std::string& batch : page.batches) size += DelimitedSize(batch.size());
+  WireRope rope;
+  rope.AddPrefix(v1::TailResponse::kRecordsFieldNumber, size);
+  for (const std::string& batch : page.batches) {
+    rope.AddPrefix(v1::TailResponse::Records::kBatchesFieldNumber, batch.size());
+    rope.AddBytes(batch);
+  }
+  rope.AddBytes(rest.SerializeAsString());
   return rope.Finish();
 }
 

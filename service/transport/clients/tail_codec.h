@@ -7,14 +7,17 @@
 #include <grpcpp/support/byte_buffer.h>
 
 #include <optional>
+#include <string>
 
 #include "quorum/v1/log.pb.h"
+#include "service/transport/clients/image_cursor.h"
 #include "service/transport/clients/tail_plan.h"
 
 namespace quorum::transport {
 
 grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
                                    std::optional<Offset> high_watermark);
+grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token);
 grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message);
 
 }  // namespace quorum::transport

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "service/transport/clients/topic_ids.h"
 #include "service/transport/common/call_error.h"
 
 namespace quorum::transport {
@@ -101,7 +102,8 @@ TailRelay::TailRelay(ClientParts& parts, v1::TailRequest request, OnMessage on_m
 }
 
 std::variant<FoundPartition, CallError> TailRelay::Find() const {
-  return LookUp(parts_, request_.topic(), request_.partition());
+  return WithTopicId(parts_, options(), request_.topic(), TopicIdIn(request_),
+                     LookUp(parts_, request_.topic(), request_.partition()));
 }
 
 // The relay exists because this node's replica cannot serve the stream, so another node must.

@@ -9,6 +9,10 @@
 // keep the node busy, because the read waits in the shard until there are new records, until the
 // epoch or the watermark changes, or for two seconds.
 //
+// Inside an image, ReadImage and OnImageRead take the place of Read and OnRead. Whenever the
+// replica lacks something, the stream goes back to Describe. OnDescribed then chooses between a
+// reset, a relay and a wait.
+//
 // The client, the shard, a timer, or another node can end the stream at any moment, each on its own
 // thread. So every completion first asks HasEnded.
 
@@ -20,35 +24,35 @@
 #include <chrono>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "service/transport/clients/await_catalog.h"
+#include "service/transport/clients/leader_watermark.h"
+#include "service/transport/clients/reading.h"
 #include "service/transport/clients/tail_codec.h"
 #include "service/transport/clients/text_records.h"
+#include "service/transport/clients/time_search.h"
+#include "service/transport/clients/topic_ids.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/workers.h"
 
 namespace quorum::transport {
 namespace {
 
-// How long a read waits in the shard at most. A read cannot be cancelled, so this is also how long
-// it holds a stream in memory whose client has gone.
-constexpr Duration kReadMax = std::chrono::seconds(2);
-// How often this node asks its replica again that does not know the high watermark yet.
+// How often the stream asks a replica again that cannot serve it yet.
 constexpr Duration kDescribePause = std::chrono::milliseconds(50);
 
 CallError ErrorOf(raft::RaftError error) {
   if (error == raft::RaftError::kThrottled) return Throttled("too many readers wait for records");
-  return CallError(v1::ERROR_REASON_STORAGE_FAILED,
-                   "this node cannot serve its replica of the partition");
+  return ReplicaFailed();
 }
 
-// The stream does not continue on another node, because all replicas hold the same bytes.
-CallError Unreadable(Offset offset) {
-  return CallError(v1::ERROR_REASON_RECORD_UNREADABLE,
-                   absl::StrCat("the batch at offset ", offset.value(),
-                                " holds a record that is malformed in the log itself: read on "
-                                "behind it, and report a bug of the server that wrote it"))
-      .With("offset", offset.value());
+// Returns the facts that a progress message names.
+shard::ReadResult StandingOf(const shard::PartitionDescription& description) {
+  shard::ReadResult standing;
+  standing.high_watermark = description.high_watermark;
+  standing.hint = description.hint;
+  standing.loading = description.loading;
+  standing.as_of = description.as_of;
+  return standing;
 }
 
 }  // namespace
@@ -76,48 +80,89 @@ void TailStream::Open(const grpc::ByteBuffer& request) {
     return;
   }
   if (!parts_.memory.Take(MemoryUse::kRecords, 1)) {
-    End(Throttled("slow readers use all memory for records: try again later").ToGrpc());
+    End(NoMemoryForReaders().ToGrpc());
     return;
   }
   plan_.emplace(*start);
-  const CallOptions options{true, request_.has_forwarded_by(),
-                            parts_.clock.Now() + parts_.limits.wait_max,
-                            [self = shared_from_this()] { return self->HasEnded(); }};
+  if (start->topic_id.has_value()) request_.set_topic_id(start->topic_id->value());
   AwaitCatalog(
-      parts_, options,
-      [self = shared_from_this()] { return std::holds_alternative<FoundPartition>(self->Find()); },
-      [self = shared_from_this()] { self->Begin(); });
+      parts_, Options(),
+      [self = shared_from_this()] {
+        return self->parts_.catalog.FindTopic(self->request_.topic()) != nullptr;
+      },
+      [self = shared_from_this()] { self->SettleTopicId(); });
 }
 
-std::variant<FoundPartition, CallError> TailStream::Find() const {
-  return LookUp(parts_, request_.topic(), request_.partition());
+CallOptions TailStream::Options() {
+  return CallOptions{true, request_.has_forwarded_by(), parts_.clock.Now() + parts_.limits.wait_max,
+                     [self = shared_from_this()] { return self->HasEnded(); }};
 }
 
-void TailStream::Begin() {
+void TailStream::SettleTopicId() {
   if (HasEnded()) return;
-  const std::variant<FoundPartition, CallError> found = Find();
+  SettleTopicIds(parts_, Options(), IsAheadOfCatalog(parts_, request_.topic(), TopicIdIn(request_)),
+                 [self = shared_from_this()](const CallOptions& options) { self->Begin(options); });
+}
+
+std::variant<FoundPartition, CallError> TailStream::Find(const CallOptions& options) const {
+  return WithTopicId(parts_, options, request_.topic(), TopicIdIn(request_),
+                     LookUp(parts_, request_.topic(), request_.partition()));
+}
+
+void TailStream::Begin(const CallOptions& options) {
+  if (HasEnded()) return;
+  const std::variant<FoundPartition, CallError> found = Find(options);
   if (const auto* unknown = std::get_if<CallError>(&found)) {
     End(unknown->ToGrpc());
     return;
   }
   partition_ = std::get<FoundPartition>(found).id;
+  // From here on the stream belongs to this topic, also on other nodes.
+  request_.set_topic_id(partition_.topic.value());
   last_message_ = parts_.clock.Now();
-  Describe();
+  if (!request_.linearizable()) return Describe();
+  AskLeaderWatermark(parts_, options, request_.topic(), partition_,
+                     [self = shared_from_this()](const grpc::Status& status, Offset watermark) {
+                       if (!status.ok()) return self->End(status);
+                       self->plan_->RaiseMinOffset(watermark);
+                       if (!self->HasEnded()) self->Describe();
+                     });
 }
 
-void TailStream::Describe() {
-  shard::DescribeCall call;
-  call.partition = partition_;
-  call.done = [self = shared_from_this()](const shard::PartitionDescription& description) {
-    self->OnDescribed(description);
-  };
+void TailStream::Post(shard::ShardCall call) {
   if (!parts_.shards.ForPartition(partition_).Post(std::move(call))) {
     End(Throttled("this node has too much to do").ToGrpc());
   }
 }
 
+bool TailStream::MustEnd() {
+  if (HasEnded()) return true;
+  if (!parts_.shutting_down.load()) return false;
+  End(CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down").ToGrpc());
+  return true;
+}
+
+bool TailStream::EndIfTopicIsGone() {
+  // Looked up by id, because a new topic may have the same name.
+  if (parts_.catalog.FindTopic(partition_.topic) != nullptr) return false;
+  const std::variant<FoundPartition, CallError> found = Find(Options());
+  const auto* error = std::get_if<CallError>(&found);
+  if (error != nullptr) End(error->ToGrpc());
+  return error != nullptr;
+}
+
+void TailStream::Describe() {
+  seen_.reset();
+  shard::DescribeCall call;
+  call.partition = partition_;
+  call.done = [self = shared_from_this()](const shard::PartitionDescription& description) {
+    self->OnDescribed(description);
+  };
+  Post(std::move(call));
+}
+
 void TailStream::OnDescribed(const shard::PartitionDescription& description) {
-  if (HasEnded()) return;
+  if (MustEnd() || EndIfTopicIsGone()) return;
   if (description.error == raft::RaftError::kUnknownTopicOrPartition) {
     RelayOr(NoReplica());
     return;
@@ -130,40 +175,125 @@ void TailStream::OnDescribed(const shard::PartitionDescription& description) {
     End(ErrorOf(description.error).ToGrpc());
     return;
   }
-  if (plan_->Begin(description)) {
-    Read();
-    return;
+  // A relay would not help here, because the other replicas wait for the same upload.
+  if (description.image.IsAwaited()) return Stall(description, v1::ERROR_REASON_RESTORING);
+  if (description.loading) return RelayOrStall(description);
+  if (plan_->phase() == TailPlan::Phase::kNew && !FindStart(description)) return;
+  if (plan_->phase() == TailPlan::Phase::kLog) return Read();
+  const shard::ReadResult standing = StandingOf(description);
+  if (plan_->HasEpochNews(standing)) return SendProgress(standing);
+  if (plan_->phase() == TailPlan::Phase::kImage) return ReadImage();
+  if (plan_->StayIn(description.image)) return RelayOrStall(description);
+  v1::TailResponse message;
+  *message.mutable_reset() = plan_->Reset(partition_, description.image);
+  message.set_resume_token(plan_->ResumeToken());
+  Send(EncodeTailMessage(message));
+}
+
+bool TailStream::FindStart(const shard::PartitionDescription& description) {
+  const TailStart& start = plan_->start();
+  if (start.from == TailStart::From::kTime && !searched_) {
+    const auto done = [self = shared_from_this()](std::optional<Offset> found) {
+      if (self->HasEnded()) return;
+      if (!found.has_value()) return self->DescribeLater();
+      self->searched_ = true;
+      self->plan_->NoteSearch(*found);
+      self->Describe();
+    };
+    SearchTime(parts_.shards.ForPartition(partition_),
+               {partition_, start.timestamp_ms, description.image.end, description.exposed, done});
+    return false;
   }
-  shard::ReadResult standing;
-  standing.high_watermark = description.high_watermark;
-  standing.hint = description.hint;
-  if (parts_.clock.Now() >= last_message_ + plan_->progress_interval()) {
-    // OnWriteDone continues with Describe, because the plan has no position yet.
-    SendProgress(standing);
-    return;
+  if (plan_->Begin(description)) return true;
+  if (IsProgressDue()) {
+    SendProgress(StandingOf(description));
+  } else if (description.exposed < start.min_offset) {
+    shard::ReadCall call = AwaitNews(partition_, description, ReadDeadline());
+    call.done = [self = shared_from_this()](const shard::ReadResult& read) {
+      if (read.error != raft::RaftError::kNone) return self->DescribeLater();
+      if (!self->HasEnded()) self->Describe();
+    };
+    Post(std::move(call));
+  } else {
+    DescribeLater();
   }
+  return false;
+}
+
+void TailStream::DescribeLater() {
   RunAfter(kDescribePause, [self = shared_from_this()] {
     if (!self->HasEnded()) self->Describe();
   });
 }
 
-// The less memory is left for readers, the smaller are the messages. Each read returns at least one
-// batch, so a stream makes progress even if this is 0.
-size_t TailStream::MessageBytes() const {
-  const size_t share = parts_.memory.ShareOf(MemoryUse::kRecords);
-  const size_t held = std::min(share, parts_.memory.Held(MemoryUse::kRecords));
-  return std::min(parts_.limits.tail_bytes_max, (share - held) / 8);
+// A node that relays this stream can still choose another replica before the first message.
+void TailStream::RelayOrStall(const shard::PartitionDescription& description) {
+  const bool elsewhere = request_.has_forwarded_by() ? !has_sent_ : !request_.no_forward();
+  if (elsewhere) return RelayOr(ReplicaLoading());
+  Stall(description, v1::ERROR_REASON_REPLICA_BEHIND);
+}
+
+void TailStream::Stall(const shard::PartitionDescription& description, v1::ErrorReason reason) {
+  if (told_stall_ == reason && !IsProgressDue()) return DescribeLater();
+  SendProgress(StandingOf(description), reason);
+}
+
+bool TailStream::IsProgressDue() const {
+  return parts_.clock.Now() - last_message_ >= plan_->progress_interval();
+}
+
+MonoTime TailStream::ReadDeadline() const {
+  return std::min(
+      parts_.clock.Now() + kReadMax,
+      last_message_ + std::min<Duration>(plan_->progress_interval(), std::chrono::hours(1)));
+}
+
+void TailStream::ReadImage() {
+  const ImageCursor& cursor = plan_->cursor();
+  if (cursor.done()) {
+    plan_->LeaveImage();
+    v1::TailResponse message;
+    message.mutable_snapshot_end()->set_next_offset(plan_->next().value());
+    return Send(EncodeTailMessage(message));
+  }
+  shard::ReadImageCall call = cursor.NextRead(MessageBytes(parts_));
+  if (!Hold(cursor.pending_bytes() + call.max_bytes)) return;
+  call.done = [self = shared_from_this()](shard::ReadImageResult read) {
+    if (self->HasEnded()) return;
+    self->parts_.workers.Post(
+        [self, shared = Share(std::move(read))] { self->OnImageRead(std::move(*shared)); });
+  };
+  Post(std::move(call));
+}
+
+void TailStream::OnImageRead(shard::ReadImageResult read) {
+  if (MustEnd() || !Hold(plan_->cursor().pending_bytes())) return;
+  if (read.error == shard::SnapshotError::kThrottled) return DescribeLater();
+  if (read.error != shard::SnapshotError::kNone) {
+    plan_->NeedReset();
+    return Describe();
+  }
+  ImagePage page = plan_->TakeImage(std::move(read.bytes));
+  if (page.malformed) return End(UnreadableImage().ToGrpc());
+  if (page.empty()) return ReadImage();
+  Send(EncodeImagePage(std::move(page), plan_->ResumeToken()));
+}
+
+// OnDone may release the charge as soon as the stream has ended, so the lock covers the change.
+bool TailStream::Hold(size_t bytes) {
+  MutexLock lock(&mutex_);
+  if (ended_) return false;
+  charge_ = parts_.memory.Hold(MemoryUse::kRecords, bytes);
+  return true;
 }
 
 void TailStream::Read() {
   shard::ReadCall call;
   call.partition = partition_;
   call.from = plan_->next();
-  call.max_bytes = MessageBytes();
-  const MonoTime now = parts_.clock.Now();
-  call.deadline = std::min(
-      now + kReadMax,
-      last_message_ + std::min<Duration>(plan_->progress_interval(), std::chrono::hours(1)));
+  call.max_bytes = MessageBytes(parts_);
+  call.continues = plan_->continues();
+  call.deadline = ReadDeadline();
   if (seen_.has_value()) {
     call.seen_high_watermark = seen_->exposed;
     call.seen_epoch = seen_->hint.epoch;
@@ -173,39 +303,19 @@ void TailStream::Read() {
     // This is the thread of the shard. To cut a large batch would block it for too long.
     self->parts_.workers.Post([self, shared = Share(std::move(read))] { self->OnRead(*shared); });
   };
-  if (!parts_.shards.ForPartition(partition_).Post(std::move(call))) {
-    End(Throttled("this node has too much to do").ToGrpc());
-  }
+  Post(std::move(call));
 }
 
 void TailStream::OnRead(const shard::ReadResult& read) {
-  if (HasEnded()) return;
-  if (parts_.shutting_down.load()) {
-    End(CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down").ToGrpc());
-    return;
-  }
-  if (read.error == raft::RaftError::kThrottled) {
-    End(ErrorOf(read.error).ToGrpc());
-    return;
-  }
-  if (read.error != raft::RaftError::kNone) {
-    // Looked up by id, because a new topic may have the same name.
-    if (parts_.catalog.FindTopic(partition_.topic) == nullptr) {
-      End(UnknownTopic(parts_, request_.topic()).ToGrpc());
-      return;
-    }
-    // The replica was closed or quarantined meanwhile. The replica of another node continues at the
-    // same offset.
-    plan_->Resume(&request_);
-    RelayOr(ErrorOf(raft::RaftError::kBrokerNotAvailable));
-    return;
-  }
-  if (read.below_log_start) {
-    plan_->Reset(read.log_start);
-    v1::TailResponse message;
-    message.mutable_reset()->set_start_offset(read.log_start.value());
-    Send(EncodeTailMessage(message));
-    return;
+  if (MustEnd() || (read.batches.empty() && EndIfTopicIsGone())) return;
+  if (read.error == raft::RaftError::kThrottled) return End(ErrorOf(read.error).ToGrpc());
+  if (read.loading) return Describe();
+  // The replica was closed or quarantined meanwhile. The replica of another node continues at the
+  // same offset.
+  if (read.error != raft::RaftError::kNone) return RelayOr(ReplicaFailed());
+  if (read.below_log_start && !plan_->ended()) {
+    plan_->NeedReset();
+    return Describe();
   }
   GoOn(read);
 }
@@ -229,8 +339,7 @@ void TailStream::GoOn(const shard::ReadResult& read) {
     Send(EncodeTailRecords(records, read.high_watermark));
     return;
   }
-  const bool due = parts_.clock.Now() >= last_message_ + plan_->progress_interval();
-  if (due || plan_->HasCaughtUp(read)) {
+  if (IsProgressDue() || plan_->HasCaughtUp(read)) {
     SendProgress(read);
     return;
   }
@@ -253,6 +362,7 @@ void TailStream::RelayOr(const CallError& error) {
     End(error.ToGrpc());
     return;
   }
+  plan_->Resume(&request_);
   const auto relay = std::make_shared<TailRelay>(
       parts_, request_,
       [self = shared_from_this()](grpc::ByteBuffer message) { self->Send(std::move(message)); },
@@ -265,9 +375,16 @@ void TailStream::RelayOr(const CallError& error) {
   relay->Start();
 }
 
-void TailStream::SendProgress(const shard::ReadResult& read) {
+void TailStream::SendProgress(const shard::ReadResult& read, std::optional<v1::ErrorReason> stall) {
   v1::TailResponse message;
   *message.mutable_progress() = plan_->MakeProgress(read);
+  message.mutable_progress()->set_topic_id(partition_.topic.value());
+  message.set_resume_token(plan_->ResumeToken());
+  if (stall.has_value()) {
+    message.mutable_progress()->mutable_stalled()->set_domain(kErrorDomain);
+    message.mutable_progress()->mutable_stalled()->set_reason(ReasonName(*stall));
+  }
+  told_stall_ = stall;
   plan_->NoteProgress(message.progress());
   Send(EncodeTailMessage(message));
 }
@@ -287,6 +404,7 @@ void TailStream::Send(grpc::ByteBuffer message) {
     writing_ = true;
   }
   message_ = std::move(message);
+  has_sent_ = true;
   charge_ = parts_.memory.Hold(MemoryUse::kRecords, message_.Length());
   last_message_ = parts_.clock.Now();
   StartWrite(&message_);
@@ -313,10 +431,13 @@ void TailStream::OnWriteDone(bool ok) {
   const std::shared_ptr<TailRelay> relay = GetRelay();
   if (relay != nullptr) {
     relay->Next();
-  } else if (!plan_->begun()) {
+  } else if (plan_->phase() == TailPlan::Phase::kNew ||
+             plan_->phase() == TailPlan::Phase::kResetDue) {
     Describe();
   } else if (plan_->ended()) {
     End(grpc::Status::OK);
+  } else if (plan_->phase() == TailPlan::Phase::kImage) {
+    ReadImage();
   } else if (seen_.has_value() && plan_->HasCaughtUp(*seen_)) {
     SendProgress(*seen_);
   } else {

@@ -27,6 +27,7 @@
 #include "absl/base/thread_annotations.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
+#include "service/transport/clients/call_options.h"
 #include "service/transport/clients/client_parts.h"
 #include "service/transport/clients/memory_budget.h"
 #include "service/transport/clients/partition_lookup.h"
@@ -49,12 +50,29 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   explicit TailStream(ClientParts& parts) : parts_(parts) {}
 
   void Open(const grpc::ByteBuffer& request);
-  std::variant<FoundPartition, CallError> Find() const;
-  void Begin();
+  std::variant<FoundPartition, CallError> Find(const CallOptions& options) const;
+  // For the waits before the stream begins.
+  CallOptions Options();
+  void SettleTopicId();
+  void Begin(const CallOptions& options);
+  // Ends the stream if the shard does not take the call.
+  void Post(shard::ShardCall call);
   // Asks this node's replica for its state and its offsets.
   void Describe();
   void OnDescribed(const shard::PartitionDescription& description);
-  size_t MessageBytes() const;
+  void DescribeLater();
+  // Gives the plan its position. If that needs a search or a wait, starts it and returns false.
+  bool FindStart(const shard::PartitionDescription& description);
+  // For a replica that is loading, or that lacks its image.
+  void RelayOrStall(const shard::PartitionDescription& description);
+  // Tells the client why nothing comes, and asks the replica again later.
+  void Stall(const shard::PartitionDescription& description, v1::ErrorReason reason);
+  bool IsProgressDue() const;
+  MonoTime ReadDeadline() const;
+  void ReadImage();
+  void OnImageRead(shard::ReadImageResult read);
+  // Sets the memory that the stream is charged for. Returns false if the stream has ended.
+  bool Hold(size_t bytes);
   void Read();
   void OnRead(const shard::ReadResult& read);
   void GoOn(const shard::ReadResult& read);
@@ -64,10 +82,15 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
 
   // Sends one message, as text if the client wants text. OnWriteDone continues the stream.
   void Send(grpc::ByteBuffer message);
-  void SendProgress(const shard::ReadResult& read);
+  void SendProgress(const shard::ReadResult& read,
+                    std::optional<v1::ErrorReason> stall = std::nullopt);
   // Ends the stream. Only the first call has an effect.
   void End(const grpc::Status& status);
   bool HasEnded();
+  // As HasEnded, but first ends the stream if the node is shutting down.
+  bool MustEnd();
+  // Returns true if the topic was deleted or replaced.
+  bool EndIfTopicIsGone();
   std::shared_ptr<TailRelay> GetRelay();
 
   ClientParts& parts_;
@@ -82,8 +105,13 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   // has changed.
   std::optional<shard::ReadResult> seen_;
   MonoTime last_message_;
+  bool has_sent_ = false;
+  // Whether the offset of the start time has been found.
+  bool searched_ = false;
+  // The stall that the last progress message has named.
+  std::optional<v1::ErrorReason> told_stall_;
   grpc::ByteBuffer message_;
-  // The memory of the message that is being written.
+  // The memory of the message that is being written, or of the bytes that are read from an image.
   MemoryBudget::Charge charge_;
 
   Mutex mutex_;
