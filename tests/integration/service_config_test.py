@@ -32,7 +32,7 @@ from quorum.v1 import observer_pb2, observer_pb2_grpc, record_pb2
 TOPIC = "orders"
 ATTEMPTS = 5
 READS = {"Tail", "ListOffsets", "ListTopics", "DescribeTopic", "DescribeQuorum", "DescribeCluster"}
-READS |= {"Metadata"}
+READS |= {"Metadata", "Read"}
 
 
 def channel_to(target):
@@ -61,6 +61,7 @@ def read_calls(channel):
     )
     return {
         "Tail": lambda: list(log.Tail(tail)),
+        "Read": lambda: log.Read(log_pb2.ReadRequest(topic=TOPIC, partition=0, earliest=True)),
         "ListOffsets": lambda: log.ListOffsets(offsets),
         "ListTopics": lambda: admin.ListTopics(admin_pb2.ListTopicsRequest()),
         "DescribeTopic": lambda: admin.DescribeTopic(admin_pb2.DescribeTopicRequest(name=TOPIC)),
@@ -77,8 +78,13 @@ def write_calls(channel):
         "Append": lambda: log.Append(append_request(b"once")),
         "AppendBatch": lambda: log.AppendBatch(log_pb2.AppendBatchRequest()),
         "InitProducer": lambda: log.InitProducer(log_pb2.InitProducerRequest()),
+        "UploadSnapshot": lambda: log.UploadSnapshot(iter([log_pb2.UploadSnapshotRequest()])),
         "CreateTopic": lambda: admin.CreateTopic(admin_pb2.CreateTopicRequest()),
         "DeleteTopic": lambda: admin.DeleteTopic(admin_pb2.DeleteTopicRequest()),
+        "AlterTopic": lambda: admin.AlterTopic(admin_pb2.AlterTopicRequest()),
+        "TrimTopic": lambda: admin.TrimTopic(admin_pb2.TrimTopicRequest()),
+        "UpgradeCluster": lambda: admin.UpgradeCluster(admin_pb2.UpgradeClusterRequest()),
+        "RefillReplica": lambda: admin.RefillReplica(admin_pb2.RefillReplicaRequest()),
         "AlterQuorum": lambda: admin.AlterQuorum(admin_pb2.AlterQuorumRequest()),
         "AddVoter": lambda: admin.AddVoter(admin_pb2.AddVoterRequest()),
         "RemoveVoter": lambda: admin.RemoveVoter(admin_pb2.RemoveVoterRequest()),

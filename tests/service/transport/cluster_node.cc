@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/format_level.h"
 
 namespace quorum::transport {
 namespace {
@@ -25,7 +26,8 @@ raft::Config Timeouts() {
 
 }  // namespace
 
-ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters)
+ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters,
+                         const CleanupPolicy& policy, std::optional<OffsetAndEpoch> origin)
     : id(node),
       parts_{Receiver{"c-1", KeyOf(node), 1},
              *this,
@@ -37,7 +39,7 @@ ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters)
              clock_,
              ClientLimits{}},
       voter_service_(parts_.self, *this, addresses_) {
-  catalog_.Add(2, "orders", 1, voters);
+  catalog_.Add(2, "orders", 1, voters, policy);
   for (const int32_t voter : voters) {
     controller::NodeView view;
     view.key = KeyOf(voter);
@@ -58,11 +60,13 @@ ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters)
   config.self = KeyOf(node);
   config.incarnation = recovered.node.incarnation;
   config.lane_count = 1;
+  config.snapshots.retry = std::chrono::milliseconds(50);
   config.seed = static_cast<uint64_t>(node);
-  shard_ = std::make_unique<shard::Shard>(
-      config,
-      shard::ShardSeams{clock_, disk_, disk_, transport_, keeper_, *recovered.starts, pulse_},
-      [] {});
+  shard_ =
+      std::make_unique<shard::Shard>(config,
+                                     shard::ShardSeams{clock_, disk_, disk_, transport_, keeper_,
+                                                       *recovered.starts, pulse_, disk_.images()},
+                                     [] {});
   shard_->Open({});
   observer_service_ = std::make_unique<ObserverService>(
       parts_.self, config.incarnation,
@@ -75,16 +79,20 @@ ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters)
   const auto channel = grpc::CreateChannel(address_, grpc::InsecureChannelCredentials());
   log_ = v1::LogService::NewStub(channel);
   admin_ = v1::AdminService::NewStub(channel);
-  Birth(voters);
+  CHECK(shard_->Post(shard::CatalogViewCall{kLevelOfPoints, kNever}));
+  Birth(voters, policy, origin);
   Pump();
 }
 
 ClusterNode::~ClusterNode() { Stop(); }
 
-void ClusterNode::Birth(const std::vector<int32_t>& voters) {
+void ClusterNode::Birth(const std::vector<int32_t>& voters, const CleanupPolicy& policy,
+                        std::optional<OffsetAndEpoch> origin) {
   std::vector<Voter> set;
   shard::BirthCall call;
   call.partition = Orders(0);
+  call.policy = policy;
+  call.origin = origin;
   for (const int32_t voter : voters) {
     if (voter == id) call.position = set.size();
     set.push_back(Voter{KeyOf(voter), ""});

@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -40,8 +41,10 @@ class HintKeeper : public shard::ShardObserver {
 
 class ClusterNode : public shard::ShardDirectory {
  public:
-  // Creates the node with one partition, "orders"-0, whose first voters are `voters`.
-  ClusterNode(int32_t node, const std::vector<int32_t>& voters);
+  // Creates the node with one partition, "orders"-0, whose first voters are `voters`. With an
+  // origin, the partition waits for a restore.
+  ClusterNode(int32_t node, const std::vector<int32_t>& voters, const CleanupPolicy& policy = {},
+              std::optional<OffsetAndEpoch> origin = std::nullopt);
   ~ClusterNode() override;
 
   void Knows(const ClusterNode& other) { addresses_.Learn(At(other.id, other.Address())); }
@@ -58,7 +61,8 @@ class ClusterNode : public shard::ShardDirectory {
   const int32_t id;
 
  private:
-  void Birth(const std::vector<int32_t>& voters);
+  void Birth(const std::vector<int32_t>& voters, const CleanupPolicy& policy,
+             std::optional<OffsetAndEpoch> origin);
   // Runs the shard and its disk once, and starts a timer for the next round until the node stops.
   void Pump();
 

@@ -208,6 +208,7 @@ TEST_F(ReadTest, ATailThatHasCaughtUpSaysSoAndWaits) {
 TEST_F(ReadTest, APositionBelowTheLogIsResetToItsStart) {
   FakeLog log(Orders(0), 3);
   log.description().log_start = Offset(4);
+  log.description().image.end = Offset(4);
   Serve(&one_, &log);
   v1::TailRequest request = Request();
   request.set_offset(0);
@@ -215,7 +216,8 @@ TEST_F(ReadTest, APositionBelowTheLogIsResetToItsStart) {
   const Stream stream = Tail(&one_, request);
   EXPECT_TRUE(stream.status.ok());
   EXPECT_EQ(stream.offsets, (std::vector<int64_t>{4, 5}));
-  EXPECT_EQ(stream.messages[0].reset().start_offset(), 4);
+  EXPECT_EQ(stream.messages[0].progress().topic_id(), 2u);
+  EXPECT_EQ(stream.messages[1].reset().start_offset(), 4);
 }
 
 TEST_F(ReadTest, AReadThatEndsAfterItsStreamDoesNothing) {

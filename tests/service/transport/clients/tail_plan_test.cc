@@ -41,6 +41,7 @@ RecordBatch MakeControl(int64_t base) {
 shard::PartitionDescription Standing(int64_t log_start, std::optional<int64_t> high_watermark) {
   shard::PartitionDescription description;
   description.log_start = Offset(log_start);
+  description.image.end = Offset(log_start);
   if (high_watermark.has_value()) description.high_watermark = Offset(*high_watermark);
   return description;
 }
@@ -274,6 +275,11 @@ TEST(TailPlanTest, AMalformedRequestIsRefused) {
       {"offset 2^62", [](auto* r) { r->set_offset(int64_t{1} << 62); }},
       {"earliest false", [](auto* r) { r->set_earliest(false); }},
       {"latest false", [](auto* r) { r->set_latest(false); }},
+      {"time -1", [](auto* r) { r->set_timestamp_ms(-1); }},
+      {"empty token", [](auto* r) { r->set_resume_token(""); }},
+      {"invented token", [](auto* r) { r->set_resume_token(std::string(80, 'x')); }},
+      {"min_offset -1", [](auto* r) { r->set_min_offset(-1); }},
+      {"min_offset 2^62", [](auto* r) { r->set_min_offset(int64_t{1} << 62); }},
       {"no records", [](auto* r) { r->set_max_records(0); }},
       {"records -1", [](auto* r) { r->set_max_records(-1); }},
       {"until false", [](auto* r) { r->set_until_high_watermark(false); }},

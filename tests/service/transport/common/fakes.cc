@@ -12,10 +12,11 @@ KnownAddress At(int32_t node, const std::string& address, uint64_t incarnation) 
 }
 
 void FakeCatalog::Add(uint64_t id, const std::string& name, uint32_t partitions,
-                      const std::vector<int32_t>& replicas) {
+                      const std::vector<int32_t>& replicas, const CleanupPolicy& policy) {
   auto topic = std::make_shared<controller::TopicView>();
   topic->id = TopicId(id);
   topic->name = name;
+  topic->policy = policy;
   topic->internal = name == "__metadata";
   topic->replica_count = static_cast<uint32_t>(replicas.size());
   controller::PartitionView partition;

@@ -76,7 +76,7 @@ class FakeCatalog : public controller::CatalogView {
  public:
   // Adds a topic. All its partitions are assigned to `nodes` (see KeyOf).
   void Add(uint64_t id, const std::string& name, uint32_t partitions,
-           const std::vector<int32_t>& nodes);
+           const std::vector<int32_t>& nodes, const CleanupPolicy& policy = {});
   void Remove(const std::string& name);
   // The next `lookups` lookups by id find only the topics that exist now.
   void Lag(int lookups);
