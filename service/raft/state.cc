@@ -9,6 +9,8 @@
 
 namespace quorum::raft {
 
+void StepContext::Emit(Effect effect) { effects.push_back(std::move(effect)); }
+
 std::optional<Offset> State::HighWatermark() const {
   const Leader* leader = std::get_if<Leader>(&role);
   if (leader != nullptr && !leader->ready) return std::nullopt;

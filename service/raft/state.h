@@ -41,7 +41,7 @@ struct StepContext {
   // The longest time that the disk has lately needed to sync a write.
   Duration sync_time = Duration::zero();
 
-  void Emit(Effect effect) { effects.push_back(std::move(effect)); }
+  void Emit(Effect effect);
 };
 
 // The Fetch that this replica has sent and that has no answer yet, or the time of the next one.

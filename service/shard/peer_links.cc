@@ -187,9 +187,9 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
                       std::move(batch)};
   context_.seams.transport.Send(
       std::move(request), timeout, [this, &mailbox = context_.mailbox, sent](PeerResult result) {
-        mailbox.PostOwn(Completion([this, sent, result = std::move(result)](Steps& steps) {
-          OnFetchResult(sent, Judge(sent.link.peer, result), steps);
-        }));
+        PostCompletion(mailbox, Completion([this, sent, result = std::move(result)](Steps& steps) {
+                         OnFetchResult(sent, Judge(sent.link.peer, result), steps);
+                       }));
       });
 }
 
@@ -200,10 +200,10 @@ void PeerLinks::SendBatch(PeerOutbox::Batch batch) {
       std::move(request), context_.config.raft.request_timeout,
       [this, &mailbox = context_.mailbox, to = batch.to, kind = std::move(kind),
        correlations = std::move(batch.correlations)](PeerResult result) {
-        mailbox.PostOwn(
-            Completion([this, to, kind, correlations, result = std::move(result)](Steps& steps) {
-              AddResponses(kind, correlations, Judge(to, result).response, steps);
-            }));
+        PostCompletion(mailbox, Completion([this, to, kind, correlations,
+                                            result = std::move(result)](Steps& steps) {
+                         AddResponses(kind, correlations, Judge(to, result).response, steps);
+                       }));
       });
 }
 

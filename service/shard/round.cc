@@ -54,7 +54,7 @@ void Router::FinishRequests() {
 void Router::FinishWrites() {
   log_.FinishRound();
   writer_.Submit([this, &mailbox = context_.mailbox](uint64_t number) {
-    mailbox.PostOwn(Completion([this, number](Steps&) { OnWriteDurable(number); }));
+    PostCompletion(mailbox, Completion([this, number](Steps&) { OnWriteDurable(number); }));
   });
 }
 

@@ -7,6 +7,10 @@
 
 namespace quorum::shard {
 
+RoundWriter::RoundWriter(const ShardContext& context) : context_(context) {}
+
+void RoundWriter::Add(storage::Write write) { writes_.writes.push_back(std::move(write)); }
+
 void RoundWriter::AddExact(storage::Write write) {
   Add(std::move(write));
   writes_.exact_floor = true;

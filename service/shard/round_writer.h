@@ -28,9 +28,9 @@ namespace quorum::shard {
 
 class RoundWriter {
  public:
-  explicit RoundWriter(const ShardContext& context) : context_(context) {}
+  explicit RoundWriter(const ShardContext& context);
 
-  void Add(storage::Write write) { writes_.writes.push_back(std::move(write)); }
+  void Add(storage::Write write);
   // Adds a write that must never be forgotten once it has had an effect: an epoch, a vote, or the
   // creation or deletion of a replica (WriteSet::exact_floor in storage/api/write_set.h).
   void AddExact(storage::Write write);

@@ -74,26 +74,23 @@ struct ShardContext {
 };
 
 // How a read of records that are in the log has ended: DATA_LOSS if there were none.
-inline absl::Status StatusOfRead(const storage::ReadResult& read) {
-  if (!read.ok()) return read.status();
-  if (read->empty()) return absl::DataLossError("Records are missing.");
-  return absl::OkStatus();
-}
+absl::Status StatusOfRead(const storage::ReadResult& read);
+
+// Any thread may call this.
+void PostCompletion(Mailbox<MailboxItem>& mailbox, Completion completion);
 
 // Wraps `done`, which takes a result and Steps&, for a seam that answers on any thread.
 template <typename Done>
 auto OnShardThread(const ShardContext& context, Done done) {
   return [&mailbox = context.mailbox, done = std::move(done)](auto result) {
-    mailbox.PostOwn(Completion([done, result = std::move(result)](Steps& steps) mutable {
-      done(std::move(result), steps);
-    }));
+    PostCompletion(mailbox, Completion([done, result = std::move(result)](Steps& steps) mutable {
+                     done(std::move(result), steps);
+                   }));
   };
 }
 
 // Reads records of a log from the disk. `done` runs on the shard's thread.
-inline void ReadLog(const ShardContext& context, const storage::ReadRequest& request,
-                    std::function<void(const storage::ReadResult&, Steps&)> done) {
-  context.seams.reader.Read(request, OnShardThread(context, std::move(done)));
-}
+void ReadLog(const ShardContext& context, const storage::ReadRequest& request,
+             std::function<void(const storage::ReadResult&, Steps&)> done);
 
 }  // namespace quorum::shard

@@ -60,32 +60,21 @@ class Steps {
  public:
   using Item = std::variant<StepWanted, ReadEnded>;
 
-  void Add(StepWanted step) { AddItem(std::move(step)); }
-  void NoteRead(PartitionId partition, Offset from, absl::Status status) {
-    AddItem(ReadEnded{partition, std::move(status), from});
-  }
+  void Add(StepWanted step);
+  void NoteRead(PartitionId partition, Offset from, absl::Status status);
   // The log is wrong although it can be read.
-  void NoteDamage(PartitionId partition, const char* reason, absl::Status status) {
-    AddItem(ReadEnded{partition, std::move(status), kOffsetLimit, reason});
-  }
+  void NoteDamage(PartitionId partition, const char* reason, absl::Status status);
 
   bool empty() const { return items_.empty(); }
   // The oldest item.
-  Item Take() {
-    Item item = std::move(items_.front());
-    items_.pop_front();
-    return item;
-  }
+  Item Take();
 
   // While effects are carried out, nothing may be added.
   void Close() { open_ = false; }
   void Open() { open_ = true; }
 
  private:
-  void AddItem(Item item) {
-    CHECK(open_) << "a step was asked for while the effects of another one were carried out";
-    items_.push_back(std::move(item));
-  }
+  void AddItem(Item item);
 
   // Bounded by the mailbox item that is being worked on.
   std::deque<Item> items_;
