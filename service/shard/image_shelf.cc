@@ -17,6 +17,9 @@ namespace {
 // An image that may still be offered, such as half a download, stays for so many times
 // SnapshotConfig::linger.
 constexpr int kLingersOfNewImage = 10;
+// A replica keeps at most so many images that its log does not need. Otherwise a client could fill
+// the disk with abandoned uploads, or by reading every old image.
+constexpr size_t kSpareImagesMax = 8;
 
 bool IsOffered(const PointState& point, const ImageId& image) {
   if (!point.offer.has_value()) return false;
@@ -159,6 +162,8 @@ void ImageShelf::NoteReader(PartitionId partition, const ImageId& image) {
 void ImageShelf::Sweep(const HostedReplica& hosted) {
   const Duration linger = context_.config.snapshots.linger;
   std::vector<ImageId> unused;
+  // With the time of the last use.
+  std::vector<std::pair<MonoTime, ImageId>> spare;
   for (const auto& [image, entry] : EntriesOf(hosted.id)) {
     if (LogNeeds(hosted.points(), image)) continue;
     MonoTime until = entry.read_at + linger;
@@ -169,10 +174,13 @@ void ImageShelf::Sweep(const HostedReplica& hosted) {
     }
     if (until > context_.now) {
       agenda_.LookAt(hosted.id, until);
+      spare.emplace_back(std::max(entry.read_at, entry.written_at), image);
     } else {
       unused.push_back(image);
     }
   }
+  std::sort(spare.begin(), spare.end());
+  for (size_t i = 0; i + kSpareImagesMax < spare.size(); ++i) unused.push_back(spare[i].second);
   for (const ImageId& image : unused) Delete(hosted.id, image, CopyOf(hosted.id, image));
 }
 
