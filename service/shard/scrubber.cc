@@ -130,8 +130,9 @@ void Scrubber::OnRead(uint64_t to, size_t bytes) {
   const Duration time_left = pass_end_ - context_.now;
   next_ = context_.now +
           std::max(Scaled(time_left, Advance(to)), at_full_rate(static_cast<double>(bytes)));
-  context_.seams.observer.OnScrubbed(bytes,
-                                     std::max(Duration::zero(), at_full_rate(left_) - time_left));
+  // The pause after this read counts too, because the next pass cannot begin earlier.
+  const Duration needed = at_full_rate(left_ + static_cast<double>(bytes));
+  context_.seams.observer.OnScrubbed(bytes, std::max(Duration::zero(), needed - time_left));
 }
 
 }  // namespace quorum::shard
