@@ -14,6 +14,13 @@
 #include "service/raft/watermark.h"
 
 namespace quorum::raft {
+namespace {
+
+// A forged start near the limit would leave no offset for the first record of the next epoch. No
+// real log gets this far, because a restored one begins at half of the limit at most.
+constexpr Offset kStartMax(kOffsetLimit.value() / 4 * 3);
+
+}  // namespace
 
 bool NeedsSnapshot(const State& state, const FetchRequest& request) {
   const OffsetAndEpoch start = state.log.StartPoint();
@@ -25,7 +32,7 @@ bool NeedsSnapshot(const State& state, const FetchRequest& request) {
 bool TakeSnapshotOffer(State& state, const OffsetAndEpoch& start, StepContext& context) {
   const LogShape& log = state.log;
   const char* doubt = nullptr;
-  if (start.offset <= Offset(0) || start.offset >= kOffsetLimit || start.epoch < Epoch(1) ||
+  if (start.offset <= Offset(0) || start.offset > kStartMax || start.epoch < Epoch(1) ||
       start.epoch > state.election.epoch) {
     doubt = "its snapshot is out of range";
   } else if (start.offset <= state.committed.value_or(Offset(0))) {
