@@ -277,7 +277,8 @@ TEST_F(Upload, C177_AFencedProducerIsRefusedBeforeAndAfterTheTransfer) {
   const auto offered = Offer(Whole("state"));
   Bind();
   Untap();
-  EXPECT_EQ(Await(offered).refusal, StartRefusal::kProducerFenced);
+  EXPECT_EQ(Await(offered).error, raft::RaftError::kThrottled) << "the fence was not committed yet";
+  EXPECT_EQ(Send(Whole("state")).refusal, StartRefusal::kProducerFenced);
   UploadCall header = Whole("other");
   header.bytes.clear();
   EXPECT_EQ(Send(header).refusal, StartRefusal::kProducerFenced);

@@ -246,7 +246,9 @@ class Repair : public StartFixture {
     Untap();
   }
 
-  void RestartDamaged(int32_t node, storage::ColumnFamily family = storage::ColumnFamily::kLog) {
+  // Flips a bit of the last batch.
+  void RestartDamaged(int32_t node) {
+    const auto family = storage::ColumnFamily::kLog;
     damages_ = true;
     cluster_->Kill(node);
     storage::MemoryImage database = cluster_->disk(node).SaveDatabase();
@@ -416,7 +418,21 @@ TEST_F(Repair, NoReplicaIsRefilledBelowItsLevel) {
 
 TEST_F(Repair, AReplicaThatMayHaveForgottenAVoteIsNeverRefilled) {
   Begin(Kind::kNone);
-  RestartDamaged(3, storage::ColumnFamily::kQuorumState);
+  damages_ = true;
+  const storage::MemoryImage old = cluster_->disk(3).SaveDatabase();
+  HandOver(2);
+  Fill(1);
+  cluster_->Kill(3);
+  storage::MemoryImage database = cluster_->disk(3).SaveDatabase();
+  for (const auto family :
+       {storage::ColumnFamily::kQuorumState, storage::ColumnFamily::kLeaderEpochs}) {
+    database.DeleteRange(family, "", "\xff");
+    for (const auto& [key, value] : old.family(family)) database.Put(family, key, value);
+  }
+  cluster_->disk(3).RestoreDatabase(std::move(database));
+  Restart(3);
+  Wait(kSecond);
+  Restart(3);
   EXPECT_EQ(Demand(3), RefillVerdict::kElectionDamaged);
   Wait(30 * kSecond);
   EXPECT_EQ(Seen(3).refills, 0);
