@@ -110,7 +110,7 @@ std::optional<StoreError> VerifyImages(const Image& database, const ImageFiles& 
         manifest.ok() ? CheckBytes(files, *manifest, image) : manifest.status();
     FieldLine line(format);
     line.AddText("image", image.digest.ToHex());
-    line.AddNumber("topic_id", static_cast<int64_t>(partition.topic.value()));
+    line.AddNumber("topic", static_cast<int64_t>(partition.topic.value()));
     line.AddNumber("partition", partition.index);
     line.AddNumber("image_end", image.end.value());
     line.AddNumber("image_bytes", static_cast<int64_t>(image.size));
