@@ -122,6 +122,9 @@ v1::ControlRecord ToProto(const ControlRecord& record) {
                           out->set_name(binding.name);
                           out->set_producer_id(binding.producer_id);
                           out->set_producer_epoch(binding.producer_epoch);
+                        },
+                        [](const LogPoint&) {
+                          ADD_FAILURE() << "snapshot_formats_test compares points.";
                         }},
              record);
   return proto;
