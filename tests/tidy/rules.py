@@ -24,15 +24,17 @@ LAYERS = {
     "service/raft/": ["service/base/", "service/raft/"],
     "storage/api/": ["service/base/", "storage/api/"],
     "storage/layout/": ["service/base/", "storage/api/", "storage/layout/", "quorum/storage/"],
+    "storage/images/": ["service/base/", "storage/api/", "storage/layout/", "storage/images/"],
     "storage/directory/": [
-        "service/base/", "storage/api/", "storage/layout/", "storage/directory/",
+        "service/base/", "storage/api/", "storage/layout/", "storage/images/", "storage/directory/",
     ],
     "storage/rocksdb/": [
         "service/base/", "storage/api/", "storage/layout/", "storage/directory/",
-        "storage/rocksdb/", "quorum/storage/",
+        "storage/images/", "storage/rocksdb/", "quorum/storage/",
     ],
     "storage/memory/": [
-        "service/base/", "storage/api/", "storage/layout/", "storage/memory/", "quorum/storage/",
+        "service/base/", "storage/api/", "storage/layout/", "storage/images/", "storage/memory/",
+        "quorum/storage/",
     ],
     "service/shard/": ["service/base/", "service/raft/", "storage/api/", "service/shard/"],
     "service/controller/": [

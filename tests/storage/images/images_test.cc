@@ -201,7 +201,8 @@ TEST_F(Images, Fold_VersionOne_HasAFixedDigest) {
   }
   const ImageId image = Folded(end_);
   EXPECT_EQ(image, IdOf(Read(image).value(), ImageKind::kFold, end_));
-  EXPECT_EQ(image.digest.ToHex(), "GOLDEN");
+  EXPECT_EQ(image.digest.ToHex(),
+            "43cdb014744f85277e98e49707ad80286f9e9b9a05bf49e1f12567340a1b0f3e");
 }
 
 TEST_F(Images, Fold_LargeBaseUnderFewKeys_NeedsNoMorePasses) {
