@@ -1,22 +1,8 @@
 #include "tests/sim/conditions.h"
 
-#include <cstddef>
-
 #include "absl/strings/str_cat.h"
 
 namespace quorum::sim {
-namespace {
-
-// Whether a client record lies at or above `from` and below `to`. Control records do not count,
-// because leaders write them on their own.
-bool HasData(const ReplicaLog& log, Offset from, Offset to) {
-  for (size_t i = log.CountBelow(from); i < log.size() && log[i].base_offset() < to; ++i) {
-    if (!log[i].control() && log[i].next_offset() > from) return true;
-  }
-  return false;
-}
-
-}  // namespace
 
 std::string WhyNotThere(const AppendConditions& conditions, const ReplicaLog& committed,
                         Offset base_offset, Epoch epoch) {
@@ -26,7 +12,7 @@ std::string WhyNotThere(const AppendConditions& conditions, const ReplicaLog& co
   }
   if (!conditions.expected_offset.has_value()) return "";
   const Offset expected = *conditions.expected_offset;
-  if (expected <= base_offset && !HasData(committed, expected, base_offset)) return "";
+  if (expected <= base_offset && !committed.HasData(expected, base_offset)) return "";
   return absl::StrCat("lies at ", base_offset.value(), " and expected the end at ",
                       expected.value(), "; somebody else was first");
 }
@@ -39,7 +25,7 @@ std::string WhyNoMismatch(Offset expected, const ReplicaLog& committed,
   }
   // The condition also fails if the log does not reach the offset.
   if (result.committed_end < expected) return "";
-  if (HasData(committed, expected, committed.end())) return "";
+  if (committed.HasData(expected, committed.end())) return "";
   return absl::StrCat("a condition on ", expected.value(),
                       " is said not to hold; nothing of a client is committed there");
 }

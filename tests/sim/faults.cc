@@ -19,11 +19,19 @@ Faults::Faults(World* world, std::vector<std::unique_ptr<SimNode>>* nodes, Workl
       forgotten_prng_(Prng(world->options.seed).Fork("forgotten lives of directories")) {
   for (const auto& node : nodes_) {
     node->Supervise([this, at = node.get()] { AfterCrash(*at); });
+    node->WatchStarts([this, at = node.get()](PartitionId partition, auto change) {
+      OnProgress(*at, partition, change);
+    });
   }
 }
 
 void Faults::Start() {
   for (size_t kind = 0; kind < kFaultKinds; ++kind) Schedule(static_cast<FaultKind>(kind));
+  if (!world_.options.snapshots.begins_old) return;
+  for (const auto& node : nodes_) {
+    After(prng_.Between(Duration::zero(), world_.options.safety_length / 2),
+          [this, at = node.get()] { UpdateProgram(*at); });
+  }
 }
 
 void Faults::After(Duration delay, std::function<void()> action) {
@@ -79,7 +87,8 @@ void Faults::Inject(FaultKind kind) {
     case FaultKind::kShutdown:
       return ShutDown(node);
     case FaultKind::kDamage:
-      return Damage(node);
+      Damage(node, RandomPartition());
+      return;
     case FaultKind::kWipe:
       return Wipe(node);
     case FaultKind::kBury:
@@ -103,14 +112,15 @@ void Faults::Inject(FaultKind kind) {
       return;
     case FaultKind::kForgottenLife:
       return ForgetLives();
-    case FaultKind::kCount:
-      return;
+    default:
+      return InjectAroundStarts(kind, node);
   }
 }
 
 void Faults::Heal() {
   healed_ = true;
   world_.network.Heal();
+  for (const auto& [node, jump_ms] : wrong_clocks_) node->clock().JumpWallTime(-jump_ms);
   for (const auto& node : nodes_) {
     node->Heal();
     // The cluster never counts a directory that has forgotten something, so the node gets a new
@@ -335,20 +345,21 @@ bool Faults::MayDestroy(PartitionId partition, const ReplicaKey& key) const {
   return again || before + 1 <= (fact.voters.size() - 1) / 2;
 }
 
-void Faults::Damage(SimNode& node) {
-  const PartitionId partition = RandomPartition();
+bool Faults::Damage(SimNode& node, PartitionId partition) {
   // A node with a damaged copy of the catalog counts as lost for every partition, also for those
   // that will be placed on it later.
   const bool catalog = partition == kMetadataPartition;
-  if (catalog ? !MayDestroyAll(node) : !MayDestroy(partition, node.key())) return;
-  if (!node.disk().FlipBitOfLog(partition, &prng_)) return;
+  if (catalog ? !MayDestroyAll(node) : !MayDestroy(partition, node.key())) return false;
+  if (!node.disk().FlipBitOfLog(partition, &prng_)) return false;
   world_.tracer.Note(node.id(), absl::StrCat(ToText(partition), " a bit of its log flips"));
   world_.oracle.OnDamaged(node.key(), partition);
-  if (catalog) {
-    MarkDestroyed(node);
-  } else if (world_.catalog.partitions().at(partition).NamesVoter(node.key())) {
-    destroyed_[partition].insert(node.key());
-  }
+  if (catalog) MarkDestroyed(node);
+  MarkDestroyed(partition, node.key());
+  return true;
+}
+
+void Faults::MarkDestroyed(PartitionId partition, const ReplicaKey& key) {
+  if (world_.catalog.partitions().at(partition).NamesVoter(key)) destroyed_[partition].insert(key);
 }
 
 bool Faults::MayDestroyAll(const SimNode& node) const {

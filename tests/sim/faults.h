@@ -10,6 +10,7 @@
 //
 //   faults.cc           faults that happen at random
 //   fault_scripts.cc    sequences of faults that random faults would hardly ever produce
+//   fault_snapshots.cc  faults around images, installations and refills
 //   forgotten_lives.cc  data directories that have forgotten something, but keep their id
 //
 // Thread: the simulator's only one.
@@ -20,6 +21,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -79,13 +81,15 @@ class Faults {
   void ChangeClock(SimNode& node);
   void Resign();
   void ShutDown(SimNode& node);
-  void Damage(SimNode& node);
+  // Flips a bit of the log. False if there is none, or if the partition would not survive it.
+  bool Damage(SimNode& node, PartitionId partition);
   void Wipe(SimNode& node);
   void MoveObserver();
   // Whether the partition survives the loss of this replica.
   bool MayDestroy(PartitionId partition, const ReplicaKey& key) const;
   // Whether every partition survives the loss of the node's disk.
   bool MayDestroyAll(const SimNode& node) const;
+  void MarkDestroyed(PartitionId partition, const ReplicaKey& key);
   void MarkDestroyed(const SimNode& node);
   PartitionId RandomPartition();
   void OnStopped(const SimNode& node);
@@ -113,6 +117,29 @@ class Faults {
   void Forge();
   // Restarts a node under another address.
   void Move(SimNode& node);
+
+  // --- fault_snapshots.cc ---
+
+  void InjectAroundStarts(FaultKind kind, SimNode& node);
+  // Cuts all links of a node. Returns a function that mends them before `length` is over.
+  std::function<void()> CutOff(const SimNode& node, Duration length);
+  SimNode* LeaderOf(PartitionId partition);
+  // Restarts the node with the newest program, unless it has that already.
+  void UpdateProgram(SimNode& node);
+  // Keeps a node away until the others have trimmed what it lacks.
+  void KeepAway(SimNode& node);
+  void DamageImage(SimNode& node);
+  void SkewFolds(SimNode& node);
+  // Sets a wall clock a year ahead or back for a while.
+  void SetWrongClock(SimNode& node);
+  void LimitRoom(SimNode& node);
+  // Lets one voter fall behind, and refills another one on an operator's demand. Then cuts off the
+  // leader. The refilled replica must not help the first one to an election.
+  void RaceRefill();
+  void DemandRefill(SimNode& node, PartitionId partition, int tries);
+  // See SimNode::WatchStarts.
+  void OnProgress(SimNode& node, PartitionId partition, std::optional<shard::StartChange> change);
+  void DisturbDownload(SimNode& node);
 
   // --- forgotten_lives.cc ---
 
@@ -143,6 +170,12 @@ class Faults {
   Prng forgotten_prng_;
   // Directories that were wiped, or whose copy of the catalog is damaged.
   std::set<ReplicaKey> lost_;
+  // How many milliseconds SetWrongClock has added to the clock of each node.
+  std::map<SimNode*, int64_t> wrong_clocks_;
+  // For each partition of RaceRefill: brings back the voter that has fallen behind.
+  std::map<PartitionId, std::function<void()>> races_;
+  // Faults cause downloads, so OnProgress must pause between its own faults.
+  WorldTime undisturbed_until_ = WorldTime::zero();
 };
 
 }  // namespace quorum::sim

@@ -8,7 +8,8 @@
 //   3. The nodes do almost nothing while nobody asks for anything. A loop that never rests shows
 //      here.
 //
-// Replicas that are permanently damaged are exempt.
+// Damaged replicas are no exception: they must be refilled. In step 2 each replica must also reach
+// the adopted start, and keep no image that nobody needs.
 
 #include <algorithm>
 #include <optional>
@@ -32,30 +33,6 @@ void SimCluster::RunUntil(Duration limit, const char* what,
   if (!failure_.failed() && !still.empty()) {
     failure_.Report("liveness", what, " within ", limit.count() / 1'000'000, " ms: ", still);
   }
-}
-
-// Nothing is expected of a replica that is permanently damaged. But its node must go on: if its
-// copy of the catalog is damaged, the node reads the catalog from another node.
-bool SimCluster::IsExempt(PartitionId partition, const SimNode& node) const {
-  const auto view = oracle_.partitions().find(partition);
-  if (view == oracle_.partitions().end()) return true;
-  const auto found = view->second.replicas.find(node.key());
-  return found != view->second.replicas.end() && found->second.damaged;
-}
-
-bool SimCluster::SomebodyIsBehind() const {
-  for (const auto& [partition, fact] : catalog_.partitions()) {
-    const raft::Replica* leader = LeaderOf(partition);
-    if (leader == nullptr) continue;
-    for (const auto& node : nodes_) {
-      const raft::Replica* replica = node->Find(partition);
-      if (replica == nullptr || !IsExempt(partition, *node)) continue;
-      if (replica->log().end() < leader->log().end() && !replica->quarantine().has_value()) {
-        return true;
-      }
-    }
-  }
-  return false;
 }
 
 void SimCluster::NoteTargets() {
@@ -100,16 +77,66 @@ std::string SimCluster::WhatReplicasMiss(PartitionId partition, const PartitionF
   if (leader == nullptr) return absl::StrCat(ToText(partition), " has no leader");
   const Offset end = leader->log().end();
   for (const auto& node : nodes_) {
-    if (IsExempt(partition, *node)) continue;
     const raft::Replica* replica = node->Find(partition);
     const bool needed = partition == kMetadataPartition || fact.NamesVoter(node->key());
     if (replica == nullptr && !needed) continue;
     const Offset shown = replica == nullptr ? Offset(-1) : replica->exposed();
-    if (shown == end) continue;
+    if (shown == end) {
+      const std::string missing = WhatStartMisses(partition, *node);
+      if (missing.empty()) continue;
+      return absl::StrCat(ToText(partition), " node ", node->id().value(), " ", missing);
+    }
     return absl::StrCat(ToText(partition), " node ", node->id().value(), " shows ", shown.value(),
                         " of ", end.value());
   }
-  return "";
+  const std::string missing = WhatStartMisses(partition);
+  return missing.empty() ? "" : absl::StrCat(ToText(partition), " ", missing);
+}
+
+// Points may then carry times of the future, so nobody knows when their records go.
+bool SimCluster::ClocksWereWrong() const {
+  return options_.Has(FaultKind::kClock) || options_.Has(FaultKind::kWrongClock);
+}
+
+std::string SimCluster::WhatStartMisses(PartitionId partition) const {
+  const PointState& now = world_.snapshots.Model(partition).now();
+  const ImageId& image = now.adopted.image;
+  if (image.IsAwaited()) return "is not restored";
+  if (now.offer.has_value() && now.offer->image.kind == ImageKind::kFold) {
+    return absl::StrCat("has not adopted the fold at ", now.offer->image.end.value());
+  }
+  const controller::Topic* topic = catalog_.catalog().FindTopic(partition.topic);
+  const bool ages =
+      topic != nullptr && topic->policy.retention_ms.has_value() && !ClocksWereWrong();
+  if (!ages || image.end >= now.summary.data_end) return "";
+  return absl::StrCat("keeps the old records from ", image.end.value());
+}
+
+std::string SimCluster::WhatStartMisses(PartitionId partition, SimNode& node) const {
+  const raft::Replica& replica = *node.Find(partition);
+  if (replica.quarantine().has_value()) return "is not refilled";
+  if (replica.loading().has_value()) return "still loads a snapshot";
+  if (replica.election().promised_end.has_value()) return "still has a promised end";
+  const PointState& now = world_.snapshots.Model(partition).now();
+  const LogStart& start = *node.FindStart(partition);
+  if (start.point().offset != now.adopted.start || start.image != now.adopted.image) {
+    return absl::StrCat("has the start ", start.point().offset.value(), " of ",
+                        now.adopted.start.value(), " and the image ", start.image.end.value(),
+                        " of ", now.adopted.image.end.value());
+  }
+  const auto& log = node.disk().image().family(storage::ColumnFamily::kLog);
+  const auto first = log.lower_bound(storage::PartitionKey(partition));
+  if (first != log.lower_bound(storage::OffsetKey(partition, now.adopted.start)))
+    return "keeps batches below its start";
+  const bool scrubs = options_.snapshots.config.scrub_period > Duration::zero();
+  if (scrubs && oracle_.partitions().at(partition).replicas.at(node.key()).damaged) {
+    const auto is_sound = [&](const auto& row) {
+      return RecordBatch::Parse(partition, row.second).ok();
+    };
+    if (!std::all_of(first, log.lower_bound(storage::PartitionEndKey(partition)), is_sound))
+      return "has not found a flipped bit";
+  }
+  return node.images().WhatIsWrong(partition, now);
 }
 
 std::string SimCluster::WhatMembersMiss() const {
@@ -121,8 +148,9 @@ std::string SimCluster::WhatMembersMiss() const {
   }
   missing = producers_->WhatIsMissing();
   if (!missing.empty()) return missing;
-  if (workload_->pending() == 0) return "";
-  return absl::StrCat(workload_->pending(), " calls of clients are not answered");
+  const size_t pending = workload_->pending() + tables_->pending() + movers_->pending();
+  if (pending == 0) return "";
+  return absl::StrCat(pending, " calls of clients are not answered");
 }
 
 std::string SimCluster::WhatCatalogMisses() const {
@@ -148,8 +176,7 @@ std::string SimCluster::WhatNodeMisses(SimNode& node) const {
   // long that the controller sometimes counts the node as dead.
   if (options_.disk.worn_ppm > 0) return "";
   for (const controller::NodeView& other : own.view().Nodes()) {
-    const SimNode& seen = *nodes_[static_cast<size_t>(other.key.id.value() - 1)];
-    if (other.live == true || IsExempt(kMetadataPartition, seen)) continue;
+    if (other.live == true) continue;
     std::string heard = ", never heard of";
     for (const raft::ReplicaDescription& row :
          node.Find(kMetadataPartition)->Describe(node.clock().Now())) {
@@ -163,13 +190,16 @@ std::string SimCluster::WhatNodeMisses(SimNode& node) const {
   return "";
 }
 
-std::string SimCluster::WhatIsLeft(const SimNode& node) const {
+std::string SimCluster::WhatIsLeft(SimNode& node) const {
   for (const PartitionId& partition : node.Partitions()) {
     if (catalog_.deleted().count(partition) == 0) continue;
     return absl::StrCat("still holds the deleted ", ToText(partition));
   }
   const auto& records = node.disk().image().family(storage::ColumnFamily::kLog);
   for (const auto& [partition, fact] : catalog_.deleted()) {
+    if (!node.images().WhatIsWrong(partition, PointState()).empty()) {
+      return absl::StrCat("still has an image of the deleted ", ToText(partition));
+    }
     const std::string prefix = storage::PartitionKey(partition);
     const auto first = records.lower_bound(prefix);
     if (first == records.end() || first->first.compare(0, prefix.size(), prefix) != 0) continue;
@@ -208,6 +238,14 @@ Duration SimCluster::TransferTime() const {
     }
     longest = std::max(longest, time);
   }
+  // Each piece of a snapshot takes a turn too. A producer takes up to about 200 bytes of its head.
+  for (const auto& [partition, fact] : catalog_.partitions()) {
+    const auto& points = world_.snapshots.Model(partition).points();
+    if (points.empty()) continue;
+    const PointState& state = points.rbegin()->second;
+    const uint64_t bytes = state.adopted.image.size + 200 * state.producers.size();
+    longest += turn * static_cast<int64_t>(2 + bytes / options_.snapshots.config.piece_bytes_max);
+  }
   return 2 * longest;
 }
 
@@ -215,6 +253,7 @@ void SimCluster::CheckLiveness() {
   tracer_.Note(NodeId(0), "everything is healed");
   healed_ = true;
   faults_->Heal();
+  movers_->Stop();
   topics_->Settle([this](TopicId topic) { return faults_->IsLost(topic); });
   const Duration limit = 30 * (options_.raft.fetch_timeout + options_.disk.worn_extra);
   NoteTargets();
@@ -224,9 +263,17 @@ void SimCluster::CheckLiveness() {
   probing_ = false;
   workload_->Stop();
   producers_->Stop();
+  tables_->Stop();
   RunFor(options_.raft.election_timeout);
   NoteTargets();
-  RunUntil(limit + TransferTime() + options_.workload.deadline_max + options_.topics.deadline_max,
+  // The waits that the product has on purpose: for a scrub, a slow replica, the next try of a
+  // failed
+  // fold, and the rest of a partial image.
+  const shard::SnapshotConfig& config = options_.snapshots.config;
+  const Duration waits =
+      config.scrub_period + config.patience + 64 * config.retry + 10 * config.linger;
+  RunUntil(limit + waits + TransferTime() + options_.workload.deadline_max +
+               options_.topics.deadline_max,
            "not up to date", [this] { return WhatMembersMiss(); });
   if (!failure_.failed()) CheckIdle();
 }
@@ -245,7 +292,10 @@ void SimCluster::CheckIdle() {
   // is ten ordinary waits long in an idle session.
   RunFor(3 * fetch + 10 * options_.raft.fetch_max_wait + options_.raft.request_timeout);
   std::vector<std::pair<uint64_t, uint64_t>> before;
-  for (const auto& node : nodes_) before.emplace_back(node->rounds(), node->controller_rounds());
+  // A read of the scrub takes two rounds: one for its timer, and one for its result.
+  const auto rounds = [](const SimNode& node) { return node.rounds() - 2 * node.scrub_reads(); };
+  for (const auto& node : nodes_) before.emplace_back(rounds(*node), node->controller_rounds());
+  const uint64_t points_before = world_.statistics.Get(Counter::kPoints);
   const auto campaigns = [this] {
     return world_.statistics.Get(Counter::kElections) +
            world_.statistics.Get(Counter::kVotesRefused);
@@ -257,11 +307,15 @@ void SimCluster::CheckIdle() {
   if (campaigns() > campaigns_before) {
     failure_.Report("stability", "somebody campaigned while everything was well");
   }
+  if (world_.statistics.Get(Counter::kPoints) > points_before) {
+    if (!ClocksWereWrong()) failure_.Report("busy loop", "an idle partition has got a new point");
+    return;
+  }
   // Crowds of waiting readers keep the nodes busy, too (workload.cc).
   const bool crowded = options_.raft.parked_fetches_max < raft::Config().parked_fetches_max;
-  if (SomebodyIsBehind() || crowded) return;
+  if (crowded) return;
   for (size_t i = 0; i < nodes_.size(); ++i) {
-    CheckBusy(i, static_cast<int64_t>(nodes_[i]->rounds() - before[i].first),
+    CheckBusy(i, static_cast<int64_t>(rounds(*nodes_[i]) - before[i].first),
               static_cast<int64_t>(nodes_[i]->controller_rounds() - before[i].second), length);
   }
 }
@@ -287,10 +341,8 @@ void SimCluster::CheckBusy(size_t index, int64_t rounds, int64_t controller_roun
     failure_.Report("busy loop", "the controller of node ", index + 1, " ran ", controller_rounds,
                     " rounds while idle; at most ", 10 + 4 * looks, " are needed");
   }
-  const bool exempt = std::any_of(catalog_.partitions().begin(), catalog_.partitions().end(),
-                                  [&](const auto& entry) { return IsExempt(entry.first, node); });
   // A worn disk may still be busy with the last records.
-  if (!exempt && options_.disk.worn_ppm == 0 && node.unsynced_bytes() > 0) {
+  if (options_.disk.worn_ppm == 0 && node.unsynced_bytes() > 0) {
     failure_.Report("bounds", "node ", index + 1, " has unsynced bytes while idle");
   }
   node.CheckAll(static_cast<size_t>(partitions * (peers + 2)) + 8);

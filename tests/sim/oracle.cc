@@ -17,14 +17,23 @@ namespace {
 
 using storage::ColumnFamily;
 
-// Reads the log of one partition from the disk. Empty if a batch is damaged.
-std::optional<ReplicaLog> ReadLog(const storage::MemoryImage& image, PartitionId partition) {
-  ReplicaLog log;
+LogStart ReadStart(const storage::MemoryImage& image, PartitionId partition) {
+  const std::string key = storage::ReplicaKeyOf(partition, storage::ReplicaField::kLogStart);
+  std::string value;
+  if (!image.Get(ColumnFamily::kDefault, key, &value).ok()) return LogStart();
+  return storage::DecodeReplicaStart({ColumnFamily::kDefault, key}, value).value_or(LogStart());
+}
+
+// Reads the batches of one partition from the disk, and adds them to `log`. Empty if there is a
+// gap. A damaged batch had been synced and acknowledged before, so it is taken from `known`.
+std::optional<ReplicaLog> ReadLog(const storage::MemoryImage& image, PartitionId partition,
+                                  ReplicaLog log, const ReplicaLog& known) {
   const storage::MemoryImage::Family& family = image.family(ColumnFamily::kLog);
   const auto end = family.lower_bound(storage::PartitionEndKey(partition));
   for (auto it = family.lower_bound(storage::PartitionKey(partition)); it != end; ++it) {
     const auto batch = RecordBatch::Parse(partition, it->second);
-    if (!batch.ok() || !log.Append(*batch)) return std::nullopt;
+    const RecordBatch* sound = batch.ok() ? &*batch : known.StartingAt(log.end());
+    if (sound == nullptr || !log.Append(*sound)) return std::nullopt;
   }
   return log;
 }
@@ -42,15 +51,10 @@ std::optional<ElectionState> ReadElection(const storage::MemoryImage& image,
 PartitionId PartitionOf(const storage::Write& write) {
   return std::visit(Overloaded{
                         [](const storage::PutCatalogPosition&) { return PartitionId(); },
+                        [](const storage::PutFormatLevel&) { return PartitionId(); },
                         [](const auto& other) { return other.partition; },
                     },
                     write);
-}
-
-size_t CountAgreed(const ReplicaLog& a, const ReplicaLog& b) {
-  size_t agreed = 0;
-  while (agreed < a.size() && agreed < b.size() && IsSame(a[agreed], b[agreed])) ++agreed;
-  return agreed;
 }
 
 }  // namespace
@@ -63,7 +67,9 @@ std::string ToText(const ReplicaKey& key) {
   return absl::StrCat(key.id.value(), "/", key.directory.high & 0xffff);
 }
 
-void Oracle::OnPartition(PartitionId partition, const VoterSet& voters) {
+void Oracle::OnPartition(PartitionId partition, const VoterSet& voters,
+                         const OffsetAndEpoch& origin) {
+  partitions_[partition].committed = ReplicaLog(origin);
   partitions_[partition].voters = voters;
 }
 
@@ -74,10 +80,14 @@ void Oracle::Reload(const ReplicaKey& key, const storage::MemoryImage& image) {
     const auto found = view.replicas.find(key);
     if (found == view.replicas.end()) continue;
     ReplicaView& replica = found->second;
-    std::optional<ReplicaLog> log = ReadLog(image, id);
-    // A damaged log cannot be read. Its records had been synced and acknowledged before the damage,
-    // so the oracle goes on counting them as held.
-    if (!log.has_value()) log = replica.durable;
+    replica.start = ReadStart(image, id);
+    replica.replacing = 0;
+    std::optional<ReplicaLog> log =
+        ReadLog(image, id, view.committed.Below(replica.start.point().offset), replica.durable);
+    if (!log.has_value()) {
+      failure_.Report("I20", ToText(id), " ", ToText(key), " has a gap in the log on its disk");
+      log = replica.durable;
+    }
     for (size_t i = CountAgreed(replica.submitted, *log); i < replica.submitted.size(); ++i) {
       ForgetName(view, replica.submitted[i], true);
     }
@@ -85,6 +95,7 @@ void Oracle::Reload(const ReplicaKey& key, const storage::MemoryImage& image) {
     replica.submitted = replica.durable;
     replica.agreed = replica.durable.size();
     replica.durable_election = ReadElection(image, id);
+    replica.promised_end = replica.durable_election.value_or(ElectionState()).promised_end;
     replica.submitted_epoch =
         replica.durable_election.has_value() ? replica.durable_election->epoch : Epoch(0);
     replica.committed = Offset(0);
@@ -104,6 +115,7 @@ void Oracle::OnStopped(const ReplicaKey& key, const storage::MemoryImage& image)
     // message can have mentioned it (I4). The only voter of a partition then leads the same epoch
     // again.
     for (auto it = view.leaders.begin(); it != view.leaders.end();) {
+      if (it->second.leader == key) it->second.ended = std::min(it->second.ended, queue_.now());
       const bool lost = it->second.leader == key && !it->second.firm;
       it = lost ? view.leaders.erase(it) : std::next(it);
     }
@@ -152,42 +164,39 @@ void Oracle::OnSynced(const ProcessId& process, const storage::WriteSet& set) {
 }
 
 void Oracle::Apply(const ProcessId& process, const storage::Write& write) {
-  std::visit(
-      Overloaded{
-          [&](const storage::AppendBatch& append) {
-            SubmitBatch(process, append.partition, append.batch);
-          },
-          [&](const storage::TruncateLog& cut) {
-            SubmitTruncation(process, cut.partition, cut.end);
-          },
-          [&](const storage::PutElectionState& put) {
-            partitions_[put.partition].replicas[process.key].submitted_epoch = put.election.epoch;
-          },
-          [&](const storage::BirthReplica& birth) {
-            ReplicaView& view = partitions_[birth.partition].replicas[process.key];
-            view.submitted_epoch = birth.election.epoch;
-            if (view.submitted.size() > 0) {
-              failure_.Report("birth", ToText(birth.partition), " ", ToText(process.key),
-                              " is born on top of a log");
-            }
-          },
-          [&](const storage::BuryReplica& burial) {
-            ReplicaView& view = partitions_[burial.partition].replicas[process.key];
-            // The replica may have committed records as a leader earlier in this round. These stay
-            // committed, so note them before its log disappears.
-            const auto led = led_commits_.find(burial.partition);
-            if (led != led_commits_.end()) {
-              TakeCommitted(burial.partition, process, view, led->second, view.submitted_epoch);
-            }
-            (void)view.submitted.TruncateTo(Offset(0));
-            view.agreed = 0;
-            view.committed = Offset(0);
-            view.exposed = Offset(0);
-            view.held_until = view.durable;
-          },
-          [](const auto&) {},
-      },
-      write);
+  std::visit(Overloaded{
+                 [&](const storage::AppendBatch& append) {
+                   SubmitBatch(process, append.partition, append.batch);
+                 },
+                 [&](const storage::TruncateLog& cut) {
+                   SubmitTruncation(process, cut.partition, cut.end);
+                 },
+                 [&](const storage::PutElectionState& put) {
+                   ReplicaView& view = partitions_[put.partition].replicas[process.key];
+                   view.submitted_epoch = put.election.epoch;
+                   view.promised_end = put.election.promised_end;
+                 },
+                 [&](const storage::TrimLog& trim) { SubmitTrim(process, trim); },
+                 [&](const storage::ReplaceLog& replace) { SubmitReplacement(process, replace); },
+                 [&](const storage::BirthReplica& birth) {
+                   ReplicaView& view = partitions_[birth.partition].replicas[process.key];
+                   view.submitted_epoch = birth.election.epoch;
+                   if (view.submitted.size() > 0) {
+                     failure_.Report("birth", ToText(birth.partition), " ", ToText(process.key),
+                                     " is born on top of a log");
+                   }
+                 },
+                 [&](const storage::BuryReplica& burial) {
+                   GiveUpLog(process, burial.partition, kEpochLimit);
+                   // Only observers return after a burial, and nobody counts their
+                   // acknowledgements.
+                   ReplicaView& view = partitions_[burial.partition].replicas[process.key];
+                   view.acknowledged = OffsetAndEpoch();
+                   ++view.cuts;
+                 },
+                 [](const auto&) {},
+             },
+             write);
 }
 
 void Oracle::ApplyDurable(const ProcessId& process, const storage::Write& write) {
@@ -217,8 +226,13 @@ void Oracle::ApplyDurable(const ProcessId& process, const storage::Write& write)
           },
           [&](const storage::BirthReplica& birth) { view.durable_election = birth.election; },
           [&](const storage::BuryReplica&) {
-            (void)view.durable.TruncateTo(Offset(0));
+            view.durable = ReplicaLog();
             view.agreed = 0;
+          },
+          [&](const storage::ReplaceLog& replace) {
+            --view.replacing;
+            view.durable = Committed(partition).Below(replace.start.point().offset);
+            view.agreed = CountAgreed(view.submitted, view.durable);
           },
           [](const auto&) {},
       },
@@ -265,11 +279,16 @@ void Oracle::SubmitTruncation(const ProcessId& process, PartitionId partition, O
     ForgetName(view, removed, false);
   }
   if (epochs.size() > 1) statistics_.Add(Counter::kLongTruncations);
+  // A replica that still lacks what it has acknowledged owes that after the truncation, too.
+  const bool owes = replica.submitted.EndPoint() < replica.acknowledged;
   if (!replica.submitted.TruncateTo(end)) {
     failure_.Report("log", ToText(partition), " ", ToText(process.key), " truncates at ",
                     end.value(), ", which is no batch border");
   }
   replica.agreed = std::min(replica.agreed, replica.submitted.size());
+  if (owes || replica.submitted.EndPoint() >= replica.acknowledged) return;
+  replica.acknowledged = replica.submitted.EndPoint();
+  ++replica.cuts;
 }
 
 void Oracle::NameBatch(PartitionId partition, PartitionView& view, const ReplicaLog& log,
@@ -300,6 +319,7 @@ void Oracle::ForgetName(PartitionView& view, const RecordBatch& batch, bool lost
 void Oracle::AfterRound(const ProcessId& process) {
   for (const auto& [partition, epoch] : elected_) CheckCompleteness(process, partition, epoch);
   elected_.clear();
+  CheckShortVotes(process);
   for (const PartitionId& partition : touched_) CheckReplica(process, partition);
   touched_.clear();
   led_commits_.clear();

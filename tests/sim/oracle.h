@@ -16,13 +16,17 @@
 //   I8   The disks of a majority hold every committed record.
 //   I10  No replica truncates a committed record.
 //   I11  A leader commits nothing before the first record of its own epoch.
+//   I20  The start of a log falls only by a refill or a burial, and all below it is committed.
+//   I22  No replica supports a log that is shorter than one that it has acknowledged.
 //
 // Other oracles check the answers to clients (I9, I14, I18: oracle_clients.h, oracle_producers.h),
-// the fetch sessions (oracle_sessions.h) and the catalog (oracle_catalog.h).
+// the fetch sessions (oracle_sessions.h), the catalog (oracle_catalog.h), and the content of starts
+// and images (oracle_snapshots.h).
 //
 //   oracle.cc            starts and ends of processes, submitted and synced writes
 //   oracle_elections.cc  I1 to I4
 //   oracle_commits.cc    I5 to I8, I10, I11
+//   oracle_starts.cc     I20, I22
 //
 // Thread: the simulator's only one.
 
@@ -33,12 +37,15 @@
 #include <map>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "service/base/ids.h"
 #include "service/raft/replica.h"
 #include "service/raft/trace.h"
+#include "service/shard/peer_messages.h"
 #include "storage/api/write_set.h"
 #include "storage/memory/memory_image.h"
+#include "tests/sim/event_queue.h"
 #include "tests/sim/failure.h"
 #include "tests/sim/oracle_state.h"
 #include "tests/sim/statistics.h"
@@ -56,12 +63,17 @@ class Oracle {
   // Returns the replica of a partition in the running process of `node`, or null.
   using FindReplica = std::function<const raft::Replica*(NodeId, PartitionId)>;
 
-  Oracle(Failure* failure, Statistics* statistics, FindReplica find_replica)
-      : failure_(*failure), statistics_(*statistics), find_replica_(std::move(find_replica)) {}
+  Oracle(const EventQueue* queue, Failure* failure, Statistics* statistics,
+         FindReplica find_replica)
+      : queue_(*queue),
+        failure_(*failure),
+        statistics_(*statistics),
+        find_replica_(std::move(find_replica)) {}
 
   // --- events of the simulated world ---
 
-  void OnPartition(PartitionId partition, const VoterSet& voters);
+  void OnPartition(PartitionId partition, const VoterSet& voters,
+                   const OffsetAndEpoch& origin = {});
   // The directory was formatted with a replica of `__metadata`.
   void OnFounded(const ReplicaKey& key);
   // The process ended; `image` is what its disk holds.
@@ -80,6 +92,10 @@ class Oracle {
   void OnMessageLeaves(const ProcessId& process, PartitionId partition);
   void OnVoteLeaves(const ProcessId& process, PartitionId partition, Epoch epoch,
                     const ReplicaKey& candidate);
+  void OnFetchLeaves(const ProcessId& process, const shard::FetchBatch& fetch);
+  // A request for votes has reached the process. Returns the function that must get its answer.
+  std::function<void(const shard::LaneResponse&)> WatchVotes(const ProcessId& process,
+                                                             const shard::VoteBatch& votes);
   // A round of a shard is over. Checks the partitions that the round has changed.
   void AfterRound(const ProcessId& process);
   // Checks one replica, whether or not a round has changed it.
@@ -91,6 +107,24 @@ class Oracle {
   const std::map<PartitionId, PartitionView>& partitions() const { return partitions_; }
 
  private:
+  // A vote or poll for a log that is too short, unless a leader has cut the voter's log meanwhile.
+  struct ShortVote {
+    PartitionId partition;
+    OffsetAndEpoch log_end;
+    uint64_t cuts = 0;
+  };
+
+  void SubmitTrim(const ProcessId& process, const storage::TrimLog& trim);
+  void SubmitReplacement(const ProcessId& process, const storage::ReplaceLog& replace);
+  // The replica deletes its log on its own account. Leaders from epoch `known_from` on know that.
+  void GiveUpLog(const ProcessId& process, PartitionId partition, Epoch known_from);
+  void CheckStart(const ProcessId& process, PartitionId partition, const raft::Replica& replica,
+                  const ReplicaView& view);
+  void CheckShortVotes(const ProcessId& process);
+  // Notes what the replica has committed as a leader in this round, before it has ceased to work.
+  void TakeLastCommits(const ProcessId& process, PartitionId partition);
+  void NoteOffice(const ProcessId& process, PartitionId partition, const raft::TraceEvent& event);
+
   void Apply(const ProcessId& process, const storage::Write& write);
   void ApplyDurable(const ProcessId& process, const storage::Write& write);
   void SubmitBatch(const ProcessId& process, PartitionId partition, const RecordBatch& batch);
@@ -115,6 +149,7 @@ class Oracle {
                      Offset committed, Epoch epoch);
   void CheckMajority(PartitionId partition, const raft::Replica& replica, const RecordBatch& last);
 
+  const EventQueue& queue_;
   Failure& failure_;
   Statistics& statistics_;
   const FindReplica find_replica_;
@@ -125,6 +160,8 @@ class Oracle {
   // The high watermark that the replica has set as a leader in this round. The replica may have
   // lost its leadership later in the same round.
   std::map<PartitionId, Offset> led_commits_;
+  // Granted in this round.
+  std::vector<ShortVote> short_votes_;
 };
 
 // Short forms for failure reports, such as "[1:0]" and "2/4711".

@@ -16,12 +16,12 @@ using controller::Catalog;
 
 bool SamePlan(const controller::PartitionPlan& a, const controller::PartitionPlan& b) {
   return a.id == b.id && a.assignment == b.assignment && a.life == b.life &&
-         a.created_at == b.created_at && a.version == b.version;
+         a.created_at == b.created_at && a.version == b.version && a.origin == b.origin;
 }
 
 bool SameTopic(const controller::Topic& a, const controller::Topic& b) {
   return a.id == b.id && a.name == b.name && a.partition_count == b.partition_count &&
-         a.replica_count == b.replica_count;
+         a.replica_count == b.replica_count && a.policy == b.policy;
 }
 
 // Whether the maps have the same keys, and `same` is true for the values of each key.
@@ -35,8 +35,8 @@ bool SameMaps(const Map& a, const Map& b, const Same& same) {
 
 bool SameCatalog(const Catalog& a, const Catalog& b) {
   return a.next_topic_id() == b.next_topic_id() && a.next_producer_id() == b.next_producer_id() &&
-         a.brokers() == b.brokers() && a.names() == b.names() &&
-         SameMaps(a.topics(), b.topics(), SameTopic) &&
+         a.format_level() == b.format_level() && a.brokers() == b.brokers() &&
+         a.names() == b.names() && SameMaps(a.topics(), b.topics(), SameTopic) &&
          SameMaps(a.partitions(), b.partitions(), SamePlan);
 }
 
@@ -103,11 +103,20 @@ void CatalogOracle::Apply(Offset offset, const controller::CatalogRecord& record
                  [&](const controller::PartitionPlan& plan) { OnPlan(plan); },
                  [&](const controller::TopicDeletion& deletion) { OnDeletion(offset, deletion); },
                  [](const controller::NextIds&) {},
+                 [&](const controller::ClusterLevel&) {
+                   if (!topics_.empty()) statistics_.Add(Counter::kUpgrades);
+                 },
              },
              record);
 }
 
 void CatalogOracle::OnTopic(Offset offset, const controller::Topic& topic) {
+  if (on_policy_) on_policy_(topic.id, topic.policy);
+  const auto known = topics_.find(topic.id);
+  if (known != topics_.end() && known->second.name == topic.name &&
+      !known->second.deleted_at.has_value()) {
+    return statistics_.Add(Counter::kAlterations);
+  }
   statistics_.Add(Counter::kTopicsCreated);
   if (!topics_.emplace(topic.id, TopicFact{topic.name, offset, std::nullopt}).second ||
       topics_.rbegin()->first != topic.id) {
@@ -128,13 +137,16 @@ void CatalogOracle::OnPlan(const controller::PartitionPlan& plan) {
   PartitionFact fact;
   fact.voters = plan.assignment;
   partitions_[plan.id] = fact;
-  oracle_.OnPartition(plan.id, MakeVoterSet(plan.assignment));
+  oracle_.OnPartition(plan.id, MakeVoterSet(plan.assignment),
+                      plan.origin.value_or(OffsetAndEpoch()));
   if (on_partition_) on_partition_(plan.id, fact);
 }
 
 void CatalogOracle::OnDeletion(Offset offset, const controller::TopicDeletion& deletion) {
-  statistics_.Add(Counter::kTopicsDeleted);
   const auto topic = topics_.find(deletion.id);
+  // After an upgrade, a tombstone repeats each older deletion.
+  if (topic != topics_.end() && topic->second.deleted_at.has_value()) return;
+  statistics_.Add(Counter::kTopicsDeleted);
   if (topic != topics_.end()) topic->second.deleted_at = offset;
   for (auto it = partitions_.begin(); it != partitions_.end();) {
     if (it->first.topic != deletion.id) {
@@ -171,6 +183,11 @@ void CatalogOracle::OnSubmit(const ProcessId& process, const storage::WriteSet& 
     std::visit(Overloaded{
                    [&](const storage::BirthReplica& birth) { CheckBirth(process, birth); },
                    [&](const storage::BuryReplica& burial) { CheckBurial(process, burial); },
+                   [&](const storage::ForgetReplica& forget) {
+                     if (deleted_.count(forget.partition) > 0) return;
+                     failure_.Report("I23", ToText(forget.partition), " ", ToText(process.key),
+                                     " forgets its votes, and the partition is not deleted");
+                   },
                    [&](const storage::PutCatalogPosition& put) {
                      if (put.offset <= position()) return;
                      failure_.Report("catalog", ToText(process.key), " has acted up to ",
@@ -216,7 +233,7 @@ void CatalogOracle::CheckBurial(const ProcessId& process, const storage::BuryRep
   const auto exists = partitions_.find(burial.partition);
   // The simulator opens and closes observers itself, because the catalog cannot name them yet.
   if (exists == partitions_.end() || !exists->second.NamesVoter(process.key)) return;
-  failure_.Report("burial", ToText(burial.partition), " ", ToText(process.key),
+  failure_.Report("I23", ToText(burial.partition), " ", ToText(process.key),
                   " is buried, and no committed record has deleted it");
 }
 

@@ -9,7 +9,8 @@
 //   * A replica is born only if a committed record has created the partition. It starts from the
 //     first voters only if that record names it by its exact key, and if its directory has never
 //     held the partition before.
-//   * A voter's replica is buried only after a committed record has deleted the partition.
+//   * A voter's replica is buried, and a tombstone is dropped, only after a committed record has
+//     deleted the partition (I23).
 //
 // Faults and clients also ask the CatalogOracle which partitions exist.
 //
@@ -26,6 +27,7 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/cleanup_policy.h"
 #include "service/base/ids.h"
 #include "service/base/voter_set.h"
 #include "service/controller/catalog.h"
@@ -59,6 +61,7 @@ struct TopicFact {
 class CatalogOracle {
  public:
   using OnPartition = std::function<void(PartitionId, const PartitionFact&)>;
+  using OnPolicy = std::function<void(TopicId, const CleanupPolicy&)>;
 
   CatalogOracle(Failure* failure, Statistics* statistics, Oracle* oracle)
       : failure_(*failure), statistics_(*statistics), oracle_(*oracle) {}
@@ -68,6 +71,8 @@ class CatalogOracle {
   // Calls `on_partition` twice for each partition: when its creation is committed, and when the
   // catalog marks it as created, because it has committed its first record.
   void SetObserver(OnPartition on_partition) { on_partition_ = std::move(on_partition); }
+  // Calls `on_policy` when the creation or a change of a topic is committed.
+  void SetPolicyObserver(OnPolicy on_policy) { on_policy_ = std::move(on_policy); }
 
   // Replays the records that were committed since the last call.
   void Advance();
@@ -108,6 +113,7 @@ class CatalogOracle {
   Statistics& statistics_;
   Oracle& oracle_;
   OnPartition on_partition_;
+  OnPolicy on_policy_;
   // How many batches of the committed log have been replayed.
   size_t taken_ = 0;
   controller::Catalog catalog_;

@@ -26,6 +26,19 @@ uint64_t DecodePayload(const std::string& payload) {
   return absl::SimpleHexAtoi(payload.substr(0, kDigits), &attempt) ? attempt : 0;
 }
 
+BatchDraft MakeDraft(const std::string& payload, int64_t records, uint64_t keys, int64_t now_ms,
+                     Prng& prng) {
+  RecordsBuilder builder;
+  for (int64_t i = 0; i < records; ++i) {
+    RecordFields record;
+    // High keys are rare, so that their records outlive several folds.
+    record.key = absl::StrCat(prng.Below(1 + prng.Below(keys)));
+    if (i == 0 || prng.Chance(600'000)) record.value = payload;
+    builder.Add(record);
+  }
+  return builder.Finish(now_ms);
+}
+
 void ClientOracle::OnAppendSent(uint64_t attempt, PartitionId partition, int records,
                                 const AppendConditions& conditions) {
   Attempt sent;
@@ -155,10 +168,18 @@ void ClientOracle::CheckShown(const Shown& shown) {
     failure_.Report("I14", ToText(shown.partition), " node ", shown.node.value(), " shows up to ",
                     result.exposed.value(), "; committed is ", committed.end().value());
   }
-  Offset next = shown.from;
+  // A reader is not told of trimmed control records.
+  const bool skips =
+      shown.from < result.log_start && !committed.HasData(shown.from, result.log_start);
+  const Offset from = skips ? result.log_start : shown.from;
+  if (result.batches.empty() && !result.below_log_start && committed.HasData(from, result.next)) {
+    failure_.Report("I14", ToText(shown.partition), " node ", shown.node.value(),
+                    " moves a reader silently from ", from.value(), " to ", result.next.value());
+  }
+  Offset next = from;
   for (const RecordBatch& batch : result.batches) {
     statistics_.Add(Counter::kBatchesRead);
-    const bool first = next == shown.from && batch.base_offset() <= next;
+    const bool first = next == from && batch.base_offset() <= next;
     const RecordBatch* known = committed.StartingAt(batch.base_offset());
     if (!first && batch.base_offset() != next) {
       failure_.Report("I14", ToText(shown.partition), " node ", shown.node.value(),

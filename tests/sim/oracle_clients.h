@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/prng.h"
 #include "service/base/record_batch.h"
 #include "service/shard/client_calls.h"
 #include "tests/sim/conditions.h"
@@ -43,6 +44,11 @@ namespace quorum::sim {
 std::string EncodePayload(uint64_t attempt, size_t size);
 // Returns the number of the append; 0 if the bytes are not a payload.
 uint64_t DecodePayload(const std::string& payload);
+
+// The records of an append, with random ones of `keys` keys. Some are tombstones, but the first one
+// always has the payload.
+BatchDraft MakeDraft(const std::string& payload, int64_t records, uint64_t keys, int64_t now_ms,
+                     Prng& prng);
 
 class ClientOracle {
  public:

@@ -31,11 +31,20 @@ void Oracle::CheckCompleteness(const ProcessId& process, PartitionId partition, 
 
 void Oracle::CheckReplica(const ProcessId& process, PartitionId partition) {
   const raft::Replica* replica = find_replica_(process.key.id, partition);
-  if (replica == nullptr || replica->quarantine().has_value()) return;
+  if (replica == nullptr) return;
+  if (replica->quarantine().has_value()) return TakeLastCommits(process, partition);
   ReplicaView& view = partitions_[partition].replicas[process.key];
   CheckLeadership(process, partition, *replica);
   CheckEnds(process, partition, *replica, view);
   CheckCommit(process, partition, *replica, view);
+  CheckStart(process, partition, *replica, view);
+}
+
+void Oracle::TakeLastCommits(const ProcessId& process, PartitionId partition) {
+  const auto led = led_commits_.find(partition);
+  if (led == led_commits_.end()) return;
+  ReplicaView& view = partitions_[partition].replicas[process.key];
+  TakeCommitted(partition, process, view, led->second, view.submitted_epoch);
 }
 
 void Oracle::CheckEnds(const ProcessId& process, PartitionId partition,
@@ -45,7 +54,10 @@ void Oracle::CheckEnds(const ProcessId& process, PartitionId partition,
                     replica.log().end().value(), " and has written up to ",
                     view.submitted.end().value());
   }
-  if (replica.log().durable_end() > view.TrueDurableEnd()) {
+  // A new start counts as durable at once. OnMessageLeaves checks that nobody learns of it too
+  // early.
+  const Offset installed = view.replacing > 0 ? view.start.point().offset : Offset(0);
+  if (replica.log().durable_end() > std::max(view.TrueDurableEnd(), installed)) {
     failure_.Report("I8", ToText(partition), " ", ToText(process.key), " counts ",
                     replica.log().durable_end().value(), " as durable; on its disk is ",
                     view.TrueDurableEnd().value());
@@ -64,7 +76,7 @@ void Oracle::CheckCommit(const ProcessId& process, PartitionId partition,
                          const raft::Replica& replica, ReplicaView& view) {
   const Offset committed = replica.committed();
   view.exposed = replica.exposed();
-  if (committed <= view.committed) return;
+  if (committed <= std::max(view.committed, view.submitted.origin().offset)) return;
   const ReplicaLog& known = partitions_[partition].committed;
   const RecordBatch* last = view.submitted.EndingAt(committed);
   if (last == nullptr) {
@@ -120,12 +132,14 @@ void Oracle::CheckMajority(PartitionId partition, const raft::Replica& replica,
     const auto& replicas = partitions_[partition].replicas;
     const auto found = replicas.find(voter.key);
     if (found == replicas.end()) continue;
-    for (const ReplicaLog* log : {&found->second.durable, &found->second.held_until}) {
-      const RecordBatch* held = log->EndingAt(last.next_offset());
-      if (held == nullptr || !IsSame(*held, last)) continue;
-      ++holders;
-      break;
-    }
+    const auto holds = [&](const ReplicaLog& log) {
+      const RecordBatch* held = log.EndingAt(last.next_offset());
+      return held != nullptr && IsSame(*held, last);
+    };
+    const auto& given_up = found->second.given_up;
+    const bool has_held = std::any_of(given_up.upper_bound(last.epoch()), given_up.end(),
+                                      [&](const auto& entry) { return holds(entry.second); });
+    if (holds(found->second.durable) || has_held) ++holders;
   }
   if (holders < voters.Majority()) {
     failure_.Report("I8", ToText(partition), " epoch ", replica.election().epoch.value(),

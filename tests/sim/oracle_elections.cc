@@ -6,6 +6,7 @@
 // message leaves. It notes a leadership when the election is won, and drops it again if the process
 // ends before the leadership is on disk (Oracle::OnStopped).
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -28,9 +29,24 @@ void Oracle::NoteLeader(const ProcessId& process, PartitionId partition, Epoch e
   }
 }
 
+void Oracle::NoteOffice(const ProcessId& process, PartitionId partition,
+                        const raft::TraceEvent& event) {
+  auto& leaders = partitions_[partition].leaders;
+  if (event.kind == raft::TraceKind::kHighWatermark && event.to == raft::RoleKind::kLeader) {
+    const auto led = leaders.find(event.epoch);
+    if (led != leaders.end()) led->second.watermarks.emplace_back(queue_.now(), event.offset);
+  }
+  if (event.kind != raft::TraceKind::kTransition && event.kind != raft::TraceKind::kQuarantine)
+    return;
+  for (auto& [epoch, led] : leaders) {
+    if (led.leader == process.key) led.ended = std::min(led.ended, queue_.now());
+  }
+}
+
 void Oracle::OnTrace(const ProcessId& process, PartitionId partition,
                      const raft::TraceEvent& event) {
   touched_.insert(partition);
+  NoteOffice(process, partition, event);
   if (event.kind == raft::TraceKind::kVoteRefused) statistics_.Add(Counter::kVotesRefused);
   if (event.kind == raft::TraceKind::kHighWatermark && event.to == raft::RoleKind::kLeader) {
     led_commits_[partition] = event.offset;
@@ -67,6 +83,10 @@ void Oracle::OnMessageLeaves(const ProcessId& process, PartitionId partition) {
   if (!disk.has_value() || disk->epoch != memory.epoch || disk->leader != memory.leader) {
     failure_.Report("I4", ToText(partition), " ", ToText(process.key), " speaks in epoch ",
                     memory.epoch.value(), ", which is not on its disk");
+  }
+  if (partitions_[partition].replicas[process.key].replacing > 0) {
+    failure_.Report("I4", ToText(partition), " ", ToText(process.key),
+                    " speaks of a new log that is not on its disk");
   }
   if (replica->role() == raft::RoleKind::kCandidate) {
     NoteVote(process, partition, memory.epoch, process.key);

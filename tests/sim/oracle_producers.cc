@@ -252,7 +252,8 @@ void ProducerOracle::CheckRefused(const Attempt& attempt, Made& made,
   // These refusals say nothing about the log: the node does not lead, for example, or it has no
   // room.
   if (result.refusal == shard::AppendRefusal::kNone ||
-      result.refusal == shard::AppendRefusal::kStorageFull) {
+      result.refusal == shard::AppendRefusal::kStorageFull ||
+      result.refusal == shard::AppendRefusal::kRestoring) {
     return;
   }
   if (result.refusal == shard::AppendRefusal::kOffsetMismatch) {

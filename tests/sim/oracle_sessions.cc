@@ -11,7 +11,9 @@ SessionOracle::Link SessionOracle::LinkOf(const shard::LaneRequest& request) {
 
 void SessionOracle::Name(const Link& link, Session& session, const shard::FetchEntry& entry,
                          uint64_t request_number) {
-  if (entry.withdraw) {
+  // A replica that asks for a refill claims nothing, and always gets an error as its answer.
+  if (entry.withdraw || entry.refill == raft::Refill::kAsking ||
+      entry.refill == raft::Refill::kDemanding) {
     session.claims.erase(entry.partition);
     return;
   }

@@ -14,8 +14,10 @@
 
 #include "service/base/election_state.h"
 #include "service/base/ids.h"
+#include "service/base/log_start.h"
 #include "service/base/record_batch.h"
 #include "service/base/voter_set.h"
+#include "tests/sim/event_queue.h"
 #include "tests/sim/replica_log.h"
 
 namespace quorum::sim {
@@ -37,16 +39,26 @@ struct ReplicaView {
   // end of what it shows to readers.
   Offset committed;
   Offset exposed;
-  // The log that was on the platter when the replica was buried, because its partition is deleted.
-  // A leader that counted this log before may still commit records because of it.
-  ReplicaLog held_until;
+  // The logs that were on the platter when the replica was buried or refilled. A leader of an epoch
+  // below the key has not heard of that, and may still commit records because of such a log.
+  std::multimap<Epoch, ReplicaLog> given_up;
+  // The start as of the newest submitted write.
+  LogStart start;
+  // The number of submitted writes that replace the log and are not synced yet.
+  int replacing = 0;
+  // The highest log end that a Fetch has named, unless a leader has cut the log since. `cuts`
+  // counts how often that has lowered the value.
+  OffsetAndEpoch acknowledged;
+  uint64_t cuts = 0;
+  // The promised end as of the newest submitted write.
+  std::optional<OffsetAndEpoch> promised_end;
   // A bit of the log was flipped, so the replica may be quarantined at any time.
   bool damaged = false;
   // The directory was wiped. This replica never returns.
   bool gone = false;
 
   Offset TrueDurableEnd() const {
-    return agreed == 0 ? Offset(0) : submitted[agreed - 1].next_offset();
+    return agreed == 0 ? durable.origin().offset : submitted[agreed - 1].next_offset();
   }
 };
 
@@ -55,6 +67,9 @@ struct Leadership {
   ReplicaKey leader;
   uint64_t life = 0;
   bool firm = false;
+  // When the leader has set which high watermark, and when it has lost its office.
+  std::vector<std::pair<WorldTime, Offset>> watermarks = {};
+  WorldTime ended = WorldTime::max();
 };
 
 // The batch that an offset and an epoch name together. No other batch may ever get this name.

@@ -64,6 +64,23 @@ const std::vector<KnownPlant>& KnownPlants() {
       {"FenceIsACounter", 7},
       {"SlowSyncsCountAsSilence", 27},
       {"ForwarderRepeatsUnknown", 25},
+      {"EmptyLogVotesAsEpochZero", 1},
+      {"StartRisesBeforeCommit", 1},
+      {"MinorityImageIsAdopted", 1},
+      {"FoldKeepsDeletedValue", 1},
+      {"FoldLooksAboveThePoint", 1},
+      {"PointStateIsTakenLate", 1},
+      {"InstallForgetsEndBound", 1},
+      {"ImageIsHeldBeforeSync", 1},
+      {"RefilledVotesByItsNewLog", 1},
+      {"RefilledCampaigns", 1},
+      {"ReaderSkipsTheImage", 1},
+      {"HalfReadCatalogBuries", 1},
+      {"RetentionTrustsOneClock", 1},
+      {"LateDownloadIsInstalled", 1},
+      {"TrimDeletesVoterSet", 1},
+      {"DamagedLogPromisesNothing", 1},
+      {"PointIsThinnedTooEarly", 1},
   };
   return plants;
 }

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/record_codec.h"
 
 namespace quorum::sim {
 
@@ -227,14 +226,10 @@ void Producers::Make(size_t index) {
   batch.payload = ++last_payload_;
   batch.base_sequence = writer.stamp->base_sequence;
   const int64_t records = prng_.Between(1, workload.records_max);
-  RecordsBuilder builder;
-  for (int64_t i = 0; i < records; ++i) {
-    RecordFields record;
-    record.value = EncodePayload(batch.payload,
-                                 static_cast<size_t>(prng_.Between(8, workload.payload_bytes_max)));
-    builder.Add(record);
-  }
-  batch.draft = builder.Finish(nodes_.front()->clock().WallTimeMs());
+  const auto size = static_cast<size_t>(prng_.Between(8, workload.payload_bytes_max));
+  batch.draft =
+      MakeDraft(EncodePayload(batch.payload, size), records, world_.options.snapshots.keys,
+                nodes_.front()->clock().WallTimeMs(), prng_);
   batch.draft.producer = *writer.stamp;
   batch.conditions = DrawConditions(writer);
   world_.producers.OnMade(batch.payload, *writer.partition, *writer.stamp, batch.draft.record_count,

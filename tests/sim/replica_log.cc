@@ -40,4 +40,27 @@ const RecordBatch* ReplicaLog::StartingAt(Offset offset) const {
   return &batches_[count];
 }
 
+ReplicaLog ReplicaLog::Below(Offset offset) const {
+  if (offset == Offset(0)) return ReplicaLog();
+  ReplicaLog prefix(origin_);
+  prefix.batches_.assign(batches_.begin(),
+                         batches_.begin() + static_cast<int64_t>(CountBelow(offset)));
+  return prefix;
+}
+
+bool ReplicaLog::HasData(Offset from, Offset to) const {
+  if (from >= to) return false;
+  if (from < origin_.offset) return true;
+  for (size_t i = CountBelow(from); i < size() && batches_[i].base_offset() < to; ++i) {
+    if (!batches_[i].control()) return true;
+  }
+  return false;
+}
+
+size_t CountAgreed(const ReplicaLog& a, const ReplicaLog& b) {
+  size_t agreed = 0;
+  while (agreed < a.size() && agreed < b.size() && IsSame(a[agreed], b[agreed])) ++agreed;
+  return agreed;
+}
+
 }  // namespace quorum::sim

@@ -2,6 +2,10 @@
 // the product submitted, or read from a simulated disk, and never from the state of the replica,
 // because a replica with a bug may be wrong about its log.
 //
+// The copy is always whole. It keeps the batches that the replica has trimmed, and has the
+// committed batches in the place of an installed snapshot. So every check can treat a start as if
+// its prefix were there, which is what the product promises.
+//
 // Thread: the simulator's only one.
 
 #pragma once
@@ -19,9 +23,21 @@ bool IsSame(const RecordBatch& a, const RecordBatch& b);
 
 class ReplicaLog {
  public:
+  ReplicaLog() = default;
+  // The empty log of a restored partition.
+  explicit ReplicaLog(const OffsetAndEpoch& origin) : origin_(origin) {}
+
+  const OffsetAndEpoch& origin() const { return origin_; }
   size_t size() const { return batches_.size(); }
   const RecordBatch& operator[](size_t index) const { return batches_[index]; }
-  Offset end() const { return batches_.empty() ? Offset(0) : batches_.back().next_offset(); }
+  Offset end() const { return batches_.empty() ? origin_.offset : batches_.back().next_offset(); }
+  OffsetAndEpoch EndPoint() const {
+    return batches_.empty() ? origin_ : OffsetAndEpoch{end(), batches_.back().epoch()};
+  }
+  // The batches that end at or below `offset`. For offset 0, a blank log without an origin.
+  ReplicaLog Below(Offset offset) const;
+  // Whether a record of a client, or a restored one, lies in [from, to).
+  bool HasData(Offset from, Offset to) const;
 
   // Returns false, and adds nothing, if the batch does not start at the end of the log.
   bool Append(const RecordBatch& batch);
@@ -36,7 +52,11 @@ class ReplicaLog {
   const RecordBatch* StartingAt(Offset offset) const;
 
  private:
+  OffsetAndEpoch origin_;
   std::vector<RecordBatch> batches_;
 };
+
+// How many batches the logs have in common, from the beginning on.
+size_t CountAgreed(const ReplicaLog& a, const ReplicaLog& b);
 
 }  // namespace quorum::sim

@@ -4,13 +4,15 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "service/controller/topic_config.h"
 
 namespace quorum::sim {
 
 SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::ostream* trace)
     : options_(options),
       tracer_(&queue_, trace),
-      oracle_(&failure_, statistics,
+      oracle_(&queue_, &failure_, statistics,
               [this](NodeId node, PartitionId partition) { return FindReplica(node, partition); }),
       sessions_(
           &failure_, statistics,
@@ -18,17 +20,26 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
       clients_(&failure_, statistics, &oracle_),
       producer_oracle_(&failure_, statistics, &oracle_, options.producers.expiry),
       catalog_(&failure_, statistics, &oracle_),
+      snapshots_(&options_, &queue_, &failure_, statistics, &oracle_),
       prng_(Prng(options.seed).Fork("cluster")),
       network_(&queue_, options_.network, prng_.Fork("network"),
                Prng(options.seed).Fork("misrouted"), &tracer_, statistics, &sessions_),
-      world_{options_, queue_,  tracer_,   *statistics, failure_,        catalog_,
-             network_, oracle_, sessions_, clients_,    producer_oracle_} {
+      world_{options_, queue_,  tracer_,   *statistics, failure_,         catalog_,
+             network_, oracle_, sessions_, clients_,    producer_oracle_, snapshots_} {
   MakeNodes();
   workload_ = std::make_unique<Workload>(&world_, &nodes_, prng_.Fork("workload"));
   topics_ = std::make_unique<Topics>(&world_, &nodes_, prng_.Fork("topics"));
   producers_ = std::make_unique<Producers>(&world_, &nodes_, prng_.Fork("producers"));
   faults_ = std::make_unique<Faults>(&world_, &nodes_, workload_.get(), topics_.get(),
                                      producers_.get(), prng_.Fork("faults"));
+  tables_ = std::make_unique<Tables>(&world_, &nodes_, prng_.Fork("tables"));
+  movers_ = std::make_unique<StartMovers>(&world_, &nodes_, prng_.Fork("movers"));
+  catalog_.SetPolicyObserver([this](TopicId topic, const CleanupPolicy& policy) {
+    tracer_.Note(NodeId(0), absl::StrCat("topic ", topic.value(), ": ",
+                                         absl::StrJoin(controller::FormatTopicConfig(policy), " ",
+                                                       absl::PairFormatter("="))));
+    snapshots_.OnPolicy(topic, policy);
+  });
   catalog_.SetObserver([this](PartitionId partition, const PartitionFact& fact) {
     tracer_.Note(NodeId(0),
                  absl::StrCat(ToText(partition), fact.created ? " is created" : " is being created",
@@ -111,7 +122,8 @@ void SimCluster::CheckEverythingSometimes() {
       const size_t given_up = options_.disk.worn_ppm == 0
                                   ? 0
                                   : node->Partitions().size() * options_.raft.appends_in_flight_max;
-      node->CheckAll(2 * (workload_->calls_max() + producers_->calls_max() + fetches) + given_up);
+      node->CheckAll(2 * (workload_->calls_max() + producers_->calls_max() + fetches) + given_up +
+                     tables_->pending() + movers_->pending());
     }
     CheckEverythingSometimes();
   });
@@ -130,6 +142,8 @@ void SimCluster::Run() {
   if (options_.calm_start) StartCalmly();
   workload_->Start();
   producers_->Start();
+  tables_->Start();
+  movers_->Start();
   topics_->GoOn(options_.safety_length * 3 / 4);
   faults_->Start();
   network_.StartResets();

@@ -23,6 +23,8 @@
 #include "tests/sim/producers.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/sim_options.h"
+#include "tests/sim/start_movers.h"
+#include "tests/sim/tables.h"
 #include "tests/sim/topics.h"
 #include "tests/sim/workload.h"
 #include "tests/sim/world.h"
@@ -75,16 +77,18 @@ class SimCluster {
   std::string WhatLeadersMiss() const;
   // Empty if every replica shows all records of its leader, and every call is answered.
   std::string WhatMembersMiss() const;
-  bool IsExempt(PartitionId partition, const SimNode& node) const;
-  // Whether an exempt replica still fetches records that it misses. That keeps other nodes busy.
-  bool SomebodyIsBehind() const;
   // Empty if every node that must have a replica of the partition shows all its records.
   std::string WhatReplicasMiss(PartitionId partition, const PartitionFact& fact) const;
+  // Empty if the leader has no reason left to move the start.
+  std::string WhatStartMisses(PartitionId partition) const;
+  // Empty if the replica is sound, and has the adopted start with its image and no other one.
+  std::string WhatStartMisses(PartitionId partition, SimNode& node) const;
+  bool ClocksWereWrong() const;
   // Empty if every topic exists or is deleted as its administrator wants, every node has read the
   // catalog, and no node holds anything of a deleted partition.
   std::string WhatCatalogMisses() const;
   std::string WhatNodeMisses(SimNode& node) const;
-  std::string WhatIsLeft(const SimNode& node) const;
+  std::string WhatIsLeft(SimNode& node) const;
   void CheckIdle();
   void CheckBusy(size_t node, int64_t rounds, int64_t controller_rounds, Duration length);
 
@@ -97,6 +101,7 @@ class SimCluster {
   ClientOracle clients_;
   ProducerOracle producer_oracle_;
   CatalogOracle catalog_;
+  SnapshotOracle snapshots_;
   Prng prng_;
   SimNetwork network_;
   World world_;
@@ -105,6 +110,8 @@ class SimCluster {
   std::unique_ptr<Topics> topics_;
   std::unique_ptr<Producers> producers_;
   std::unique_ptr<Faults> faults_;
+  std::unique_ptr<Tables> tables_;
+  std::unique_ptr<StartMovers> movers_;
   // The offset that each partition must commit up to. It is one above the end of the longest log
   // when everything was healed, so that only a partition that takes new appends can reach it.
   std::map<PartitionId, Offset> targets_;

@@ -126,6 +126,15 @@ void SimNetwork::CallController(NodeId from, const ReplicaKey& to,
        });
 }
 
+void SimNetwork::ConfirmCatalog(NodeId from, const ReplicaKey& to, Duration timeout,
+                                std::function<void(std::optional<Offset>)> done) {
+  Send(Message{0, from, to.id, Confirmation{to, timeout}}, timeout,
+       [done = std::move(done)](const Outcome& outcome) {
+         if (!outcome.answer.has_value()) return done(std::nullopt);
+         done(std::get<std::optional<Offset>>(*outcome.answer));
+       });
+}
+
 void SimNetwork::Send(Message message, Duration timeout, std::function<void(Outcome)> done) {
   const uint64_t call = ++last_call_;
   message.call = call;
@@ -185,13 +194,16 @@ bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
   if (shard == nullptr) return false;
   tracer_.Mix(message->call);
   if (options_.addresses) NoteSender(host, request);
-  const bool taken = shard->Post(request, [this, message, &host](shard::LaneResponse response) {
-    if (options_.addresses && host.Addresses() != nullptr) {
-      response.addresses = transport::LeaderAddresses(*host.Addresses(), response);
-    }
-    observer_.OnAnswerLeaves(std::get<shard::LaneRequest>(message->request), response);
-    Return(message, std::move(response));
-  });
+  const auto watch = host.Watch(request);
+  const bool taken =
+      shard->Post(request, [this, message, &host, watch](shard::LaneResponse response) {
+        if (watch) watch(response);
+        if (options_.addresses && host.Addresses() != nullptr) {
+          response.addresses = transport::LeaderAddresses(*host.Addresses(), response);
+        }
+        observer_.OnAnswerLeaves(std::get<shard::LaneRequest>(message->request), response);
+        Return(message, std::move(response));
+      });
   if (taken) return true;
   shard::LaneResponse refused;
   refused.body = shard::RefusedRequest{shard::EnvelopeError::kThrottled};
@@ -211,6 +223,15 @@ bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
   api->RegisterBroker(std::move(arrived), [this, message](controller::ControllerResult result) {
     Return(message, std::move(result));
   });
+  return true;
+}
+
+bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
+                           const Confirmation& confirmation) {
+  if (host.ControllerOf(confirmation.to) == nullptr) return false;
+  tracer_.Mix(message->call);
+  host.ProveCatalog(confirmation.timeout,
+                    [this, message](std::optional<Offset> end) { Return(message, end); });
   return true;
 }
 

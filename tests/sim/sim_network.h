@@ -52,6 +52,11 @@ class NetworkHost {
   // does not run.
   virtual transport::AddressBook* Addresses() = 0;
   virtual const Clock& HostClock() const = 0;
+  // A request has arrived. Returns a function that must see its answer, or null.
+  virtual std::function<void(const shard::LaneResponse&)> Watch(
+      const shard::LaneRequest& request) = 0;
+  // Answers ControllerLink::ConfirmCatalog of another node. The process must run.
+  virtual void ProveCatalog(Duration timeout, std::function<void(std::optional<Offset>)> done) = 0;
 };
 
 // Is told of each request and answer at the moment when it leaves its node.
@@ -79,6 +84,8 @@ class SimNetwork {
   void CallController(NodeId from, const ReplicaKey& to,
                       const controller::BrokerRegistration& registration, Duration timeout,
                       RegistrationDone done);
+  void ConfirmCatalog(NodeId from, const ReplicaKey& to, Duration timeout,
+                      std::function<void(std::optional<Offset>)> done);
   // Returns a random other node, or nothing if that node cannot be reached now. Stands for the
   // bootstrap list of a real node.
   std::optional<ReplicaKey> Discover(NodeId from);
@@ -101,8 +108,13 @@ class SimNetwork {
     controller::BrokerRegistration registration;
     Duration timeout;
   };
-  using Request = std::variant<shard::LaneRequest, Registration>;
-  using Answer = std::variant<shard::LaneResponse, controller::ControllerResult>;
+  struct Confirmation {
+    ReplicaKey to;
+    Duration timeout;
+  };
+  using Request = std::variant<shard::LaneRequest, Registration, Confirmation>;
+  using Answer =
+      std::variant<shard::LaneResponse, controller::ControllerResult, std::optional<Offset>>;
   struct Message {
     uint64_t call = 0;
     NodeId from;
@@ -146,6 +158,8 @@ class SimNetwork {
                  const shard::LaneRequest& request);
   bool DeliverTo(NetworkHost& host, const MessagePointer& message,
                  const Registration& registration);
+  bool DeliverTo(NetworkHost& host, const MessagePointer& message,
+                 const Confirmation& confirmation);
   void Return(const MessagePointer& message, Answer answer);
   // Ends a call as a machine does on which no process listens.
   void Refuse(uint64_t call, Duration delay);

@@ -42,12 +42,14 @@ size_t SimNode::SlotOf(PartitionId partition) const {
   return SlotOf(shard::LaneOf(partition, world_.options.lanes));
 }
 
-shard::ShardConfig SimNode::MakeConfig(Incarnation incarnation) {
+shard::ShardConfig SimNode::MakeConfig(const storage::RecoveredStore& store) {
   shard::ShardConfig config;
   config.raft = world_.options.raft;
   config.cluster_id = kClusterId;
   config.self = key_;
-  config.incarnation = incarnation;
+  config.incarnation = store.node.incarnation;
+  config.format_level = store.format_level;
+  config.snapshots = world_.options.snapshots.config;
   config.lane_count = world_.options.lanes;
   config.seed = prng_.Next();
   config.mailbox_max = world_.options.mailbox_max;
@@ -71,15 +73,16 @@ void SimNode::OpenShards(const storage::RecoveredStore& store) {
   starts_ = store.starts;
   slots_.resize(shard_count_);
   loops_.assign(shard_count_ + 1, Loop());
-  const shard::ShardSeams seams{clock_, *this,         disk_,           *this,
-                                *this,  *store.starts, pulse_.emplace()};
+  const shard::ShardSeams seams{clock_,           *this,  disk_, *this, *this, *store.starts,
+                                pulse_.emplace(), images_};
   for (size_t i = 0; i < shard_count_; ++i) {
-    slots_[i] = std::make_unique<shard::Shard>(MakeConfig(store.node.incarnation), seams,
+    slots_[i] = std::make_unique<shard::Shard>(MakeConfig(store), seams,
                                                [this, i] { ScheduleRun(i, WorldTime::zero()); });
   }
   for (size_t i = 0; i < shard_count_; ++i) {
     slots_[i]->Open(replicas[i]);
     world_.oracle.AfterRound(process());
+    world_.snapshots.AfterRound(key_, clock_.WallTimeMs());
     ScheduleRun(i, WorldTime::zero());
   }
 }
@@ -103,9 +106,17 @@ void SimNode::Start() {
   world_.tracer.Note(id_, absl::StrCat("starts, incarnation ", store.node.incarnation.value()));
   sync_scheduled_ = false;
   disk_.SetObservers([this] { ScheduleSync(); }, [this] { ScheduleReads(); });
+  // The image store may have begun to clean up.
+  if (disk_.HasPending()) ScheduleSync();
+  if (disk_.HasPendingReads()) ScheduleReads();
   if (!forgetful_) {
     world_.oracle.OnStarted(process(), disk_.image(), disk_.syncs() > syncs);
     world_.catalog.OnStarted(key_, disk_.image());
+    world_.snapshots.OnStarted(key_, store.format_level);
+    images_.OnStarted(store);
+    for (const storage::RecoveredReplica& replica : store.replicas) {
+      world_.snapshots.CheckStart(key_, replica.partition, replica.start);
+    }
   }
   OpenAddresses(store);
   OpenShards(store);
@@ -258,6 +269,7 @@ void SimNode::Restore(storage::MemoryDisk::Directory image, uint64_t starts) {
   world_.oracle.OnWiped(key_);
   closed_observers_.clear();
   disk_.RestoreDirectory(std::move(image));
+  images_.OnWiped();
   forgetful_ = true;
   StartInVain(starts);
 }
@@ -271,6 +283,7 @@ void SimNode::StartInVain(uint64_t starts) {
 
 void SimNode::Format(const std::optional<VoterSet>& founding_voters) {
   disk_.Wipe();
+  images_.OnWiped();
   closed_observers_.clear();
   storage::FormatPlan plan;
   plan.identity.cluster_id = kClusterId;
@@ -300,6 +313,7 @@ void SimNode::Heal() {
   after_next_submit_ = nullptr;
   disk_extra_ = Duration::zero();
   SetDiskFree(std::nullopt);
+  images_.Heal();
   SetClockRate(1'000'000);
   SetDiskStuck(false);
 }
@@ -341,6 +355,7 @@ MonoTime SimNode::RunShard(size_t index) {
   world_.catalog.Advance();
   world_.clients.AfterRound();
   world_.producers.AfterRound();
+  world_.snapshots.AfterRound(key_, clock_.WallTimeMs());
   return next;
 }
 
@@ -356,6 +371,10 @@ bool SimNode::Post(PartitionId partition, shard::ShardCall call) {
 
 const raft::Replica* SimNode::Find(PartitionId partition) const {
   return up() ? slots_[SlotOf(partition)]->Find(partition) : nullptr;
+}
+
+const LogStart* SimNode::FindStart(PartitionId partition) const {
+  return up() ? slots_[SlotOf(partition)]->FindStart(partition) : nullptr;
 }
 
 std::vector<PartitionId> SimNode::Partitions() const {

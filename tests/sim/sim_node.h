@@ -21,6 +21,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "service/base/election_state.h"
@@ -37,6 +38,7 @@
 #include "storage/api/log_writer.h"
 #include "storage/memory/memory_disk.h"
 #include "tests/sim/sim_clock.h"
+#include "tests/sim/sim_images.h"
 #include "tests/sim/sim_network.h"
 #include "tests/sim/world.h"
 
@@ -64,9 +66,12 @@ class SimNode : public NetworkHost,
   SimClock& clock() { return clock_; }
   storage::MemoryDisk& disk() { return disk_; }
   const storage::MemoryDisk& disk() const { return disk_; }
+  SimImages& images() { return images_; }
   // The number of rounds that its shards have run, and its controller.
   uint64_t rounds() const { return rounds_; }
   uint64_t controller_rounds() const { return controller_rounds_; }
+  // The number of reads that its scrubs have made.
+  uint64_t scrub_reads() const { return scrub_reads_; }
 
   // --- the process ---
 
@@ -106,6 +111,13 @@ class SimNode : public NetworkHost,
   // Sets the function that runs when the process ends because it was refused.
   void Supervise(std::function<void()> ended) { ended_ = std::move(ended); }
 
+  // Sets the function that runs inside of a round when a start has changed, or, without a change
+  // and a partition, when a piece of a download has come.
+  using OnProgress = std::function<void(PartitionId, std::optional<shard::StartChange>)>;
+  void WatchStarts(OnProgress on_progress) { on_progress_ = std::move(on_progress); }
+  // Gives the next process the newest program. Returns false if the node has it already.
+  bool UpdateProgram() { return std::exchange(old_program_, false); }
+
   // Gives the node another address, at which its next process listens. The process must not run.
   void Move();
 
@@ -136,12 +148,15 @@ class SimNode : public NetworkHost,
   // The identity with which this process signs its messages. The process must run.
   shard::PeerIdentity Identity() const;
   const Clock& HostClock() const override { return clock_; }
+  std::function<void(const shard::LaneResponse&)> Watch(const shard::LaneRequest& request) override;
+  void ProveCatalog(Duration timeout, std::function<void(std::optional<Offset>)> done) override;
   // Null while the process does not run.
   controller::NodeController* controller() { return controller_.get(); }
   // Returns false if the process does not run, or if the mailbox of the shard is full.
   bool Post(PartitionId partition, shard::ShardCall call);
   // The replica of the partition; null if this process has none.
   const raft::Replica* Find(PartitionId partition) const;
+  const LogStart* FindStart(PartitionId partition) const;
   // The partitions of which this process has a replica.
   std::vector<PartitionId> Partitions() const;
 
@@ -168,7 +183,7 @@ class SimNode : public NetworkHost,
   ProcessId process() const { return ProcessId{key_, life_}; }
   size_t SlotOf(Lane lane) const { return lane.value() % shard_count_; }
   size_t SlotOf(PartitionId partition) const;
-  shard::ShardConfig MakeConfig(Incarnation incarnation);
+  shard::ShardConfig MakeConfig(const storage::RecoveredStore& store);
   void OpenAddresses(const storage::RecoveredStore& store);
   void OpenShards(const storage::RecoveredStore& store);
   // Ends the process. `outcome` says which of its open writes survive on the disk.
@@ -191,6 +206,8 @@ class SimNode : public NetworkHost,
   void Register(const ReplicaKey& leader, const controller::BrokerRegistration& registration,
                 Duration timeout,
                 std::function<void(std::optional<controller::ControllerResult>)> done) override;
+  void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
+                      std::function<void(std::optional<Offset>)> done) override;
   void OnNode(const controller::NodeView& node) override;
   void OnCatalogFailure(const std::string& reason) override;
   void OnRegistrationRefused(const std::string&) override {}
@@ -212,6 +229,11 @@ class SimNode : public NetworkHost,
   void OnQuarantine(PartitionId partition, const std::string& reason) override;
   void OnMessageLeaves(PartitionId partition) override;
   void OnVoteLeaves(PartitionId partition, Epoch epoch, const ReplicaKey& candidate) override;
+  void OnStart(PartitionId partition, shard::StartChange change, const LogStart& start) override;
+  void OnFolded(PartitionId partition, const ImageId& image) override;
+  void OnDownloaded(size_t bytes) override;
+  void OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) override;
+  void OnScrubbed(size_t, Duration) override { ++scrub_reads_; }
 
   World& world_;
   const NodeId id_;
@@ -222,6 +244,10 @@ class SimNode : public NetworkHost,
   SimClock clock_;
   storage::MemoryDisk disk_;
   ReplicaKey key_;
+  SimImages images_{&world_, &key_, &disk_};
+  OnProgress on_progress_;
+  // The program supports only format level 0.
+  bool old_program_ = world_.options.snapshots.begins_old;
   std::string address_;
   int moves_ = 0;
   std::unique_ptr<transport::AddressBook> addresses_;
@@ -253,6 +279,7 @@ class SimNode : public NetworkHost,
   size_t shards_shutting_down_ = 0;
   uint64_t rounds_ = 0;
   uint64_t controller_rounds_ = 0;
+  uint64_t scrub_reads_ = 0;
 };
 
 }  // namespace quorum::sim

@@ -31,6 +31,14 @@ void SimNode::OpenController(const storage::RecoveredStore& store) {
   config.request_timeout = raft.request_timeout;
   config.retry = raft.fetch_timeout / kTriesPerTimeout;
   config.mailbox_max = world_.options.mailbox_max;
+  const SnapshotOptions& snapshots = world_.options.snapshots;
+  if (old_program_) config.format_level_max = 0;
+  config.segment_bytes_min = 1;
+  config.metadata_segment_bytes = snapshots.metadata_segment_bytes;
+  config.renewal_period = snapshots.renewal_period;
+  config.fold_dead_min = snapshots.fold_dead_min;
+  config.fold_quiet = raft.election_timeout;
+  config.image_piece_bytes = snapshots.config.piece_bytes_max;
   controller_ = std::make_unique<controller::NodeController>(
       config, controller::ControllerSeams{clock_, *this, *this, *this, *store.starts},
       [this] { ScheduleRun(shard_count_, WorldTime::zero()); });
@@ -90,6 +98,24 @@ void SimNode::Register(const ReplicaKey& leader, const controller::BrokerRegistr
                        Duration timeout,
                        std::function<void(std::optional<controller::ControllerResult>)> done) {
   world_.network.CallController(id_, leader, registration, timeout, std::move(done));
+}
+
+void SimNode::ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
+                             std::function<void(std::optional<Offset>)> done) {
+  world_.network.ConfirmCatalog(id_, leader, timeout, std::move(done));
+}
+
+void SimNode::ProveCatalog(Duration timeout, std::function<void(std::optional<Offset>)> done) {
+  shard::DescribeCall call;
+  call.partition = kMetadataPartition;
+  call.linearizable = true;
+  call.deadline = clock_.Now() + timeout;
+  call.done = [done](const shard::PartitionDescription& description) {
+    const bool proved =
+        description.error == raft::RaftError::kNone && description.role == raft::RoleKind::kLeader;
+    done(proved ? description.high_watermark : std::nullopt);
+  };
+  if (!Post(kMetadataPartition, std::move(call))) done(std::nullopt);
 }
 
 void SimNode::OnNode(const controller::NodeView& node) {

@@ -86,6 +86,7 @@ void SimNode::Submit(storage::WriteSet set, std::function<void()> on_durable) {
   if (!forgetful_) {
     world_.catalog.OnSubmit(process(), set);
     world_.oracle.OnSubmit(process(), set);
+    world_.snapshots.OnSubmit(key_, set, world_.catalog.catalog().format_level());
   }
   const storage::WriteSet copy = set;
   disk_.Submit(std::move(set), [this, copy, on_durable = std::move(on_durable)] {
@@ -97,7 +98,47 @@ void SimNode::Submit(storage::WriteSet set, std::function<void()> on_durable) {
 }
 
 void SimNode::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) {
+  const auto* fetch = std::get_if<shard::FetchBatch>(&request.body);
+  if (fetch != nullptr && !forgetful_) {
+    world_.oracle.OnFetchLeaves(process(), *fetch);
+    world_.snapshots.OnClock(id_, clock_.WallTimeMs());
+  }
   world_.network.Call(id_, std::move(request), timeout, std::move(done));
+}
+
+std::function<void(const shard::LaneResponse&)> SimNode::Watch(const shard::LaneRequest& request) {
+  const auto* votes = std::get_if<shard::VoteBatch>(&request.body);
+  return votes == nullptr || forgetful_ ? nullptr : world_.oracle.WatchVotes(process(), *votes);
+}
+
+void SimNode::OnStart(PartitionId partition, shard::StartChange change, const LogStart& start) {
+  const char* what = " trims to ";
+  if (change == shard::StartChange::kInstalled) {
+    what = " installs ";
+    world_.statistics.Add(Counter::kInstallations);
+    if (partition == kMetadataPartition) world_.statistics.Add(Counter::kCatalogInstallations);
+  } else if (change == shard::StartChange::kRefillBegun) {
+    what = " is refilled from ";
+    world_.statistics.Add(Counter::kRefills);
+  }
+  world_.tracer.Note(id_, absl::StrCat(ToText(partition), what, start.point().offset.value(),
+                                       ", image ", start.image.end.value()));
+  on_progress_(partition, change);
+}
+
+void SimNode::OnFolded(PartitionId partition, const ImageId& image) {
+  world_.statistics.Add(Counter::kFolds);
+  world_.tracer.Note(id_, absl::StrCat(ToText(partition), " folds up to ", image.end.value(),
+                                       " into ", image.size, " bytes"));
+}
+
+void SimNode::OnDownloaded(size_t) { on_progress_(PartitionId(), std::nullopt); }
+
+void SimNode::OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) {
+  if (alarm == shard::Alarm::kClocksDisagree && !text.empty())
+    world_.statistics.Add(Counter::kClockAlarms);
+  world_.tracer.Note(id_,
+                     absl::StrCat(ToText(partition), " alarm: ", text.empty() ? "over" : text));
 }
 
 void SimNode::OnTrace(PartitionId partition, const raft::TraceEvent& event) {

@@ -59,6 +59,12 @@ constexpr FaultProfile kProfiles[] = {
     {"move-all", 0, 15, 60},
     {"forgotten-life", 0, 20, 40},
     {"full-disks", 0, 10, 40},
+    {"absence", 400'000, 20, 50},
+    {"damage-image", 150'000, 5, 30},
+    {"skew-folds", 150'000, 3, 20},
+    {"wrong-clock", 150'000, 10, 40},
+    {"little-room", 150'000, 10, 40},
+    {"refill-race", 200'000, 10, 30},
 };
 static_assert(std::size(kProfiles) == kFaultKinds);
 
@@ -253,6 +259,64 @@ void DrawFullDisks(Prng prng, SimOptions* options) {
   Enable(FaultKind::kFullDisks, prng, options);
 }
 
+shard::SnapshotConfig DrawSnapshotConfig(Prng& prng, const raft::Config& raft) {
+  constexpr size_t kPieceBytes[] = {200, 600, 2'000, 100'000};
+  const Duration election = raft.election_timeout;
+  shard::SnapshotConfig config;
+  config.piece_bytes_max = Pick(prng, kPieceBytes);
+  config.memory = config.piece_bytes_max * (2 + prng.Below(8));
+  config.downloads_per_peer_max = 1 + prng.Below(4);
+  config.request_cost_min = config.piece_bytes_max;
+  const int64_t pieces_per_second = prng.Between(10, 100) * (std::chrono::seconds(1) / election);
+  config.rate = config.piece_bytes_max * static_cast<uint64_t>(pieces_per_second);
+  config.retry = election * prng.Between(2, 4) / 4;
+  config.linger = election * prng.Between(1, 3);
+  config.patience = election * prng.Between(2, 12);
+  config.point_interval_min = election * prng.Between(3, 8);
+  config.clock_age_max = 30 * raft.fetch_timeout;
+  config.points_max = 4 + prng.Below(6);
+  return config;
+}
+
+// About how many bytes the clients append in the run, if there are no faults.
+uint64_t EstimateBytes(const SimOptions& options) {
+  const WorkloadOptions& workload = options.workload;
+  const int writers = workload.clients * workload.pipeline + options.producers.idempotent +
+                      options.producers.named_pairs;
+  const Duration turn = workload.think_max / 2 + options.network.delay_max + options.disk.sync_max +
+                        2 * options.disk.worn_extra;
+  const int batch_bytes = 50 + (workload.records_max + 1) * (workload.payload_bytes_max + 30) / 4;
+  return static_cast<uint64_t>(options.safety_length / turn * writers * batch_bytes);
+}
+
+void DrawSnapshots(Prng prng, SimOptions* options) {
+  SnapshotOptions& snapshots = options->snapshots;
+  snapshots.config = DrawSnapshotConfig(prng, options->raft);
+  snapshots.segment_bytes = 100 + EstimateBytes(*options) / (30 + prng.Below(150));
+  snapshots.metadata_segment_bytes = 200 + prng.Below(2'000);
+  snapshots.fold_dead_min = 5 + prng.Below(50);
+  snapshots.renewal_period = options->raft.fetch_timeout * 5 / 2;
+  snapshots.inline_bytes_max = prng.Chance(500'000) ? 0 : prng.Below(2'000);
+  snapshots.keys = 2 + prng.Below(20);
+  snapshots.begins_old = prng.Chance(120'000);
+  snapshots.restore_ppm = prng.Chance(300'000) ? 500'000 : 0;
+
+  // Seeds with one kind of fault, or none, stay so.
+  const auto kinds = std::count_if(options->fault_every.begin(), options->fault_every.end(),
+                                   [](Duration every) { return every != Duration::zero(); });
+  if (kinds > 1 && !options->beyond_tolerance) {
+    for (auto kind = static_cast<size_t>(FaultKind::kAbsence); kind < kFaultKinds; ++kind) {
+      if (prng.Chance(kProfiles[kind].enabled_ppm))
+        Enable(static_cast<FaultKind>(kind), prng, options);
+    }
+    if (prng.Chance(500'000)) snapshots.disturb_ppm = 50'000 + prng.Below(250'000);
+  }
+  const bool damages = options->Has(FaultKind::kDamage) || options->Has(FaultKind::kDamageImage);
+  if (prng.Chance(damages ? 700'000 : 50'000)) {
+    snapshots.config.scrub_period = options->raft.election_timeout * prng.Between(10, 25);
+  }
+}
+
 void DrawBounds(Prng& prng, SimOptions* options) {
   constexpr size_t kRoundItems[] = {1, 3, 10, 4096, 4096, 4096};
   constexpr size_t kBytes[] = {100, 1'000, 10'000, 1'000'000, 1'000'000};
@@ -314,6 +378,7 @@ SimOptions DrawOptions(uint64_t seed) {
   // More partitions cause more events in the same time, so such runs are shorter.
   options.safety_length = election * prng.Between(50, 120);
   if (options.topics.partitions > 6) options.safety_length = options.safety_length / 2;
+  DrawSnapshots(Prng(seed).Fork("snapshots"), &options);
   return options;
 }
 
@@ -344,7 +409,13 @@ std::string Describe(const SimOptions& options) {
       " producers=", options.producers.idempotent, "+", options.producers.named_pairs, "x",
       options.producers.window, " conditional_ppm=", options.producers.conditional_ppm, "/",
       options.producers.fenced_ppm, " deposed_ppm=", options.producers.deposed_ppm,
-      " expiry=", ms(options.producers.expiry), " safety=", ms(options.safety_length), " faults:");
+      " expiry=", ms(options.producers.expiry), " safety=", ms(options.safety_length));
+  const SnapshotOptions& snapshots = options.snapshots;
+  absl::StrAppend(
+      &text, " segment=", snapshots.segment_bytes, " piece=", snapshots.config.piece_bytes_max,
+      " patience=", ms(snapshots.config.patience), " scrub=", ms(snapshots.config.scrub_period),
+      " disturb_ppm=", snapshots.disturb_ppm, snapshots.begins_old ? " begins old" : "",
+      " faults:");
   if (options.beyond_tolerance) absl::StrAppend(&text, " BEYOND-TOLERANCE");
   for (size_t kind = 0; kind < kFaultKinds; ++kind) {
     if (options.fault_every[kind] == Duration::zero()) continue;

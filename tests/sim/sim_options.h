@@ -18,6 +18,7 @@
 
 #include "service/base/time.h"
 #include "service/raft/config.h"
+#include "service/shard/shard_config.h"
 
 namespace quorum::sim {
 
@@ -48,6 +49,12 @@ enum class FaultKind : size_t {
   kMoveAll,
   kForgottenLife,
   kFullDisks,
+  kAbsence,
+  kDamageImage,
+  kSkewFolds,
+  kWrongClock,
+  kLittleRoom,
+  kRefillRace,
   kCount,
 };
 
@@ -150,6 +157,27 @@ struct ProducerOptions {
   Duration expiry = std::chrono::hours(24);
 };
 
+// Sizes and times are so small that each log moves its start several times in a run.
+struct SnapshotOptions {
+  shard::SnapshotConfig config;
+  // The typical segment.bytes of a topic, and that of `__metadata`.
+  uint64_t segment_bytes = 1;
+  uint64_t metadata_segment_bytes = 1;
+  // See ControllerConfig.
+  uint64_t fold_dead_min = 1;
+  Duration renewal_period = Duration::zero();
+  // Larger images lie in files.
+  size_t inline_bytes_max = 0;
+  // The number of different keys in a partition.
+  uint64_t keys = 1;
+  // Whether the nodes begin with a program of format level 0, and are upgraded in the run.
+  bool begins_old = false;
+  // How often a topic is created by a restore.
+  uint64_t restore_ppm = 0;
+  // How often a fault follows an installation, a refill, or a piece of a download.
+  uint64_t disturb_ppm = 0;
+};
+
 struct SimOptions {
   uint64_t seed = 0;
   // The nodes that found the cluster. They are the voters of `__metadata`.
@@ -182,6 +210,7 @@ struct SimOptions {
   DiskOptions disk;
   WorkloadOptions workload;
   ProducerOptions producers;
+  SnapshotOptions snapshots;
   // The mean time between two faults of a kind; zero switches the kind off.
   std::array<Duration, kFaultKinds> fault_every{};
   // The longest time that a fault lasts.
@@ -189,6 +218,7 @@ struct SimOptions {
   // The length of the first phase, in which faults happen. Afterwards everything is healed.
   Duration safety_length = Duration::zero();
 
+  bool Has(FaultKind kind) const { return EveryOf(kind) != Duration::zero(); }
   Duration EveryOf(FaultKind kind) const { return fault_every[static_cast<size_t>(kind)]; }
 };
 

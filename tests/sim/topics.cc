@@ -1,14 +1,30 @@
 #include "tests/sim/topics.h"
 
 #include <algorithm>
+#include <chrono>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/controller/topic_config.h"
 
 namespace quorum::sim {
 
 using controller::ControllerError;
 using controller::ControllerResult;
+
+controller::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const SimOptions& options,
+                                        Prng& prng) {
+  CleanupPolicy policy;
+  policy.kind = kind;
+  policy.segment_bytes = options.snapshots.segment_bytes * (2 + prng.Below(5)) / 4;
+  if (kind == CleanupPolicy::Kind::kDelete) {
+    const int64_t election_ms = options.raft.election_timeout / std::chrono::milliseconds(1);
+    if (prng.Chance(600'000)) policy.retention_ms = prng.Between(0, 15 * election_ms);
+    if (prng.Chance(500'000)) policy.retention_bytes = prng.Below(6 * policy.segment_bytes);
+  }
+  return controller::FormatTopicConfig(policy);
+}
 
 Topics::Topics(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes, Prng prng)
     : world_(*world), nodes_(*nodes), prng_(prng) {
@@ -114,6 +130,7 @@ void Topics::Ask(size_t index) {
   attempt.wish = topics_[index].wish;
   attempt.node = node.id();
   attempt.sent_at = world_.catalog.position();
+  attempt.sent_level = world_.catalog.catalog().format_level();
   const uint64_t id = ++last_attempt_;
   attempts_.emplace(id, attempt);
   world_.tracer.Note(
@@ -146,8 +163,25 @@ void Topics::Send(uint64_t id, SimNode& node) {
   if (!settled_) {
     creation.replicas = static_cast<uint32_t>(wide ? voters : 1 + prng_.Below(voters));
   }
+  if (!world_.options.snapshots.begins_old || world_.catalog.catalog().format_level() > 0) {
+    DrawCleanup(&creation);
+  }
   creation.deadline = deadline;
   node.controller()->CreateTopic(creation, done);
+}
+
+void Topics::DrawCleanup(controller::TopicCreation* creation) {
+  using Kind = CleanupPolicy::Kind;
+  constexpr Kind kKinds[] = {Kind::kNone,    Kind::kDelete,   Kind::kDelete,
+                             Kind::kDelete,  Kind::kCompact,  Kind::kCompact,
+                             Kind::kCompact, Kind::kSnapshot, Kind::kSnapshot};
+  creation->config = DrawTopicConfig(kKinds[prng_.Below(std::size(kKinds))], world_.options, prng_);
+  if (!prng_.Chance(world_.options.snapshots.restore_ppm)) return;
+  creation->origins.resize(creation->partitions);
+  for (auto& origin : creation->origins) {
+    if (prng_.Chance(800'000))
+      origin = OffsetAndEpoch{Offset(prng_.Between(1, 40)), Epoch(prng_.Between(1, 9))};
+  }
 }
 
 void Topics::OnAnswer(uint64_t id, const ControllerResult& result) {
@@ -195,6 +229,12 @@ bool Topics::Judge(Attempt& attempt, const ControllerResult& result) {
     case ControllerError::kUnknownTopic:
       CheckUnknownTopic(attempt);
       return attempt.wish == Wish::kIsGone;
+    case ControllerError::kLevelTooLow:
+      if (attempt.sent_level > 0) {
+        world_.failure.Report("admin", topics_[attempt.topic].name,
+                              " is refused because of a format level that was over");
+      }
+      return false;
     case ControllerError::kNotController:
     case ControllerError::kNotEnoughNodes:
     case ControllerError::kThrottled:
@@ -221,26 +261,27 @@ void Topics::CheckDone(const Attempt& attempt, const ControllerResult& result) {
                         result.catalog_offset.value(), ", and the catalog does not say so");
 }
 
-const controller::Catalog& Topics::CatalogOf(const Attempt& attempt) const {
-  return nodes_[static_cast<size_t>(attempt.node.value() - 1)]->controller()->catalog();
-}
-
-// A controller may have been replaced without knowing it. So the refusal is compared with the
-// catalog that this controller has read, and not with the committed one.
+// A refusal must have been true at some moment of the call, even if it comes from a controller that
+// was replaced without knowing it.
 void Topics::CheckInTheWay(const Attempt& attempt, const ControllerResult& result) {
   const Topic& topic = topics_[attempt.topic];
-  const controller::Topic* read = CatalogOf(attempt).FindTopic(topic.name);
   const TopicId id = result.topic == nullptr ? TopicId(0) : result.topic->id;
-  if (read != nullptr && read->id == id && attempt.wish == Wish::kExists) return;
+  const auto found = world_.catalog.topics().find(id);
+  const bool existed = found != world_.catalog.topics().end() && found->second.name == topic.name &&
+                       found->second.deleted_at.value_or(kOffsetLimit) >= attempt.sent_at;
+  if (existed && attempt.wish == Wish::kExists) return;
   world_.failure.Report("admin", topic.name, " is said to exist as topic ", id.value(),
-                        " by a controller that does not know it");
+                        ", and did not during the call");
 }
 
 void Topics::CheckUnknownTopic(const Attempt& attempt) {
   const Topic& topic = topics_[attempt.topic];
-  const bool knows = CatalogOf(attempt).FindTopic(topic.name) != nullptr;
-  if (!knows && attempt.wish == Wish::kIsGone) return;
-  world_.failure.Report("admin", topic.name, " is said not to exist by a controller that knows it");
+  const controller::Topic* present = world_.catalog.catalog().FindTopic(topic.name);
+  const bool existed =
+      present != nullptr && world_.catalog.topics().at(present->id).created_at < attempt.sent_at;
+  if (!existed && attempt.wish == Wish::kIsGone) return;
+  world_.failure.Report("admin", topic.name,
+                        " is said not to exist, and did during the whole call");
 }
 
 void Topics::OnFulfilled(size_t index) {

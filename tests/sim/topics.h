@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "service/base/cleanup_policy.h"
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/controller/catalog.h"
@@ -27,6 +28,10 @@
 #include "tests/sim/world.h"
 
 namespace quorum::sim {
+
+// Random settings for a topic with this policy.
+controller::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const SimOptions& options,
+                                        Prng& prng);
 
 class Topics {
  public:
@@ -68,8 +73,9 @@ class Topics {
     size_t topic = 0;
     Wish wish = Wish::kExists;
     NodeId node;
-    // The end of the committed catalog when it was sent.
+    // The end of the committed catalog when it was sent, and its format level.
     Offset sent_at;
+    uint32_t sent_level = 0;
     Outcome outcome = Outcome::kPending;
   };
 
@@ -78,6 +84,8 @@ class Topics {
   void Try(size_t topic, uint64_t wishes, Duration delay);
   void Ask(size_t topic);
   void Send(uint64_t id, SimNode& node);
+  // Gives a new topic a policy, and perhaps the origins of a restore.
+  void DrawCleanup(controller::TopicCreation* creation);
   SimNode& ChooseNode();
   void OnAnswer(uint64_t id, const controller::ControllerResult& result);
   // Checks the answer. Returns whether it says that the wish is fulfilled.
@@ -85,7 +93,6 @@ class Topics {
   void CheckDone(const Attempt& attempt, const controller::ControllerResult& result);
   void CheckInTheWay(const Attempt& attempt, const controller::ControllerResult& result);
   void CheckUnknownTopic(const Attempt& attempt);
-  const controller::Catalog& CatalogOf(const Attempt& attempt) const;
   void OnFulfilled(size_t topic);
   void DeleteLost();
 

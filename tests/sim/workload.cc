@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/record_codec.h"
 
 namespace quorum::sim {
 namespace {
@@ -18,16 +17,6 @@ constexpr int kProbe = -1;
 constexpr size_t kReadersPerNode = 3;
 // How often a client appends to a deleted partition.
 constexpr uint64_t kDeletedPpm = 30'000;
-
-BatchDraft MakeDraft(uint64_t attempt, int records, size_t size, int64_t now_ms) {
-  RecordsBuilder builder;
-  for (int i = 0; i < records; ++i) {
-    RecordFields record;
-    record.value = EncodePayload(attempt, size);
-    builder.Add(record);
-  }
-  return builder.Finish(now_ms);
-}
 
 // Readers that wait at the end of the log of the newest partition. Only some seeds have them, and
 // then twice as many as a leader lets wait. They must not keep voters from fetching, so they go on
@@ -194,7 +183,8 @@ void Workload::SendAppend(int client, PartitionId partition, SimNode& node) {
   const uint64_t attempt = ++last_attempt_;
   shard::AppendCall call;
   call.partition = partition;
-  call.draft = MakeDraft(attempt, records, size, node.clock().WallTimeMs());
+  call.draft = MakeDraft(EncodePayload(attempt, size), records, world_.options.snapshots.keys,
+                         node.clock().WallTimeMs(), prng_);
   if (!prng_.Chance(workload.no_deadline_ppm)) {
     call.deadline = node.clock().Now() + prng_.Between(Duration(1), workload.deadline_max);
   }
@@ -323,11 +313,9 @@ void Workload::OnReadDone(size_t index, uint64_t life, Offset from,
     ReadAgain(index, election / 2);
     return;
   }
-  if (result.below_log_start) {
-    world_.failure.Report("I14", ToText(reader.partition), " node ", reader.node->id().value(),
-                          " has forgotten the beginning of its log");
-  }
   world_.clients.OnRead(reader.node->id(), reader.partition, from, result);
+  if (!reader.node->forgetful())
+    world_.snapshots.OnRead(reader.node->id(), reader.partition, from, false, result);
   reader.next = std::max(reader.next, result.next);
   reader.seen_high_watermark = result.exposed;
   reader.seen_epoch = result.hint.epoch;

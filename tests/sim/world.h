@@ -13,6 +13,7 @@
 #include "tests/sim/oracle_clients.h"
 #include "tests/sim/oracle_producers.h"
 #include "tests/sim/oracle_sessions.h"
+#include "tests/sim/oracle_snapshots.h"
 #include "tests/sim/sim_network.h"
 #include "tests/sim/sim_options.h"
 #include "tests/sim/statistics.h"
@@ -32,6 +33,7 @@ struct World {
   SessionOracle& sessions;
   ClientOracle& clients;
   ProducerOracle& producers;
+  SnapshotOracle& snapshots;
 };
 
 }  // namespace quorum::sim
