@@ -142,8 +142,8 @@ void Reads::ReadFromDisk(const HostedReplica& hosted, const ReadCall& call, Offs
   const ReadResult status = StatusOf(hosted, call.from);
   const storage::ReadRequest request{hosted.id, from, status.exposed, call.max_bytes};
   ReadLog(context_, request,
-          [this, call, status, from, life = hosted.life](const storage::ReadResult& read,
-                                                         Steps& steps) {
+          [this, call, status, from, began = context_.now, life = hosted.life](
+              const storage::ReadResult& read, Steps& steps) {
             const HostedReplica* asked = replicas_.Find(call.partition);
             if (asked == nullptr || asked->life != life) {
               const bool refills = asked != nullptr && IsLoading(*asked);
@@ -158,11 +158,12 @@ void Reads::ReadFromDisk(const HostedReplica& hosted, const ReadCall& call, Offs
               return;
             }
             steps.NoteRead(call.partition, from, how);
+            ReadResult result = status;
+            if (result.as_of.has_value()) *result.as_of += context_.now - began;
             if (how.ok()) {
-              Finish(call, status, *read);
+              Finish(call, std::move(result), *read);
               return;
             }
-            ReadResult result = status;
             result.error = absl::IsResourceExhausted(how) ? raft::RaftError::kThrottled
                                                           : raft::RaftError::kBrokerNotAvailable;
             call.done(std::move(result));
