@@ -13,7 +13,7 @@ namespace quorum::sim {
 
 class Failure {
  public:
-  // `invariant` names the rule: a number of docs/protocol.md 5.3 (I1 to I18), or a word. `parts`
+  // `invariant` names the rule: a number of docs/protocol.md 5.3 (I1 to I24), or a word. `parts`
   // say what was seen.
   template <typename... Parts>
   void Report(const char* invariant, const Parts&... parts) {

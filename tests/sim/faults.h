@@ -3,7 +3,7 @@
 // faults on and gives each a mean time between two faults. The random generator draws when a fault
 // begins and how long it lasts.
 //
-// Permanent damage (a wiped disk, a flipped bit) is limited, because no replicated log survives
+// Damage (a wiped disk, a flipped bit, a wrong fold) is limited, because no replicated log survives
 // every loss. Over the whole run, fewer than half of the voters of each partition are destroyed.
 // But the catalog may place a new partition on disks that are already lost. Such a partition never
 // works, and its topic has to be deleted (Topics::Settle).

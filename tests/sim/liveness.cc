@@ -249,6 +249,12 @@ Duration SimCluster::TransferTime() const {
   return 2 * longest;
 }
 
+// For a scrub, a slow replica, the next try of a failed fold, and the rest of a partial image.
+Duration SimCluster::UpkeepTime() const {
+  const shard::SnapshotConfig& config = options_.snapshots.config;
+  return config.scrub_period + config.patience + 64 * config.retry + 10 * config.linger;
+}
+
 void SimCluster::CheckLiveness() {
   tracer_.Note(NodeId(0), "everything is healed");
   healed_ = true;
@@ -266,13 +272,7 @@ void SimCluster::CheckLiveness() {
   tables_->Stop();
   RunFor(options_.raft.election_timeout);
   NoteTargets();
-  // The waits that the product has on purpose: for a scrub, a slow replica, the next try of a
-  // failed
-  // fold, and the rest of a partial image.
-  const shard::SnapshotConfig& config = options_.snapshots.config;
-  const Duration waits =
-      config.scrub_period + config.patience + 64 * config.retry + 10 * config.linger;
-  RunUntil(limit + waits + TransferTime() + options_.workload.deadline_max +
+  RunUntil(limit + UpkeepTime() + TransferTime() + options_.workload.deadline_max +
                options_.topics.deadline_max,
            "not up to date", [this] { return WhatMembersMiss(); });
   if (!failure_.failed()) CheckIdle();

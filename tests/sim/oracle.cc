@@ -231,6 +231,7 @@ void Oracle::ApplyDurable(const ProcessId& process, const storage::Write& write)
           },
           [&](const storage::ReplaceLog& replace) {
             --view.replacing;
+            if (replace.start.state == nullptr) view.damaged = false;
             view.durable = Committed(partition).Below(replace.start.point().offset);
             view.agreed = CountAgreed(view.submitted, view.durable);
           },

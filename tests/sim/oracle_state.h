@@ -52,7 +52,8 @@ struct ReplicaView {
   uint64_t cuts = 0;
   // The promised end as of the newest submitted write.
   std::optional<OffsetAndEpoch> promised_end;
-  // A bit of the log was flipped, so the replica may be quarantined at any time.
+  // A bit of the log was flipped, so the replica may be quarantined at any time until it is
+  // refilled.
   bool damaged = false;
   // The directory was wiped. This replica never returns.
   bool gone = false;

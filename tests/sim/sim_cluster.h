@@ -89,6 +89,8 @@ class SimCluster {
   std::string WhatCatalogMisses() const;
   std::string WhatNodeMisses(SimNode& node) const;
   std::string WhatIsLeft(SimNode& node) const;
+  // The waits that the product has on purpose before a start is final.
+  Duration UpkeepTime() const;
   void CheckIdle();
   void CheckBusy(size_t node, int64_t rounds, int64_t controller_rounds, Duration length);
 
