@@ -8,6 +8,7 @@
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"
+#include "tests/storage/start_fixtures.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {
@@ -202,6 +203,37 @@ TEST(StorageProto, ProducerSummary) {
   EXPECT_EQ(message.data_end(), 8);
   EXPECT_EQ(message.timestamp_ms(), 7);
   EXPECT_EQ(*DecodeProducerSummary(kPlace, Sealed(message)), summary);
+}
+
+TEST(StorageProto, DigestAndBytesAreStoredOnlyTogether) {
+  ProducerSummary summary{Offset(9), Offset(8), 7, std::nullopt, 500};
+  EXPECT_FALSE(
+      ReadOurs<v1::ProducerSummary>(EncodeProducerSummary(kPlace, summary)).has_log_bytes());
+  summary.digest = 0;
+  const auto message = ReadOurs<v1::ProducerSummary>(EncodeProducerSummary(kPlace, summary));
+  EXPECT_EQ(message.log_bytes(), 500u);
+  EXPECT_EQ(*DecodeProducerSummary(kPlace, Sealed(message)), summary);
+}
+
+TEST(StorageProto, PromisedEnd) {
+  ElectionState election = ElectionOf(7, 2);
+  election.promised_end = OffsetAndEpoch{kOffsetLimit, Epoch(6)};
+  auto message = ReadOurs<v1::QuorumState>(EncodeElection(kPlace, election));
+  EXPECT_EQ(message.promised_epoch(), 6);
+  EXPECT_EQ(*DecodeElection(kPlace, Sealed(message)), election);
+  message.set_promised_offset(kOffsetLimit.value() + 1);
+  EXPECT_TRUE(absl::IsDataLoss(DecodeElection(kPlace, Sealed(message)).status()));
+  message.clear_promised_offset();
+  EXPECT_TRUE(absl::IsDataLoss(DecodeElection(kPlace, Sealed(message)).status()));
+}
+
+TEST(StorageProto, ReplicaStart) {
+  EXPECT_EQ(EncodeReplicaStart(kPlace, LogStart()), EncodeNumber(kPlace, 0));
+  auto message = ReadOurs<v1::ReplicaStart>(EncodeReplicaStart(kPlace, StartAt(9, 2)));
+  EXPECT_EQ(message.offset(), 9);
+  EXPECT_EQ(*DecodeReplicaStart(kPlace, Sealed(message)).value().state, *StartAt(9, 2).state);
+  message.clear_start();
+  EXPECT_TRUE(absl::IsDataLoss(DecodeReplicaStart(kPlace, Sealed(message)).status()));
 }
 
 }  // namespace

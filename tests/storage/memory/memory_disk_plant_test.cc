@@ -5,6 +5,7 @@
 
 #include "service/base/plant.h"
 #include "storage/memory/memory_disk.h"
+#include "tests/storage/start_fixtures.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {
@@ -57,6 +58,27 @@ TEST_F(MemoryDiskPlantTest, ARecoveredTailIsDurableAfterTheNextSync) {
   disk_.PowerCut();
   ASSERT_FALSE(disk_.Recover(MakeExpected(), &store_).has_value());
   EXPECT_EQ(FindReplica(store_, kPartition)->log_end, Offset(1));
+}
+
+TEST_F(MemoryDiskPlantTest, AnInstallationWithTheOldEndBoundLooksDamaged) {
+  plants::SetPlant(Plant::kInstallForgetsEndBound);
+  disk_.Submit(BirthSet(kPartition), [] {});
+  disk_.Submit(
+      {{PutBounds{kPartition, Offset(9), Offset(0)}, ReplaceLog{kPartition, StartAt(5, 1)}}},
+      [] {});
+  disk_.Crash({2, 2});
+  ASSERT_FALSE(disk_.Recover(MakeExpected(), &store_).has_value());
+  EXPECT_EQ(FindReplica(store_, kPartition)->damage, "The log ends at 5 but once reached 9.");
+}
+
+TEST_F(MemoryDiskPlantTest, ATrimLosesTheVoterSet) {
+  plants::SetPlant(Plant::kTrimDeletesVoterSet);
+  disk_.Submit(BirthSet(kPartition), [] {});
+  disk_.Submit(TrimSet(kPartition, StartAt(5, 1)), [] {});
+  disk_.Crash({2, 2});
+  ASSERT_FALSE(disk_.Recover(MakeExpected(), &store_).has_value());
+  EXPECT_EQ(FindReplica(store_, kPartition)->log_start, Offset(5));
+  EXPECT_EQ(FindReplica(store_, kPartition)->voters.LatestOffset(), std::nullopt);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The size of a data directory after partitions were deleted, with the real database.
+// The size of a data directory after logs were deleted or trimmed, with the real database.
 
 #include "storage/rocksdb/garbage_collector.h"
 
@@ -6,10 +6,13 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <fstream>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "tests/storage/rocksdb/store_harness.h"
+#include "tests/storage/start_fixtures.h"
 
 namespace quorum::storage {
 namespace {
@@ -57,6 +60,34 @@ class GarbageCollectorTest : public ::testing::Test {
     set.writes.push_back(BuryReplica{partition});
     set.exact_floor = true;
     WriteAndWait(store_.get(), std::move(set));
+  }
+
+  // Fills both partitions with 2,000 small batches, and flips a bit in the first batch of
+  // kOtherPartition, which lies in a file with `extension`.
+  void FillAndDamage(const std::string& extension) {
+    options_.tuning.log_memtable_bytes = 8 * kMiB;
+    Restart();
+    for (const PartitionId partition : {kPartition, kOtherPartition}) {
+      WriteSet set = BirthSet(partition);
+      set.writes.push_back(PutLeaderEpoch{partition, Epoch(1), Offset(0)});
+      for (int i = 0; i < 2000; ++i) {
+        set.writes.push_back(AppendBatch{partition, MakeBatch(partition, i, 1, 1, 300)});
+      }
+      WriteAndWait(store_.get(), std::move(set));
+    }
+    options_.tuning.log_memtable_bytes = kMiB;
+    Restart();
+    const std::string batch(MakeBatch(kOtherPartition, 0, 1, 1, 300).bytes());
+    for (const std::string& name : FilesBelow(directory_)) {
+      const std::string path = directory_ + "/" + name;
+      const size_t at = ReadFile(path).find(batch);
+      if (at == std::string::npos || fs::path(name).extension() != extension) continue;
+      std::fstream(path).seekp(static_cast<std::streamoff>(at + batch.size() - 1)).put('a' ^ 1);
+    }
+  }
+
+  absl::Status Read(PartitionId partition, int from, int end) {
+    return ReadAndWait(store_.get(), partition, Offset(from), Offset(end)).status();
   }
 
   bool ShrinksBelow(uint64_t size) const {
@@ -139,6 +170,108 @@ TEST_F(GarbageCollectorTest, ClosingInterruptsIt) {
   Bury(kPartition);
   store_.reset();
   EXPECT_EQ(ReasonOfOpen(options_), "none");
+}
+
+TEST_F(GarbageCollectorTest, ALargeTrimIsCollectedWithoutTheDelay) {
+  options_.collector.delay = std::chrono::hours(1);
+  options_.collector.urgent_bytes = 8 * kMiB;
+  Restart();
+  WriteAndWait(store_.get(), BirthSet(kPartition));
+  for (int end = 100; end <= 300; end += 100) {
+    Append(kPartition, end - 100, 100);
+    WriteAndWait(store_.get(), TrimSet(kPartition, StartAt(end - 5, 1), 95 * kValueSize));
+    ASSERT_TRUE(ShrinksBelow(3 * kMiB)) << SizeOf(directory_);
+  }
+  EXPECT_TRUE(absl::IsDataLoss(Read(kPartition, 294, 300)));
+  Restart();
+  EXPECT_EQ(FindReplica(store_->recovered(), kPartition)->damage, std::nullopt);
+  EXPECT_EQ(FindReplica(store_->recovered(), kPartition)->log_end, Offset(300));
+}
+
+// The garbage is far below its share of all live batches, but it lies in the oldest files.
+TEST_F(GarbageCollectorTest, ASmallTrimInSharedFilesIsGivenBack) {
+  WriteAndWait(store_.get(), BirthSet(kPartition));
+  WriteAndWait(store_.get(), BirthSet(kOtherPartition));
+  for (int i = 0; i < 150; ++i) {
+    Append(kPartition, i, 1);
+    Append(kOtherPartition, i, 1);
+  }
+  WriteAndWait(store_.get(), TrimSet(kPartition, StartAt(50, 1), 50 * kValueSize));
+  EXPECT_TRUE(ShrinksBelow(260 * kValueSize)) << SizeOf(directory_);
+  const DiskUse use = store_->MeasureUse();
+  EXPECT_EQ(use.blobs_live / kValueSize, 250u);
+  EXPECT_LT(use.blobs_garbage + use.wal, kMiB);
+  EXPECT_GT(use.tables, 0u);
+}
+
+TEST_F(GarbageCollectorTest, ForgottenReplicasLeaveNothingForTheNextStart) {
+  WriteSet born, buried, forgotten;
+  for (uint64_t topic = 10; topic < 10'000; ++topic) {
+    const PartitionId partition{TopicId(topic), 0};
+    born.writes.push_back(BirthSet(partition).writes[0]);
+    for (const Write& write : AppendSet(partition, 0, 1, true).writes) born.writes.push_back(write);
+    buried.writes.push_back(BuryReplica{partition});
+    forgotten.writes.push_back(ForgetReplica{partition});
+  }
+  WriteAndWait(store_.get(), born);
+  WriteAndWait(store_.get(), buried);
+  Restart();
+  WriteAndWait(store_.get(), forgotten);
+  uint64_t left = 0;
+  EXPECT_TRUE(AwaitTrue([&] {
+    const DiskUse use = store_->MeasureUse();
+    left = use.wal + use.tables + use.blobs_live + use.blobs_garbage;
+    return left < 10'000;
+  })) << left;
+}
+
+TEST_F(GarbageCollectorTest, AFlippedBitInASmallBatchIsHealedWithoutARestart) {
+  FillAndDamage(".blob");
+  EXPECT_TRUE(absl::IsDataLoss(Read(kOtherPartition, 0, 2000)));
+  EXPECT_TRUE(Read(kPartition, 0, 2000).ok()) << "the neighbour";
+  // The collector tries to move the damaged batch out of the shared file.
+  WriteAndWait(store_.get(), TrimSet(kPartition, StartAt(1990, 1)));
+  ASSERT_TRUE(AwaitTrue([this] { return store_->MeasureUse().blobs_garbage > 0; }));
+  const MonoTime tried = RealClock()->Now() + std::chrono::milliseconds(500);
+  AwaitTrue([tried] { return RealClock()->Now() > tried; });
+  WriteAndWait(store_.get(), {{ReplaceLog{kOtherPartition, LogStart()}}});
+  Append(kOtherPartition, 0, 1);
+  EXPECT_TRUE(Read(kOtherPartition, 0, 1).ok());
+  EXPECT_TRUE(ShrinksBelow(kMiB / 2)) << SizeOf(directory_);
+  store_.reset();
+  EXPECT_FALSE(
+      VerifyDirectory(directory_, RocksEngine(), DumpFormat::kText, [](const std::string&) {}));
+}
+
+// Earlier versions kept small batches in the tables. No compaction can pass such damage.
+TEST_F(GarbageCollectorTest, ADamagedTableOfTheLogDoesNotStopWrites) {
+  options_.tuning.blob_bytes_min = 1024;
+  FillAndDamage(".sst");
+  EXPECT_TRUE(absl::IsDataLoss(Read(kOtherPartition, 0, 2000)));
+  WriteAndWait(store_.get(), {{ReplaceLog{kOtherPartition, LogStart()}}});
+  // These are more flushes than RocksDB allows by default without a compaction.
+  Append(kOtherPartition, 0, 500);
+  EXPECT_TRUE(Read(kPartition, 0, 1000).ok());
+}
+
+TEST_F(GarbageCollectorTest, ALostFileIsForgottenAfterARefill) {
+  WriteAndWait(store_.get(), BirthSet(kPartition));
+  Append(kPartition, 0, 30);
+  Restart();
+  fs::remove(NewestFile(directory_, ".blob"));
+  Restart();
+  EXPECT_EQ(store_->LostFiles().size(), 1u);
+  WriteAndWait(store_.get(), {{ReplaceLog{kPartition, LogStart()}}});
+  EXPECT_TRUE(AwaitTrue([this] { return store_->LostFiles().empty(); }));
+}
+
+TEST(FilesToEmpty, AMoveMustFreeMoreWhileDeletionsGoOn) {
+  const std::vector<BlobFileUse> files = {{1, 99}, {50, 50}, {90, 10}};
+  EXPECT_EQ(FilesToEmpty(files, 0, /*settled=*/false), 1u);
+  EXPECT_EQ(FilesToEmpty(files, 0, /*settled=*/true), 2u);
+  EXPECT_EQ(FilesToEmpty(files, 1000, /*settled=*/true), 0u) << "the keys cost too much";
+  EXPECT_EQ(FilesToEmpty({{1000, 0}, {1, 99}}, 0, /*settled=*/true), 0u);
+  EXPECT_EQ(FilesToEmpty({{500 * kMiB, 500 * kMiB}}, 0, /*settled=*/false), 1u);
 }
 
 }  // namespace
