@@ -11,18 +11,20 @@ usage() {
   cat <<'TEXT'
 usage: ./dev bench [FLAGS]
 
-  ./dev bench                   three rounds, then kills: about 20 minutes
-  ./dev bench --quick           one short round of a minute; its figures are only rough
+  ./dev bench                   three rounds, then kills and trims: about 40 minutes
+  ./dev bench --quick           one short round of a few minutes; its figures are only rough
   ./dev bench --save            also writes docs/benchmarks.md
 
   --rounds=N          number of rounds; each one starts new clusters (default 3)
   --seconds=S         measured seconds of each load (default 10)
   --systems=LIST      any of quorum, etcd and floors, which are the limits of the machine
                       (default all)
-  --runs=LIST         any of load, kills, idle and many (default all)
+  --runs=LIST         any of load, kills, idle, many, compact, space, install and catalog
+                      (default all)
   --kills=N           how many times the leader of each system is killed (default 30)
-  --partitions=N      partitions of the run `idle`, which also kills nodes (default 1000)
-  --many=N            partitions of the run `many` (default 10000)
+  --partitions=N      partitions of the runs `kills`, `idle` and `install` (default 1000)
+  --many=N            partitions of the run `many`, and topics of `catalog` (default 10000)
+  --starts=N          pairs of starts in the run `catalog` (default 20)
   --dir=DIR           folder for the data, on a real disk (default .quorum/bench)
   --base-port=P       the first of 60 ports on 127.0.0.1 (default 17300)
   --bin=DIR           folder like bazel-bin with programs that are built already
@@ -35,7 +37,8 @@ TEXT
 
 quick=false save=false quorumd_flags=()
 rounds="" seconds="" systems=quorum,etcd,floors partitions=1000 many=10000
-runs=load,kills,idle,many kills=""
+all_runs=load,kills,idle,many,compact,space,install,catalog
+runs="${all_runs}" kills="" starts=""
 dir="${QUORUM_ROOT}/.quorum/bench" base_port=17300 bin="" results=""
 command_line="./dev bench $*"
 for argument in "$@"; do
@@ -50,6 +53,7 @@ for argument in "$@"; do
     --many=*) many="${value}" ;;
     --runs=*) runs="${value}" ;;
     --kills=*) kills="${value}" ;;
+    --starts=*) starts="${value}" ;;
     --dir=*) dir="${value}" ;;
     --base-port=*) base_port="${value}" ;;
     --bin=*) bin="${value}" ;;
@@ -68,10 +72,14 @@ done
 if "${quick}"; then
   rounds="${rounds:-1}" seconds="${seconds:-1.5}" kills="${kills:-3}"
   warmup=0.5 settle=1 idle_seconds=5 failovers=1 creations=1
+  updates=200000 segment_bytes=1048576 trim_records=200000 trim_seconds=20
+  installs=50 topics=100 starts="${starts:-2}"
   shapes=("1 1" "1 16" "1 100" "100 1" "100 16")
 else
   rounds="${rounds:-3}" seconds="${seconds:-10}" kills="${kills:-30}"
   warmup=2 settle=10 idle_seconds=20 failovers=3 creations=4
+  updates=5000000 segment_bytes=0 trim_records=4000000 trim_seconds=60
+  installs="${partitions}" topics="${many}" starts="${starts:-20}"
   shapes=("1 1" "1 16" "1 100" "100 1" "100 16" "100 100")
 fi
 [[ "${rounds}" =~ ^[1-9][0-9]?$ ]] || die "--rounds is a number from 1 to 99"
@@ -80,8 +88,9 @@ fi
 [[ "${many}" =~ ^([1-9][0-9]{0,3}|10000)$ ]] || die "--many is a number from 1 to 10000"
 [[ "${base_port}" =~ ^[1-9][0-9]{3,4}$ ]] || die "--base-port is a number from 1000"
 [[ "${kills}" =~ ^[1-9][0-9]{0,2}$ ]] || die "--kills is a number from 1 to 999"
-[[ "${runs}" =~ ^(load|kills|idle|many)(,(load|kills|idle|many))*$ ]] ||
-  die "--runs is a list of load, kills, idle and many"
+[[ "${starts}" =~ ^[1-9][0-9]{0,2}$ ]] || die "--starts is a number from 1 to 999"
+[[ "${runs}," =~ ^((${all_runs//,/|}),)+$ ]] || die "--runs is a list of ${all_runs//,/, }"
+[[ "${runs}" != *catalog* ]] || ((topics > 10)) || die "--many is above 10 for the run catalog"
 [[ "${systems}" =~ ^(quorum|etcd|floors)(,(quorum|etcd|floors))*$ ]] ||
   die "--systems is a list of quorum, etcd and floors"
 
@@ -164,7 +173,7 @@ wait_for() {
   die "${name} does not answer 200 at :${port}${page}"
 }
 
-# --- The systems. Their ports, counted from the base port: Quorum has 1 to 3, and 11 to 13 for its
+# --- The systems. Their ports, counted from the base port: Quorum has 1 to 4, and 11 to 14 for its
 # HTTP pages. etcd has 21 to 23 for clients, 31 to 33 for its members, and 41 to 43 for its HTTP
 # pages. The echo server has 51. ---
 port() {
@@ -179,7 +188,7 @@ start_quorum_node() {
   start "quorum$1" "${bin}/service/server/quorumd" serve --data-dir="${work}/quorum$1" \
     --cluster-id=bench --node-id="$1" --listen-address="127.0.0.1:$(port "$1")" \
     --http-address="127.0.0.1:$(port $((10 + $1)))" --shutdown-timeout-ms=3000 \
-    "${quorumd_flags[@]}"
+    "${quorumd_flags[@]}" "${@:2}"
 }
 
 start_quorum() {
@@ -367,6 +376,84 @@ many_partitions() {
   done
 }
 
+join_quorum() {
+  rm -rf "${work}/quorum4"
+  "${bin}/service/server/quorumd" format --data-dir="${work}/quorum4" --cluster-id=bench \
+    --node-id=4 --join >>"${work}/quorum4.log" 2>&1 || die "quorumd format --join failed"
+  start_quorum_node 4 --bootstrap="127.0.0.1:$(port 1)"
+}
+
+# Like `measure`, for a run that asks for nodes to be started (tests/bench/scenario.h).
+scenario() {
+  local what="$1" request node addresses=""
+  shift
+  printf '  %s\n' "${what}" >&2
+  for node in 1 2 3 4; do addresses+="${addresses:+,}127.0.0.1:$(port "${node}")"; done
+  line=""
+  while IFS= read -r request; do
+    case "${request}" in
+      "start 4") join_quorum ;;
+      "start "?) start_quorum_node "${request#start }" ;;
+      *) line="${request}" ;;
+    esac </dev/null
+  done < <("${generator}" "$@" "${target[@]}" --addresses="${addresses}" --round="${round}" \
+    2>>"${work}/generator.log")
+  [[ -n "${line}" ]] ||
+    die "${what}: $(grep -m 1 '^F' "${work}/generator.log" || tail -n 3 "${work}/generator.log")"
+  echo "${line}" >>"${raw}"
+}
+
+in_new_cluster() {
+  start_quorum
+  about_quorum
+  scenario "$@"
+  stop_all
+}
+
+run_compact() {
+  in_new_cluster "Quorum: ${updates} updates of 100 keys" compact --updates="${updates}" \
+    --segment_bytes="${segment_bytes}"
+  [[ "${line}" != *:false* ]] || die "the readers have different tables: ${line}"
+}
+
+run_space() {
+  local flags=(--updates="${trim_records}" --settle_seconds="${settle}" --seconds="${trim_seconds}")
+  in_new_cluster "Quorum: a trim of the only topic" space "${flags[@]}"
+  in_new_cluster "Quorum: a trim of a topic that shares its files" space "${flags[@]}" --shared
+}
+
+run_install() {
+  local round
+  for ((round = 1; round <= rounds; round++)); do
+    in_new_cluster "Quorum: ${installs} installations, ${round} of ${rounds}" install \
+      --partitions="${installs}" --settle_seconds="${settle}" --seconds="${idle_seconds}"
+  done
+}
+
+# The two clusters take turns, so that a change in the speed of the machine hits both.
+run_catalog() {
+  local round=1 count counts=(10 "${topics}")
+  for count in "${counts[@]}"; do
+    in_new_cluster "Quorum: ${count} topics, of which ten stay" topics --topics="${count}" \
+      --settle_seconds=$((3 * settle))
+    mkdir "${work}/topics${count}"
+    mv "${work}"/quorum[123] "${work}/topics${count}"
+  done
+  for (( ; round <= starts; round++)); do
+    for count in "${counts[@]}"; do
+      mv "${work}/topics${count}"/quorum[123] "${work}"
+      scenario "Quorum: start after ${count} topics, ${round} of ${starts}" start --topics="${count}"
+      kill -KILL "${pid_of[quorum1]}"
+      # The others elect their leaders meanwhile.
+      sleep 1
+      scenario "and of one node" start --topics="${count}" --nodes=1
+      stop_all
+      mv "${work}"/quorum[123] "${work}/topics${count}"
+    done
+    counts=("${counts[1]}" "${counts[0]}")
+  done
+}
+
 # --- Preparation ---
 packages=("${BUILD_PACKAGES[@]}" git iproute2 python3)
 if wants etcd; then
@@ -386,7 +473,7 @@ fi
 generator="${bin}/tests/bench/quorum_bench"
 [[ -x "${generator}" ]] || die "there is no ${generator}"
 
-for offset in 1 2 3 11 12 13 21 22 23 31 32 33 41 42 43 51; do
+for offset in 1 2 3 4 11 12 13 14 21 22 23 31 32 33 41 42 43 51; do
   owner="$(listener_of "$(port "${offset}")")"
   [[ -z "${owner}" ]] ||
     die "port $(port "${offset}") is in use by ${owner}; use --base-port=P for other ports"
@@ -427,6 +514,12 @@ if wants quorum && wants_run many; then
   echo "many partitions" >&2
   many_partitions
 fi
+for name in compact space install catalog; do
+  if wants quorum && wants_run "${name}"; then
+    echo "${name}" >&2
+    "run_${name}"
+  fi
+done
 
 [[ -z "${results}" ]] || cp "${raw}" "${results}"
 # Files that are not committed may have changed the programs, so the report says if there are any.

@@ -29,24 +29,31 @@ DEFINE_uint64(records, 1, "load: records in a batch.");
 DEFINE_uint64(value_bytes, 256, "load: size of a value. The key has 8 more bytes.");
 DEFINE_uint64(channels, 4, "load: connections to a node; not more than --outstanding.");
 DEFINE_double(warmup_seconds, 1, "load: time at the beginning that does not count.");
-DEFINE_double(seconds, 5, "load, fsync, idle: length of the measured part.");
+DEFINE_double(seconds, 5, "load, fsync, idle, space, install: length of the measured part.");
 DEFINE_uint64(calls, 0, "load: the measured part also ends after so many calls; 0 for no limit.");
 DEFINE_string(topic, "bench",
               "load, idle, failover, gap: the topic. Only failover does not create it.");
-DEFINE_uint32(partitions, 1, "load, idle, failover, gap: partitions of the topic.");
+DEFINE_uint32(partitions, 1, "load, idle, failover, gap, install: partitions of the topic.");
 DEFINE_bool(append_batch, false, "load: one AppendBatch to all partitions of a leader per call.");
 DEFINE_bool(idempotent, false, "load: appends with a producer id. Not with --append_batch.");
-DEFINE_double(settle_seconds, 5, "idle: pause between the last election and the measured part.");
+DEFINE_double(settle_seconds, 5, "idle, space, install, topics: pause before a measured part.");
 DEFINE_uint32(victim, 1, "failover: number of the node that is killed. The first node is 1.");
 DEFINE_uint64(bytes, 4096, "fsync: size of an append.");
 DEFINE_string(listen_address, "", "echo-server: HOST:PORT at which it serves.");
+DEFINE_uint64(updates, 5'000'000, "compact, space: records that are written to the topic.");
+DEFINE_uint64(segment_bytes, 0, "compact: segment.bytes of the topic; 0 for the default.");
+DEFINE_bool(shared, false, "space: a second topic shares the files.");
+DEFINE_uint32(rate, 300, "install: appends a second.");
+DEFINE_uint64(topics, 10, "topics, start: topics that the cluster has ever had.");
+DEFINE_uint32(nodes, 3, "start: so many nodes are started.");
 DEFINE_uint32(round, 0, "Any run: the number of the round, which is copied to the result.");
 
 namespace quorum::bench {
 namespace {
 
 constexpr char kUsage[] =
-    "usage: quorum_bench (load | fsync | idle | failover | gap | echo-server) [FLAGS]; see --help";
+    "usage: quorum_bench (load | fsync | idle | failover | gap | compact | space | install | "
+    "topics | start | echo-server) [FLAGS]; see --help";
 
 Duration Span(double seconds) { return std::chrono::nanoseconds(std::llround(seconds * 1e9)); }
 
@@ -104,6 +111,19 @@ nlohmann::json Run(const std::string& verb, const Clock& clock) {
     return RunFailover(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions, FLAGS_victim - 1);
   }
   if (verb == "gap") return RunGap(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions);
+  const Duration settle = Span(FLAGS_settle_seconds);
+  const Duration time = Span(FLAGS_seconds);
+  if (verb == "compact") {
+    return RunCompact(clock, SystemFromFlags(), {FLAGS_updates, FLAGS_segment_bytes});
+  }
+  if (verb == "space") {
+    return RunSpace(clock, SystemFromFlags(), {FLAGS_updates, FLAGS_shared, settle, time});
+  }
+  if (verb == "install") {
+    return RunInstall(clock, SystemFromFlags(), {FLAGS_partitions, FLAGS_rate, settle, time});
+  }
+  if (verb == "topics") return RunTopics(clock, SystemFromFlags(), FLAGS_topics, settle);
+  if (verb == "start") return RunStart(clock, SystemFromFlags(), FLAGS_topics, FLAGS_nodes);
   return nullptr;
 }
 

@@ -37,6 +37,9 @@ MANY = 10_000
 AIM_ALL_LED_MS = 1_000
 AIM_GAP_P50_MS = 100
 AIM_GAP_P99_MS = 300
+AIM_COMPACT_MIB = 1024
+AIM_INSTALL_P99_PERCENT = 150
+AIM_START_PERCENT = 110
 # If other processes use more than this share of a core during a run, the figures cannot be trusted.
 FOREIGN_CPU_MAX = 0.1
 
@@ -319,6 +322,83 @@ def noise_lines(runs):
         )
 
 
+def compact_lines(runs):
+    for run in of_kind(runs, "compact"):
+        peaks = ", ".join(number(size, 0) for size in run["peak_mib_by_node"])
+        yield (
+            f"* {run['updates']:,} updates of {run['keys']} keys in {run['seconds']:.1f} s, while "
+            f"node 3 was away. Largest size of each directory, sampled each second, with its disk "
+            f"reserve: {peaks} MiB. The leader wrote {run['write_amplification']:.2f} bytes for "
+            f"each byte of keys and values. Node 3 served the whole table "
+            f"{run['return_seconds']:.1f} s after its start. Resets of the paused Tail: "
+            f"{run['paused_resets']}."
+        )
+        yield aim("largest directory", max(run["peak_mib_by_node"]), AIM_COMPACT_MIB, False, " MiB")
+        for reader, same in run["same_table"].items():
+            yield f"* {'met' if same else 'MISSED'}: {reader} ends with the table that was written."
+
+
+def space_lines(runs):
+    columns = {
+        "trimmed_mib": "MiB trimmed",
+        "before_mib": "directory before",
+        "after_mib": "after",
+        "freed_seconds": "s until 90 % of the fall",
+        "written_mib": "MiB written for it",
+    }
+    rows = [
+        ["shares its files with an equal one" if run["shared"] else "is alone"]
+        + [number(run[name], 1) for name in columns]
+        for run in of_kind(runs, "space")
+    ]
+    return table(["the topic", *columns.values()], rows) if rows else []
+
+
+def install_lines(runs):
+    runs = of_kind(runs, "install")
+    if not runs:
+        return
+    yield (
+        f"{runs[0]['rate']} appends a second go to one partition, while a node returns and installs "
+        f"{runs[0]['partitions']:,} others, each with an image of 100 records. Its start-up ends "
+        f"when it follows that partition again; {spread(runs, 'left_after_start_up')} installations "
+        f"were left then. All three nodes run before and after. A latency counts from the time at "
+        f"which the call was due."
+    )
+    yield ""
+    columns = {"seconds": 1, "calls": 0, "errors": 0, "p50_ms": 2, "p99_ms": 2}
+    rows = [
+        [phase.replace("_", "-")]
+        + [spread([run[phase] for run in runs], *column) for column in columns.items()]
+        for phase in ("before", "start_up", "installing", "after")
+    ]
+    yield from table(["phase"] + [name.replace("_", " ") for name in columns], rows)
+    yield ""
+    share = statistics.median(run["installing"]["p99_ms"] / run["before"]["p99_ms"] for run in runs)
+    yield aim("p99 while installing", 100 * share, AIM_INSTALL_P99_PERCENT, False, " % of before")
+
+
+def catalog_lines(runs):
+    for run in of_kind(runs, "topics"):
+        yield (
+            f"* {run['topics']:,} topics created, ten left: `__metadata` has an image of "
+            f"{run['catalog_image_bytes']:,} bytes and {run['catalog_records']:,} records."
+        )
+    for nodes, what in ((3, "all nodes"), (1, "one killed node")):
+        starts = of_kind(runs, "start", nodes=nodes)
+        if not starts:
+            continue
+        ten = [run for run in starts if run["topics"] == 10]
+        many = [run for run in starts if run["topics"] != 10]
+        yield (
+            f"* Start of {what} until `/readyz`, {len(ten)} pairs: {spread(many, 'ready_ms')} ms "
+            f"after {many[0]['topics']:,} topics, {spread(ten, 'ready_ms')} ms after ten."
+        )
+        share = statistics.median(a["ready_ms"] / b["ready_ms"] for a, b in zip(many, ten))
+        what = f"start of {what}, median of the pairs"
+        yield aim(what, 100 * share, AIM_START_PERCENT, False, " %")
+
+
 METHOD = """\
 * One machine runs the three servers and the load generator. They share its cores, its disk and
   the loopback network, so a figure describes all of them together.
@@ -349,7 +429,7 @@ def section(title, lines):
 
 def render(runs, facts):
     groups = group_loads(runs)
-    rounds = max((run["round"] for run in runs if run["run"] == "load"), default=0)
+    rounds = max((run["round"] for run in runs if run["run"] != "start"), default=0)
     header = ["load", "system"] + [header for _, header, _, _ in FIGURES]
     losses = list(loss_lines(runs, groups))
     compared = any("etcd" in systems and "quorum" in systems for systems in groups.values())
@@ -360,6 +440,10 @@ def render(runs, facts):
     lines += section("Aims", aim_lines(runs, groups))
     if compared:
         lines += section("Where Quorum is behind etcd", losses or ["* Nowhere in this table."])
+    lines += section("A compacted topic", compact_lines(runs))
+    lines += section("Space after a trim of half a log", space_lines(runs))
+    lines += section("Appends while snapshots are installed", install_lines(runs))
+    lines += section("Start after many deleted topics", catalog_lines(runs))
     lines += section("How it was measured", METHOD.split("\n"))
     return "\n".join(lines) + "\n"
 

@@ -167,6 +167,26 @@ class ReportTest(unittest.TestCase):
         text = report.render([many(0.009, 14, 0), many(0.011, 16, 2), many(0.009, 14, 0)], [])
         self.assertEqual(text.count("* MISSED:"), 3)
 
+    def test_a_large_directory_and_a_wrong_table_miss_their_aims(self):
+        run = dict(run="compact", round=1, keys=100, updates=5, seconds=1, return_seconds=1)
+        run.update(write_amplification=2, paused_resets=1, peak_mib_by_node=[300, 1025])
+        text = report.render([dict(run, same_table={"one": True, "other": False})], [])
+        self.assertIn("MISSED: largest directory: 1,025 MiB", text)
+        self.assertIn("met: one ends", text)
+        self.assertIn("MISSED: other ends", text)
+
+    def test_installations_are_compared_with_the_time_before(self):
+        run = dict(run="install", round=1, rate=300, partitions=9, left_after_start_up=8)
+        for phase, p99 in dict(before=10, start_up=90, installing=16, after=20).items():
+            run[phase] = dict(seconds=1, calls=300, errors=0, p50_ms=1, p99_ms=p99)
+        self.assertIn("MISSED: p99 while installing: 160.0 %", report.render([run], []))
+
+    def test_starts_are_compared_in_pairs(self):
+        times = [(10, 100), (99, 105), (99, 420), (10, 400), (10, 200), (99, 900)]
+        runs = [dict(run="start", round=1, nodes=3, topics=n, ready_ms=ms) for n, ms in times]
+        text = report.render(runs, [])
+        self.assertIn("met: start of all nodes, median of the pairs: 105.0 %", text)
+
     def test_a_busy_machine_is_told(self):
         self.assertNotIn("NOT QUIET", report.render([load("etcd", 1)], []))
         text = report.render([load("etcd", 1), load("etcd", 1, 2, foreign_cpu_share=0.8)], [])
