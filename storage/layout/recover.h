@@ -26,7 +26,7 @@
 namespace quorum::storage {
 
 struct RecoveryBudget {
-  // Divided equally among all logs.
+  // Divided equally among all logs. A batch counts as at least 1 KiB.
   size_t total_bytes = size_t{1} << 30;
   // At least this much of each log is checked, even if there are many logs.
   size_t replica_bytes_min = size_t{1} << 20;

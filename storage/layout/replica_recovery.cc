@@ -23,6 +23,9 @@
 namespace quorum::storage {
 namespace {
 
+// Each batch is a read of its own, so a log of small batches would otherwise slow down the start.
+constexpr size_t kBatchCostMin = 1 << 10;
+
 // The functions below return DATA_LOSS for damage of the replica, and UNIMPLEMENTED for an unknown
 // version.
 
@@ -114,7 +117,7 @@ absl::Status CheckTail(const Image& image, size_t tail_bytes, RecoveredReplica* 
     const absl::Status checked = CheckBatch(*replica, *batch, next);
     if (!checked.ok()) return checked;
     next = batch->base_offset();
-    bytes += batch->size();
+    bytes += std::max(batch->size(), kBatchCostMin);
   }
   return cursor->status();
 }
