@@ -442,7 +442,7 @@ run_catalog() {
   for (( ; round <= starts; round++)); do
     for count in "${counts[@]}"; do
       mv "${work}/topics${count}"/quorum[123] "${work}"
-      scenario "Quorum: start after ${count} topics, ${round} of ${starts}" start --topics="${count}"
+      scenario "start after ${count} topics, ${round} of ${starts}" start --topics="${count}"
       kill -KILL "${pid_of[quorum1]}"
       # The others elect their leaders meanwhile.
       sleep 1

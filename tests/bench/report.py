@@ -359,9 +359,9 @@ def install_lines(runs):
     if not runs:
         return
     yield (
-        f"{runs[0]['rate']} appends a second go to one partition, while a node returns and installs "
+        f"{runs[0]['rate']} appends a second go to one partition while a node returns and installs "
         f"{runs[0]['partitions']:,} others, each with an image of 100 records. Its start-up ends "
-        f"when it follows that partition again; {spread(runs, 'left_after_start_up')} installations "
+        f"when it follows that log again; {spread(runs, 'left_after_start_up')} installations "
         f"were left then. All three nodes run before and after. A latency counts from the time at "
         f"which the call was due."
     )
