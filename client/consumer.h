@@ -40,7 +40,7 @@
 // streams stop reading, and gRPC's flow control stops the server.
 //
 // A partition fails if no node serves it for ConsumerOptions::timeout, or if another attempt cannot
-// help: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, RESTORING, or the end of the client. To go on,
+// help: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, or the end of the client. To go on,
 // call Add again with the `next_offset` and the `topic_id` of the TailFailure.
 //
 // Thread: Next from one thread at a time, Add and Remove from any. The consumer has no thread of

@@ -1,6 +1,7 @@
 #include "client/keyed_table.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -50,6 +51,8 @@ Result<bool> KeyedTable::Poll(Duration time_max) {
     TailSpec spec{partition_, state().next_offset};
     spec.topic_id = state().topic_id;
     spec.tell_replayed = false;
+    // If the log ends with a record of the system, WaitFor learns that only from a heartbeat.
+    spec.progress_interval = std::chrono::seconds(1);
     consumer_.Add(spec);
   }
   std::optional<ConsumerEvent> next = consumer_.Next(time_max);

@@ -156,7 +156,8 @@ std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Prog
   if (message.has_leader_epoch()) event.leader_epoch = Epoch(message.leader_epoch());
   event.caught_up = message.caught_up();
   if (message.has_stalled()) event.stalled = message.stalled().reason();
-  NoteHighWatermark(event.high_watermark);
+  // A node that names no position may still be catching up, so its watermark is not the tail's end.
+  if (message.has_next_offset()) NoteHighWatermark(event.high_watermark);
   const auto next = ValidOffset(message.has_next_offset(), message.next_offset());
   if (next.has_value()) AdvanceTo(*next);
   event.next_offset = next_;
