@@ -146,10 +146,19 @@ void Faults::Depose() {
   world_.statistics.Add(Counter::kLeadersDeposed);
   world_.tracer.Note(leader->id(), absl::StrCat("is to be deposed in ", ToText(partition)));
   const Duration length = 3 * world_.options.raft.fetch_timeout;
+  CutOff(*leader, length);
   // A leader that sleeps wakes up with the calls that clients have sent in the meantime, and
   // handles them before it can hear of its successor.
-  if (prng_.Chance(500'000)) leader->Pause(length);
-  CutOff(*leader, length);
+  if (prng_.Chance(500'000)) return leader->Pause(length);
+  // A leader that is awake soon resigns by itself. A false resignation lets the others elect long
+  // before that, as they do if only its connections have broken.
+  const raft::Replica& replica = *leader->Find(partition);
+  std::vector<ReplicaKey> others;
+  for (const Voter& voter : replica.voters().Latest()) {
+    if (voter.key != leader->key()) others.push_back(voter.key);
+  }
+  const shard::EndBatch end{{shard::EndEntry{partition, replica.election().epoch, others}}};
+  for (const ReplicaKey& key : others) NodeOf(key).Receive(leader->Identity(), key, partition, end);
 }
 
 void Faults::Forge() {

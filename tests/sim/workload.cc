@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -17,6 +18,21 @@ constexpr int kProbe = -1;
 constexpr size_t kReadersPerNode = 3;
 // How often a client appends to a deleted partition.
 constexpr uint64_t kDeletedPpm = 30'000;
+
+// A node that leads a partition, and does not know that a successor has acknowledged appends.
+std::optional<std::pair<SimNode*, PartitionId>> FindDeposed(
+    const World& world, const std::vector<std::unique_ptr<SimNode>>& nodes) {
+  for (const auto& [partition, fact] : world.catalog.partitions()) {
+    for (const auto& node : nodes) {
+      const raft::Replica* replica = node->Find(partition);
+      if (replica != nullptr && replica->is_ready_leader() &&
+          replica->committed() < world.clients.AcknowledgedEnd(partition)) {
+        return std::make_pair(node.get(), partition);
+      }
+    }
+  }
+  return std::nullopt;
+}
 
 // Readers that wait at the end of the log of the newest partition. Only some seeds have them, and
 // then twice as many as a leader lets wait. They must not keep voters from fetching, so they go on
@@ -325,10 +341,11 @@ void Workload::OnReadDone(size_t index, uint64_t life, Offset from,
 void Workload::DescribeSometimes() {
   world_.queue.After(world_.options.raft.election_timeout, [this] {
     if (stopped_) return;
-    SimNode& node = *nodes_[prng_.Below(nodes_.size())];
+    const auto deposed = FindDeposed(world_, nodes_);
+    SimNode& node = deposed.has_value() ? *deposed->first : *nodes_[prng_.Below(nodes_.size())];
     shard::DescribeCall call;
-    call.partition = PartitionToRead();
-    call.linearizable = world_.options.workload.linearizable;
+    call.partition = deposed.has_value() ? deposed->second : PartitionToRead();
+    call.linearizable = world_.options.workload.linearizable || deposed.has_value();
     call.deadline = node.clock().Now() + 4 * world_.options.raft.election_timeout;
     const Offset acknowledged = world_.clients.AcknowledgedEnd(call.partition);
     call.done = [this, id = node.id(), acknowledged,
