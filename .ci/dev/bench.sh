@@ -25,6 +25,7 @@ usage: ./dev bench [FLAGS]
   --partitions=N      partitions of the runs `kills`, `idle` and `install` (default 1000)
   --many=N            partitions of the run `many`, and topics of `catalog` (default 10000)
   --starts=N          pairs of starts in the run `catalog` (default 20)
+  --rate=N            appends a second in the run `install` (default 300)
   --dir=DIR           folder for the data, on a real disk (default .quorum/bench)
   --base-port=P       the first of 60 ports on 127.0.0.1 (default 17300)
   --bin=DIR           folder like bazel-bin with programs that are built already
@@ -38,7 +39,7 @@ TEXT
 quick=false save=false quorumd_flags=()
 rounds="" seconds="" systems=quorum,etcd,floors partitions=1000 many=10000
 all_runs=load,kills,idle,many,compact,space,install,catalog
-runs="${all_runs}" kills="" starts=""
+runs="${all_runs}" kills="" starts="" rate=300
 dir="${QUORUM_ROOT}/.quorum/bench" base_port=17300 bin="" results=""
 command_line="./dev bench $*"
 for argument in "$@"; do
@@ -54,6 +55,7 @@ for argument in "$@"; do
     --runs=*) runs="${value}" ;;
     --kills=*) kills="${value}" ;;
     --starts=*) starts="${value}" ;;
+    --rate=*) rate="${value}" ;;
     --dir=*) dir="${value}" ;;
     --base-port=*) base_port="${value}" ;;
     --bin=*) bin="${value}" ;;
@@ -72,7 +74,7 @@ done
 if "${quick}"; then
   rounds="${rounds:-1}" seconds="${seconds:-1.5}" kills="${kills:-3}"
   warmup=0.5 settle=1 idle_seconds=5 failovers=1 creations=1
-  updates=200000 segment_bytes=1048576 trim_records=200000 trim_seconds=20
+  updates=100000 segment_bytes=1048576 trim_records=50000 trim_seconds=20
   installs=50 topics=100 starts="${starts:-2}"
   shapes=("1 1" "1 16" "1 100" "100 1" "100 16")
 else
@@ -89,6 +91,7 @@ fi
 [[ "${base_port}" =~ ^[1-9][0-9]{3,4}$ ]] || die "--base-port is a number from 1000"
 [[ "${kills}" =~ ^[1-9][0-9]{0,2}$ ]] || die "--kills is a number from 1 to 999"
 [[ "${starts}" =~ ^[1-9][0-9]{0,2}$ ]] || die "--starts is a number from 1 to 999"
+[[ "${rate}" =~ ^[1-9][0-9]{0,4}$ ]] || die "--rate is a number from 1 to 99999"
 [[ "${runs}," =~ ^((${all_runs//,/|}),)+$ ]] || die "--runs is a list of ${all_runs//,/, }"
 [[ "${runs}" != *catalog* ]] || ((topics > 10)) || die "--many is above 10 for the run catalog"
 [[ "${systems}" =~ ^(quorum|etcd|floors)(,(quorum|etcd|floors))*$ ]] ||
@@ -425,7 +428,7 @@ run_space() {
 run_install() {
   local round
   for ((round = 1; round <= rounds; round++)); do
-    in_new_cluster "Quorum: ${installs} installations, ${round} of ${rounds}" install \
+    in_new_cluster "Quorum: ${installs} installations, ${round} of ${rounds}" install --rate="${rate}" \
       --partitions="${installs}" --settle_seconds="${settle}" --seconds="${idle_seconds}"
   done
 }

@@ -13,6 +13,7 @@
 #include "quorum/v1/observer.grpc.pb.h"
 #include "service/base/little_endian.h"
 #include "service/base/mutex.h"
+#include "tests/bench/channels.h"
 #include "tests/bench/runs.h"
 #include "tests/bench/scenario.h"
 #include "tests/bench/workload.h"
@@ -53,10 +54,7 @@ class TailReader {
     scenario_.Await("a Tail at node " + std::to_string(node_ + 1), [&] {
       if (stream_ == nullptr) Open();
       v1::TailResponse message;
-      const MonoTime give_up = scenario_.clock().Now() + kStepTimeMax;
-      while (next_ < end && scenario_.clock().Now() < give_up && stream_->Read(&message)) {
-        Take(message);
-      }
+      while (next_ < end && stream_->Read(&message)) Take(message);
       if (next_ < end) Close();
       return next_ >= end;
     });
@@ -73,6 +71,8 @@ class TailReader {
     // The node that was away must answer from its own replica.
     request.set_no_forward(node_ == kAway);
     context_ = std::make_unique<grpc::ClientContext>();
+    context_->set_wait_for_ready(true);
+    SetDeadline(context_.get(), kStepTimeMax);
     stream_ = stub_.Tail(context_.get(), request);
   }
 

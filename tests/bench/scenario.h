@@ -53,6 +53,8 @@ class Scenario {
     const bool done = Poll(clock_, std::chrono::milliseconds(50), kStepTimeMax, [&] {
       grpc::ClientContext context;
       SetDeadline(&context, std::chrono::seconds(30));
+      // Without a waiting call, gRPC makes progress on a new connection only every five seconds.
+      context.set_wait_for_ready(true);
       status = (stub.*method)(&context, request, &response);
       CHECK(status.error_code() != grpc::StatusCode::INVALID_ARGUMENT) << status.error_message();
       return status.ok() || status.error_code() == harmless;
