@@ -221,8 +221,9 @@ void Follow(ControllerState& state) {
   call.seen_high_watermark = state.seen_high_watermark;
   call.seen_epoch = state.seen_epoch;
   // A new leader gets ready without a new watermark or epoch, and this read would not notice it. So
-  // it ends early and is repeated.
-  if (state.hint.leader == state.config.self && !state.leads) {
+  // it ends early and is repeated. The same holds when a leader confirms the watermark that a
+  // restarted follower has stored.
+  if (!state.caught_up || (state.hint.leader == state.config.self && !state.leads)) {
     call.deadline = state.now + state.config.retry;
   }
   call.done = [mailbox](shard::ReadResult result) {

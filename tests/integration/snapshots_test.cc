@@ -456,7 +456,14 @@ TEST_F(SnapshotsTest, Catalog_AFounderIsKilledInItsRefill_FindsANewLeaderWithout
   }
   for (const int32_t id : cluster_.Running()) ASSERT_TRUE(AwaitMetric(id, "quorum_trims_total"));
   ASSERT_NO_FATAL_FAILURE(RestartFollower());
+  ASSERT_EQ(follower().Terminate(), 0);
   ASSERT_TRUE(FlipBit(".blob"));
+  // A refill would use the image again, and end at once.
+  for (const auto& file : fs::directory_iterator(follower().data_dir() + "/images")) {
+    fs::remove_all(file.path());
+  }
+  follower().Start();
+  ASSERT_TRUE(AwaitMetric(follower_, "quorum_refills_total"));
   ASSERT_TRUE(AwaitMetric(follower_, "quorum_snapshot_downloaded_bytes_total"));
   follower().Kill();
 
