@@ -103,7 +103,10 @@ TEST_F(HealthTest, ADeletedFile_TakesReadinessUntilItsReplicasAreRefilled) {
   EXPECT_TRUE(cluster_.AwaitHealth(3, kServes));
   EXPECT_TRUE(Await("the log names the partition", [&]() -> std::string {
     const std::string log = ReadFile(cluster_.node(3).log_path());
-    return log.find("[p=orders:0] refill begun") == std::string::npos ? "not yet" : "";
+    // The file has also held the catalog, so the node may know only the id of the topic.
+    const bool named = log.find("[p=orders:0] refill begun") != std::string::npos ||
+                       log.find("[p=#2:0] refill begun") != std::string::npos;
+    return named ? "" : "not yet";
   }));
   EXPECT_TRUE(cluster_.AwaitHealth(3, kReady));
 }
