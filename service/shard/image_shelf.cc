@@ -116,7 +116,9 @@ void ImageShelf::Fold(const storage::FoldRequest& request, Done<ImageId> done) {
                       done = std::move(done)](absl::StatusOr<ImageId> image, Steps& steps) {
     const bool buried = folds_.extract(id).mapped().buried;
     agenda_.LookNow(id);
-    if (absl::IsNotFound(image.status())) Delete(id, base, copy);
+    if (absl::IsNotFound(image.status()) && copy != 0 && CopyOf(id, base) == copy) {
+      NoteWrite(id, base) = Entry{++copies_, false, context_.now};
+    }
     if (image.ok() && !buried) {
       NoteWrite(id, *image).held = true;
       context_.seams.observer.OnFolded(id, *image);
@@ -148,7 +150,10 @@ void ImageShelf::Read(PartitionId partition, const ImageId& image, uint64_t posi
                       size_t max_bytes, Done<std::string> done) {
   const auto ended = [this, partition, image, copy = CopyOf(partition, image),
                       done = std::move(done)](absl::StatusOr<std::string> bytes, Steps& steps) {
-    if (absl::IsNotFound(bytes.status())) Delete(partition, image, copy);
+    // The damaged bytes stay until a download replaces them, because they may be the only copy.
+    if (absl::IsNotFound(bytes.status()) && copy != 0 && CopyOf(partition, image) == copy) {
+      NoteWrite(partition, image) = Entry{++copies_, false, context_.now};
+    }
     done(std::move(bytes), steps);
   };
   context_.seams.images.ReadImage(partition, image, position, max_bytes,

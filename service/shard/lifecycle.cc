@@ -129,6 +129,7 @@ void Router::Close(HostedReplica& hosted) {
 void Router::Refill(HostedReplica& old) {
   const PartitionId id = old.id;
   const CleanupPolicy policy = old.policy;
+  const Offset fold_below = old.fold_below;
   // The blank replica has no voter set, so it must be told whom it can believe.
   const raft::DiscoveryPeers peers{raft::Acquaintances(old.replica.state(), std::nullopt)};
   raft::RecoveredState state;
@@ -136,6 +137,7 @@ void Router::Refill(HostedReplica& old) {
   Close(old);
   HostedReplica& hosted = Open(id, std::move(state), DerivedState(context_.config.producers));
   hosted.policy = policy;
+  hosted.fold_below = fold_below;
   // Start adds the promised end to the same write.
   log_.Replace(hosted, LogStart{});
   AnnounceStart(hosted, StartChange::kRefillBegun);

@@ -378,6 +378,19 @@ TEST_F(Repair, C014_BUG110_AReplicaWithoutItsImageKeepsAndServesItsLog) {
   ExpectInStep(1);
 }
 
+TEST_F(Repair, TheOnlyCopyOfAnImageStaysIfItIsDamaged) {
+  voters_ = 1;
+  Begin(Kind::kCompact);
+  Fill(30);
+  const uint64_t bytes = Images(1).bytes();
+  ASSERT_GT(bytes, 0u);
+  ASSERT_TRUE(Images(1).Damage(kLog, Image(1)));
+  EXPECT_EQ(ReadImage(1, Image(1)).error, SnapshotError::kSnapshotNotFound);
+  Wait(20 * kMinute);
+  EXPECT_TRUE(Raises(1, Alarm::kImageMissing));
+  EXPECT_EQ(Images(1).bytes(), bytes);
+}
+
 TEST_F(Repair, C229_ABuriedReplicaReturnsWithItsPromise) {
   Begin(Kind::kCompact);
   Fill(30);
