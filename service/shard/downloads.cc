@@ -24,6 +24,9 @@ namespace {
 constexpr uint64_t kPiecesASecondMin = 4;
 // Over a link that loses answers, pieces shrink to this size.
 constexpr size_t kPieceBytesMin = 4 << 10;
+// No log has held more bytes. A forged count near 2^63 would soon pass the range that the disk
+// stores.
+constexpr uint64_t kLogBytesMax = uint64_t{3} << 61;
 
 // The replicas that may hold the bytes, the leader first.
 std::vector<ReplicaKey> SourcesOf(const raft::Replica& replica) {
@@ -292,7 +295,7 @@ bool Downloads::AddToHead(const SnapshotPiece& piece, Download* download) {
   absl::StatusOr<LogStart> start =
       DecodeLogStart(absl::string_view(whole).substr(kSnapshotSizeBytes));
   if (!start.ok() || Need(start->point()) != download->need ||
-      piece.size != size + start->image.size) {
+      piece.size != size + start->image.size || start->state->summary.bytes > kLogBytesMax) {
     return false;
   }
   download->start = *std::move(start);
