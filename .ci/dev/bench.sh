@@ -428,8 +428,9 @@ run_space() {
 run_install() {
   local round
   for ((round = 1; round <= rounds; round++)); do
-    in_new_cluster "Quorum: ${installs} installations, ${round} of ${rounds}" install --rate="${rate}" \
-      --partitions="${installs}" --settle_seconds="${settle}" --seconds="${idle_seconds}"
+    in_new_cluster "Quorum: ${installs} installations, ${round} of ${rounds}" install \
+      --partitions="${installs}" --settle_seconds="${settle}" --seconds="${idle_seconds}" \
+      --rate="${rate}"
   done
 }
 
