@@ -111,9 +111,10 @@ TEST_F(QuorumctlTest, TopicList_JoinsThePages) {
   EXPECT_EQ(Run({"topic", "list", "-o", "json"}).out,
             "{\"topics\":["
             "{\"topicId\":\"17\",\"name\":\"orders\",\"partitionCount\":2,\"replicaCount\":3,"
-            "\"internal\":false,\"partitions\":[]},"
+            "\"internal\":false,\"partitions\":[],\"config\":{},\"origins\":[]},"
             "{\"topicId\":\"118\",\"name\":\"stock\",\"partitionCount\":2,\"replicaCount\":3,"
-            "\"internal\":false,\"partitions\":[]}],\"nextPageToken\":\"\"}\n");
+            "\"internal\":false,\"partitions\":[],\"config\":{},\"origins\":[]}],\"nextPageToken\":"
+            "\"\"}\n");
 }
 
 TEST_F(QuorumctlTest, TopicDescribe) {
@@ -194,7 +195,8 @@ TEST_F(QuorumctlTest, Tail_Failures) {
   EXPECT_EQ(output.err,
             "quorumctl: tail orders:0: failed\n"
             "  why: OFFSET_OUT_OF_RANGE: the log ends at 3\n"
-            "  do:  start at an offset that the log has, such as --from=earliest\n");
+            "  do:  name an offset that the log has, or read with --from=earliest: quorumctl "
+            "offsets orders:0\n");
   error = {google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION", "no"};
   node_.tail.Always(FailWith(error));
   EXPECT_EQ(Run({"tail", "orders:0"}).code, ExitCode::kNotFound);
@@ -301,9 +303,9 @@ TEST_F(QuorumctlTest, QuorumDescribe_TopicShowsPartitionsWithoutLeader) {
   const Output output = Run({"quorum", "describe", "orders"});
   EXPECT_EQ(output.code, ExitCode::kUnreachable);
   EXPECT_EQ(output.out,
-            "PARTITION  LEADER  EPOCH  HIGH WATERMARK  LOG END  VOTERS  OBSERVERS  ERROR\n"
-            "orders:0        1      4             119      120  1,2,3   4          -\n"
-            "orders:1        -      -               -        -  -       -          "
+            "PARTITION  LEADER  EPOCH  START  HIGH WATERMARK  LOG END  VOTERS  OBSERVERS  ERROR\n"
+            "orders:0        1      4      0             119      120  1,2,3   4          -\n"
+            "orders:1        -      -      -               -        -  -       -          "
             "LEADER_NOT_AVAILABLE\n");
   EXPECT_EQ(output.err,
             "quorumctl: describe quorum orders:1: no answer in time\n"
@@ -334,11 +336,13 @@ TEST_F(QuorumctlTest, ClusterDescribe) {
   answer.mutable_nodes(1)->set_live(false);
   SetAnswer(node_.describe_cluster, answer);
   EXPECT_EQ(Run({"cluster", "describe"}).out,
-            "cluster c1  controller 2  epoch 7  topics 1  partitions 3\n"
+            "cluster c1  controller 2  epoch 7  topics 1  partitions 3  format level 0\n"
             "\n"
-            "NODE  LIVE  ADDRESS                VERSION  DIRECTORY\n"
-            "   1  yes   client=127.0.0.1:7101  0.1.0    00000000-0000-0000-0000-000000000001\n"
-            "   2  no    client=127.0.0.1:7102  0.1.0    00000000-0000-0000-0000-000000000001\n");
+            "NODE  LIVE  ADDRESS                VERSION  MAX LEVEL  DIRECTORY\n"
+            "   1  yes   client=127.0.0.1:7101  0.1.0            -  "
+            "00000000-0000-0000-0000-000000000001\n"
+            "   2  no    client=127.0.0.1:7102  0.1.0            -  "
+            "00000000-0000-0000-0000-000000000001\n");
   EXPECT_THAT(Run({"cluster", "describe", "-o", "json"}).out,
               HasSubstr("\"controllerId\":2,\"controllerEpoch\":\"7\""));
 }
