@@ -25,6 +25,8 @@ const _ = grpc.SupportPackageIsVersion7
 const (
 	AdminService_CreateTopic_FullMethodName         = "/quorum.v1.AdminService/CreateTopic"
 	AdminService_DeleteTopic_FullMethodName         = "/quorum.v1.AdminService/DeleteTopic"
+	AdminService_AlterTopic_FullMethodName          = "/quorum.v1.AdminService/AlterTopic"
+	AdminService_TrimTopic_FullMethodName           = "/quorum.v1.AdminService/TrimTopic"
 	AdminService_ListTopics_FullMethodName          = "/quorum.v1.AdminService/ListTopics"
 	AdminService_DescribeTopic_FullMethodName       = "/quorum.v1.AdminService/DescribeTopic"
 	AdminService_DescribeQuorum_FullMethodName      = "/quorum.v1.AdminService/DescribeQuorum"
@@ -33,6 +35,8 @@ const (
 	AdminService_RemoveVoter_FullMethodName         = "/quorum.v1.AdminService/RemoveVoter"
 	AdminService_ElectLeader_FullMethodName         = "/quorum.v1.AdminService/ElectLeader"
 	AdminService_DescribeCluster_FullMethodName     = "/quorum.v1.AdminService/DescribeCluster"
+	AdminService_UpgradeCluster_FullMethodName      = "/quorum.v1.AdminService/UpgradeCluster"
+	AdminService_RefillReplica_FullMethodName       = "/quorum.v1.AdminService/RefillReplica"
 	AdminService_AllocateProducerIds_FullMethodName = "/quorum.v1.AdminService/AllocateProducerIds"
 )
 
@@ -44,13 +48,22 @@ type AdminServiceClient interface {
 	// creation is committed in the catalog and the node that received the call shows the topic. If
 	// that node lags by more than a second, the answer does not wait for it. Other nodes show the
 	// topic a moment later. The partitions elect their leaders after that. Errors:
-	// TOPIC_ALREADY_EXISTS, NOT_ENOUGH_NODES, REQUEST_TIMED_OUT.
+	// TOPIC_ALREADY_EXISTS, NOT_ENOUGH_NODES, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	CreateTopic(ctx context.Context, in *CreateTopicRequest, opts ...grpc.CallOption) (*CreateTopicResponse, error)
 	// Deletes a topic and all its records. The answer comes once the deletion is committed in the
 	// catalog and the node that received the call no longer shows the topic, as for CreateTopic. The
 	// nodes delete the records after that. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
 	// REQUEST_TIMED_OUT.
 	DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error)
+	// Changes settings of a topic. The answer comes once the change is committed in the catalog, as
+	// for CreateTopic. A longer retention protects all records that still exist 10 s after the
+	// answer. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC, FORMAT_LEVEL_TOO_LOW,
+	// REQUEST_TIMED_OUT.
+	AlterTopic(ctx context.Context, in *AlterTopicRequest, opts ...grpc.CallOption) (*AlterTopicResponse, error)
+	// Deletes the records below an offset from partitions with `cleanup.policy=delete`. The answer
+	// comes once that is committed. Each partition has its own outcome. Repeating the call is
+	// harmless.
+	TrimTopic(ctx context.Context, in *TrimTopicRequest, opts ...grpc.CallOption) (*TrimTopicResponse, error)
 	// Lists the topics by name, page by page (AIP-158). The node that receives the call answers from
 	// its own copy of the catalog.
 	ListTopics(ctx context.Context, in *ListTopicsRequest, opts ...grpc.CallOption) (*ListTopicsResponse, error)
@@ -79,6 +92,16 @@ type AdminServiceClient interface {
 	// Describes the cluster: its id, its controller and its nodes. The node that receives the call
 	// asks the controller. If the controller does not answer soon, it answers from its own knowledge.
 	DescribeCluster(ctx context.Context, in *DescribeClusterRequest, opts ...grpc.CallOption) (*DescribeClusterResponse, error)
+	// Raises the format level of the cluster by one step (docs/snapshots.md). The level never falls,
+	// and programs that do not support it can no longer start. At the highest level that the
+	// controller supports, the call succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a
+	// registered node does not support the next level), REQUEST_TIMED_OUT.
+	UpgradeCluster(ctx context.Context, in *UpgradeClusterRequest, opts ...grpc.CallOption) (*UpgradeClusterResponse, error)
+	// Makes a quarantined replica give up its log and load that of its leader, even if no majority of
+	// the voters holds the log meanwhile. The answer comes when the replica begins to ask its leader;
+	// DescribeQuorum shows the progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED,
+	// FORMAT_LEVEL_TOO_LOW, LEADER_NOT_AVAILABLE (the node cannot be reached).
+	RefillReplica(ctx context.Context, in *RefillReplicaRequest, opts ...grpc.CallOption) (*RefillReplicaResponse, error)
 	// Gives out a block of producer ids that were never given out before. Nodes ask for such blocks
 	// and give the ids to clients one by one (LogService.InitProducer), so clients do not need this
 	// call. The answer comes after the block is committed. If the answer is lost, the ids of that
@@ -107,6 +130,24 @@ func (c *adminServiceClient) CreateTopic(ctx context.Context, in *CreateTopicReq
 func (c *adminServiceClient) DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error) {
 	out := new(DeleteTopicResponse)
 	err := c.cc.Invoke(ctx, AdminService_DeleteTopic_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) AlterTopic(ctx context.Context, in *AlterTopicRequest, opts ...grpc.CallOption) (*AlterTopicResponse, error) {
+	out := new(AlterTopicResponse)
+	err := c.cc.Invoke(ctx, AdminService_AlterTopic_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) TrimTopic(ctx context.Context, in *TrimTopicRequest, opts ...grpc.CallOption) (*TrimTopicResponse, error) {
+	out := new(TrimTopicResponse)
+	err := c.cc.Invoke(ctx, AdminService_TrimTopic_FullMethodName, in, out, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -185,6 +226,24 @@ func (c *adminServiceClient) DescribeCluster(ctx context.Context, in *DescribeCl
 	return out, nil
 }
 
+func (c *adminServiceClient) UpgradeCluster(ctx context.Context, in *UpgradeClusterRequest, opts ...grpc.CallOption) (*UpgradeClusterResponse, error) {
+	out := new(UpgradeClusterResponse)
+	err := c.cc.Invoke(ctx, AdminService_UpgradeCluster_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) RefillReplica(ctx context.Context, in *RefillReplicaRequest, opts ...grpc.CallOption) (*RefillReplicaResponse, error) {
+	out := new(RefillReplicaResponse)
+	err := c.cc.Invoke(ctx, AdminService_RefillReplica_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminServiceClient) AllocateProducerIds(ctx context.Context, in *AllocateProducerIdsRequest, opts ...grpc.CallOption) (*AllocateProducerIdsResponse, error) {
 	out := new(AllocateProducerIdsResponse)
 	err := c.cc.Invoke(ctx, AdminService_AllocateProducerIds_FullMethodName, in, out, opts...)
@@ -202,13 +261,22 @@ type AdminServiceServer interface {
 	// creation is committed in the catalog and the node that received the call shows the topic. If
 	// that node lags by more than a second, the answer does not wait for it. Other nodes show the
 	// topic a moment later. The partitions elect their leaders after that. Errors:
-	// TOPIC_ALREADY_EXISTS, NOT_ENOUGH_NODES, REQUEST_TIMED_OUT.
+	// TOPIC_ALREADY_EXISTS, NOT_ENOUGH_NODES, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	CreateTopic(context.Context, *CreateTopicRequest) (*CreateTopicResponse, error)
 	// Deletes a topic and all its records. The answer comes once the deletion is committed in the
 	// catalog and the node that received the call no longer shows the topic, as for CreateTopic. The
 	// nodes delete the records after that. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
 	// REQUEST_TIMED_OUT.
 	DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error)
+	// Changes settings of a topic. The answer comes once the change is committed in the catalog, as
+	// for CreateTopic. A longer retention protects all records that still exist 10 s after the
+	// answer. Errors: UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC, FORMAT_LEVEL_TOO_LOW,
+	// REQUEST_TIMED_OUT.
+	AlterTopic(context.Context, *AlterTopicRequest) (*AlterTopicResponse, error)
+	// Deletes the records below an offset from partitions with `cleanup.policy=delete`. The answer
+	// comes once that is committed. Each partition has its own outcome. Repeating the call is
+	// harmless.
+	TrimTopic(context.Context, *TrimTopicRequest) (*TrimTopicResponse, error)
 	// Lists the topics by name, page by page (AIP-158). The node that receives the call answers from
 	// its own copy of the catalog.
 	ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error)
@@ -237,6 +305,16 @@ type AdminServiceServer interface {
 	// Describes the cluster: its id, its controller and its nodes. The node that receives the call
 	// asks the controller. If the controller does not answer soon, it answers from its own knowledge.
 	DescribeCluster(context.Context, *DescribeClusterRequest) (*DescribeClusterResponse, error)
+	// Raises the format level of the cluster by one step (docs/snapshots.md). The level never falls,
+	// and programs that do not support it can no longer start. At the highest level that the
+	// controller supports, the call succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a
+	// registered node does not support the next level), REQUEST_TIMED_OUT.
+	UpgradeCluster(context.Context, *UpgradeClusterRequest) (*UpgradeClusterResponse, error)
+	// Makes a quarantined replica give up its log and load that of its leader, even if no majority of
+	// the voters holds the log meanwhile. The answer comes when the replica begins to ask its leader;
+	// DescribeQuorum shows the progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED,
+	// FORMAT_LEVEL_TOO_LOW, LEADER_NOT_AVAILABLE (the node cannot be reached).
+	RefillReplica(context.Context, *RefillReplicaRequest) (*RefillReplicaResponse, error)
 	// Gives out a block of producer ids that were never given out before. Nodes ask for such blocks
 	// and give the ids to clients one by one (LogService.InitProducer), so clients do not need this
 	// call. The answer comes after the block is committed. If the answer is lost, the ids of that
@@ -255,6 +333,12 @@ func (UnimplementedAdminServiceServer) CreateTopic(context.Context, *CreateTopic
 }
 func (UnimplementedAdminServiceServer) DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method DeleteTopic not implemented")
+}
+func (UnimplementedAdminServiceServer) AlterTopic(context.Context, *AlterTopicRequest) (*AlterTopicResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method AlterTopic not implemented")
+}
+func (UnimplementedAdminServiceServer) TrimTopic(context.Context, *TrimTopicRequest) (*TrimTopicResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method TrimTopic not implemented")
 }
 func (UnimplementedAdminServiceServer) ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ListTopics not implemented")
@@ -279,6 +363,12 @@ func (UnimplementedAdminServiceServer) ElectLeader(context.Context, *ElectLeader
 }
 func (UnimplementedAdminServiceServer) DescribeCluster(context.Context, *DescribeClusterRequest) (*DescribeClusterResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method DescribeCluster not implemented")
+}
+func (UnimplementedAdminServiceServer) UpgradeCluster(context.Context, *UpgradeClusterRequest) (*UpgradeClusterResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method UpgradeCluster not implemented")
+}
+func (UnimplementedAdminServiceServer) RefillReplica(context.Context, *RefillReplicaRequest) (*RefillReplicaResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method RefillReplica not implemented")
 }
 func (UnimplementedAdminServiceServer) AllocateProducerIds(context.Context, *AllocateProducerIdsRequest) (*AllocateProducerIdsResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method AllocateProducerIds not implemented")
@@ -328,6 +418,42 @@ func _AdminService_DeleteTopic_Handler(srv interface{}, ctx context.Context, dec
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AdminServiceServer).DeleteTopic(ctx, req.(*DeleteTopicRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_AlterTopic_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AlterTopicRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).AlterTopic(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_AlterTopic_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).AlterTopic(ctx, req.(*AlterTopicRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_TrimTopic_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TrimTopicRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).TrimTopic(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_TrimTopic_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).TrimTopic(ctx, req.(*TrimTopicRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -476,6 +602,42 @@ func _AdminService_DescribeCluster_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_UpgradeCluster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpgradeClusterRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).UpgradeCluster(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_UpgradeCluster_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).UpgradeCluster(ctx, req.(*UpgradeClusterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_RefillReplica_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RefillReplicaRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).RefillReplica(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_RefillReplica_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).RefillReplica(ctx, req.(*RefillReplicaRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AdminService_AllocateProducerIds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AllocateProducerIdsRequest)
 	if err := dec(in); err != nil {
@@ -510,6 +672,14 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _AdminService_DeleteTopic_Handler,
 		},
 		{
+			MethodName: "AlterTopic",
+			Handler:    _AdminService_AlterTopic_Handler,
+		},
+		{
+			MethodName: "TrimTopic",
+			Handler:    _AdminService_TrimTopic_Handler,
+		},
+		{
 			MethodName: "ListTopics",
 			Handler:    _AdminService_ListTopics_Handler,
 		},
@@ -540,6 +710,14 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeCluster",
 			Handler:    _AdminService_DescribeCluster_Handler,
+		},
+		{
+			MethodName: "UpgradeCluster",
+			Handler:    _AdminService_UpgradeCluster_Handler,
+		},
+		{
+			MethodName: "RefillReplica",
+			Handler:    _AdminService_RefillReplica_Handler,
 		},
 		{
 			MethodName: "AllocateProducerIds",

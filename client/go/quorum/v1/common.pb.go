@@ -287,9 +287,10 @@ type SnapshotId struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The exclusive end of the records that the snapshot covers. Range [1, 2^62).
+	// The exclusive end of the records that the snapshot covers. Range [1, 2^62). A reader may also
+	// get 0, for the empty snapshot before a whole log.
 	EndOffset *int64 `protobuf:"varint,1,opt,name=end_offset,json=endOffset,proto3,oneof" json:"end_offset,omitempty"`
-	// The epoch of the record before `end_offset`. Range [1, 2^62).
+	// The epoch of the record before `end_offset`. Range [1, 2^62). Absent in LogService.
 	Epoch *int64 `protobuf:"varint,2,opt,name=epoch,proto3,oneof" json:"epoch,omitempty"`
 }
 

@@ -23,11 +23,13 @@ import (
 const _ = grpc.SupportPackageIsVersion7
 
 const (
-	LogService_Append_FullMethodName       = "/quorum.v1.LogService/Append"
-	LogService_AppendBatch_FullMethodName  = "/quorum.v1.LogService/AppendBatch"
-	LogService_Tail_FullMethodName         = "/quorum.v1.LogService/Tail"
-	LogService_ListOffsets_FullMethodName  = "/quorum.v1.LogService/ListOffsets"
-	LogService_InitProducer_FullMethodName = "/quorum.v1.LogService/InitProducer"
+	LogService_Append_FullMethodName         = "/quorum.v1.LogService/Append"
+	LogService_AppendBatch_FullMethodName    = "/quorum.v1.LogService/AppendBatch"
+	LogService_Tail_FullMethodName           = "/quorum.v1.LogService/Tail"
+	LogService_Read_FullMethodName           = "/quorum.v1.LogService/Read"
+	LogService_ListOffsets_FullMethodName    = "/quorum.v1.LogService/ListOffsets"
+	LogService_InitProducer_FullMethodName   = "/quorum.v1.LogService/InitProducer"
+	LogService_UploadSnapshot_FullMethodName = "/quorum.v1.LogService/UploadSnapshot"
 )
 
 // LogServiceClient is the client API for LogService service.
@@ -40,7 +42,8 @@ type LogServiceClient interface {
 	// Errors that mean *refused*: INVALID_REQUEST, RECORD_TOO_LARGE, INCONSISTENT_CLUSTER_ID,
 	// UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC, NOT_LEADER, LEADER_NOT_AVAILABLE,
 	// FENCED_LEADER_EPOCH, PRODUCER_FENCED, OUT_OF_ORDER_SEQUENCE, UNKNOWN_PRODUCER, OFFSET_MISMATCH,
-	// THROTTLED, STORAGE_FULL, REQUEST_TIMED_OUT, SHUTTING_DOWN. COMMIT_UNKNOWN means *unknown*.
+	// THROTTLED, STORAGE_FULL, REQUEST_TIMED_OUT, SHUTTING_DOWN, TOPIC_REPLACED, RESTORING.
+	// COMMIT_UNKNOWN means *unknown*.
 	//
 	// Do not let a service config retry appends without a producer, because a retry may put the
 	// records into the log twice.
@@ -52,12 +55,21 @@ type LogServiceClient interface {
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
 	// end that the request names. The stream stays open when the leader changes. It ends with
 	// UNAVAILABLE only when a process on its path ends: call Tail again, and start at the last
-	// `next_offset`.
+	// `resume_token` or `next_offset`, with the `topic_id` of the stream.
+	//
+	// The first message is a `progress`. A reader that needs records which are gone gets a `reset`.
 	//
 	// Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION (also if the topic
-	// is deleted while the stream is open), NOT_LEADER (with `no_forward`), OFFSET_OUT_OF_RANGE (not
-	// in this version), THROTTLED, STORAGE_FAILED, RECORD_UNREADABLE, SHUTTING_DOWN.
+	// is deleted while the stream is open), NOT_LEADER (with `no_forward`), TOPIC_REPLACED (also
+	// while the stream is open), LEADER_NOT_AVAILABLE (with `linearizable`), REPLICA_BEHIND,
+	// RESTORING, THROTTLED, STORAGE_FAILED, RECORD_UNREADABLE, SHUTTING_DOWN.
 	Tail(ctx context.Context, in *TailRequest, opts ...grpc.CallOption) (LogService_TailClient, error)
+	// Returns committed records of one partition, as many as fit into one answer. The call does not
+	// wait for new records. Any replica answers.
+	//
+	// Errors: those of Tail, and OFFSET_OUT_OF_RANGE if the records were deleted and no snapshot
+	// stands for them.
+	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error)
 	// Returns the first offset and the high watermark of partitions. Each partition has its own
 	// outcome. The call as a whole fails with the same errors as AppendBatch.
 	ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error)
@@ -67,9 +79,24 @@ type LogServiceClient interface {
 	// lower epoch: PRODUCER_FENCED. A server without producers answers UNIMPLEMENTED.
 	//
 	// Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
-	// NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, STORAGE_FULL, SHUTTING_DOWN, COMMIT_UNKNOWN. After
-	// COMMIT_UNKNOWN the name may be bound to an epoch that no caller knows; call InitProducer again.
+	// NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, STORAGE_FULL, SHUTTING_DOWN, TOPIC_REPLACED,
+	// RESTORING, COMMIT_UNKNOWN. After COMMIT_UNKNOWN the name may be bound to an epoch that no
+	// caller knows; call InitProducer again.
 	InitProducer(ctx context.Context, in *InitProducerRequest, opts ...grpc.CallOption) (*InitProducerResponse, error)
+	// Uploads the state of an application at a committed offset, for a topic with
+	// `cleanup.policy=snapshot`. When a majority of the voters holds the bytes, they replace the
+	// records below that offset. The call also brings the records of a restored partition.
+	//
+	// Only an answer with `adopted` means success. Any other answer names the position at which the
+	// next call must go on, so a call with a header and no data asks for that position. The same
+	// upload may be repeated after any error.
+	//
+	// Errors: INVALID_REQUEST (also for a wrong size or digest, and an offset inside a batch),
+	// INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, INTERNAL_TOPIC,
+	// WRONG_CLEANUP_POLICY, FORMAT_LEVEL_TOO_LOW, OFFSET_OUT_OF_RANGE, SNAPSHOT_SUPERSEDED,
+	// PRODUCER_FENCED, UNKNOWN_PRODUCER, RESTORING, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED,
+	// STORAGE_FULL, SHUTTING_DOWN, REQUEST_TIMED_OUT (also after 30 s without a message).
+	UploadSnapshot(ctx context.Context, opts ...grpc.CallOption) (LogService_UploadSnapshotClient, error)
 }
 
 type logServiceClient struct {
@@ -130,6 +157,15 @@ func (x *logServiceTailClient) Recv() (*TailResponse, error) {
 	return m, nil
 }
 
+func (c *logServiceClient) Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error) {
+	out := new(ReadResponse)
+	err := c.cc.Invoke(ctx, LogService_Read_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *logServiceClient) ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error) {
 	out := new(ListOffsetsResponse)
 	err := c.cc.Invoke(ctx, LogService_ListOffsets_FullMethodName, in, out, opts...)
@@ -148,6 +184,40 @@ func (c *logServiceClient) InitProducer(ctx context.Context, in *InitProducerReq
 	return out, nil
 }
 
+func (c *logServiceClient) UploadSnapshot(ctx context.Context, opts ...grpc.CallOption) (LogService_UploadSnapshotClient, error) {
+	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[1], LogService_UploadSnapshot_FullMethodName, opts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &logServiceUploadSnapshotClient{stream}
+	return x, nil
+}
+
+type LogService_UploadSnapshotClient interface {
+	Send(*UploadSnapshotRequest) error
+	CloseAndRecv() (*UploadSnapshotResponse, error)
+	grpc.ClientStream
+}
+
+type logServiceUploadSnapshotClient struct {
+	grpc.ClientStream
+}
+
+func (x *logServiceUploadSnapshotClient) Send(m *UploadSnapshotRequest) error {
+	return x.ClientStream.SendMsg(m)
+}
+
+func (x *logServiceUploadSnapshotClient) CloseAndRecv() (*UploadSnapshotResponse, error) {
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	m := new(UploadSnapshotResponse)
+	if err := x.ClientStream.RecvMsg(m); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
 // LogServiceServer is the server API for LogService service.
 // All implementations must embed UnimplementedLogServiceServer
 // for forward compatibility
@@ -158,7 +228,8 @@ type LogServiceServer interface {
 	// Errors that mean *refused*: INVALID_REQUEST, RECORD_TOO_LARGE, INCONSISTENT_CLUSTER_ID,
 	// UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC, NOT_LEADER, LEADER_NOT_AVAILABLE,
 	// FENCED_LEADER_EPOCH, PRODUCER_FENCED, OUT_OF_ORDER_SEQUENCE, UNKNOWN_PRODUCER, OFFSET_MISMATCH,
-	// THROTTLED, STORAGE_FULL, REQUEST_TIMED_OUT, SHUTTING_DOWN. COMMIT_UNKNOWN means *unknown*.
+	// THROTTLED, STORAGE_FULL, REQUEST_TIMED_OUT, SHUTTING_DOWN, TOPIC_REPLACED, RESTORING.
+	// COMMIT_UNKNOWN means *unknown*.
 	//
 	// Do not let a service config retry appends without a producer, because a retry may put the
 	// records into the log twice.
@@ -170,12 +241,21 @@ type LogServiceServer interface {
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
 	// end that the request names. The stream stays open when the leader changes. It ends with
 	// UNAVAILABLE only when a process on its path ends: call Tail again, and start at the last
-	// `next_offset`.
+	// `resume_token` or `next_offset`, with the `topic_id` of the stream.
+	//
+	// The first message is a `progress`. A reader that needs records which are gone gets a `reset`.
 	//
 	// Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION (also if the topic
-	// is deleted while the stream is open), NOT_LEADER (with `no_forward`), OFFSET_OUT_OF_RANGE (not
-	// in this version), THROTTLED, STORAGE_FAILED, RECORD_UNREADABLE, SHUTTING_DOWN.
+	// is deleted while the stream is open), NOT_LEADER (with `no_forward`), TOPIC_REPLACED (also
+	// while the stream is open), LEADER_NOT_AVAILABLE (with `linearizable`), REPLICA_BEHIND,
+	// RESTORING, THROTTLED, STORAGE_FAILED, RECORD_UNREADABLE, SHUTTING_DOWN.
 	Tail(*TailRequest, LogService_TailServer) error
+	// Returns committed records of one partition, as many as fit into one answer. The call does not
+	// wait for new records. Any replica answers.
+	//
+	// Errors: those of Tail, and OFFSET_OUT_OF_RANGE if the records were deleted and no snapshot
+	// stands for them.
+	Read(context.Context, *ReadRequest) (*ReadResponse, error)
 	// Returns the first offset and the high watermark of partitions. Each partition has its own
 	// outcome. The call as a whole fails with the same errors as AppendBatch.
 	ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error)
@@ -185,9 +265,24 @@ type LogServiceServer interface {
 	// lower epoch: PRODUCER_FENCED. A server without producers answers UNIMPLEMENTED.
 	//
 	// Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, INTERNAL_TOPIC,
-	// NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, STORAGE_FULL, SHUTTING_DOWN, COMMIT_UNKNOWN. After
-	// COMMIT_UNKNOWN the name may be bound to an epoch that no caller knows; call InitProducer again.
+	// NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, STORAGE_FULL, SHUTTING_DOWN, TOPIC_REPLACED,
+	// RESTORING, COMMIT_UNKNOWN. After COMMIT_UNKNOWN the name may be bound to an epoch that no
+	// caller knows; call InitProducer again.
 	InitProducer(context.Context, *InitProducerRequest) (*InitProducerResponse, error)
+	// Uploads the state of an application at a committed offset, for a topic with
+	// `cleanup.policy=snapshot`. When a majority of the voters holds the bytes, they replace the
+	// records below that offset. The call also brings the records of a restored partition.
+	//
+	// Only an answer with `adopted` means success. Any other answer names the position at which the
+	// next call must go on, so a call with a header and no data asks for that position. The same
+	// upload may be repeated after any error.
+	//
+	// Errors: INVALID_REQUEST (also for a wrong size or digest, and an offset inside a batch),
+	// INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, INTERNAL_TOPIC,
+	// WRONG_CLEANUP_POLICY, FORMAT_LEVEL_TOO_LOW, OFFSET_OUT_OF_RANGE, SNAPSHOT_SUPERSEDED,
+	// PRODUCER_FENCED, UNKNOWN_PRODUCER, RESTORING, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED,
+	// STORAGE_FULL, SHUTTING_DOWN, REQUEST_TIMED_OUT (also after 30 s without a message).
+	UploadSnapshot(LogService_UploadSnapshotServer) error
 	mustEmbedUnimplementedLogServiceServer()
 }
 
@@ -204,11 +299,17 @@ func (UnimplementedLogServiceServer) AppendBatch(context.Context, *AppendBatchRe
 func (UnimplementedLogServiceServer) Tail(*TailRequest, LogService_TailServer) error {
 	return status.Errorf(codes.Unimplemented, "method Tail not implemented")
 }
+func (UnimplementedLogServiceServer) Read(context.Context, *ReadRequest) (*ReadResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Read not implemented")
+}
 func (UnimplementedLogServiceServer) ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ListOffsets not implemented")
 }
 func (UnimplementedLogServiceServer) InitProducer(context.Context, *InitProducerRequest) (*InitProducerResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method InitProducer not implemented")
+}
+func (UnimplementedLogServiceServer) UploadSnapshot(LogService_UploadSnapshotServer) error {
+	return status.Errorf(codes.Unimplemented, "method UploadSnapshot not implemented")
 }
 func (UnimplementedLogServiceServer) mustEmbedUnimplementedLogServiceServer() {}
 
@@ -280,6 +381,24 @@ func (x *logServiceTailServer) Send(m *TailResponse) error {
 	return x.ServerStream.SendMsg(m)
 }
 
+func _LogService_Read_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LogServiceServer).Read(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LogService_Read_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LogServiceServer).Read(ctx, req.(*ReadRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _LogService_ListOffsets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListOffsetsRequest)
 	if err := dec(in); err != nil {
@@ -316,6 +435,32 @@ func _LogService_InitProducer_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LogService_UploadSnapshot_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(LogServiceServer).UploadSnapshot(&logServiceUploadSnapshotServer{stream})
+}
+
+type LogService_UploadSnapshotServer interface {
+	SendAndClose(*UploadSnapshotResponse) error
+	Recv() (*UploadSnapshotRequest, error)
+	grpc.ServerStream
+}
+
+type logServiceUploadSnapshotServer struct {
+	grpc.ServerStream
+}
+
+func (x *logServiceUploadSnapshotServer) SendAndClose(m *UploadSnapshotResponse) error {
+	return x.ServerStream.SendMsg(m)
+}
+
+func (x *logServiceUploadSnapshotServer) Recv() (*UploadSnapshotRequest, error) {
+	m := new(UploadSnapshotRequest)
+	if err := x.ServerStream.RecvMsg(m); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
 // LogService_ServiceDesc is the grpc.ServiceDesc for LogService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -332,6 +477,10 @@ var LogService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _LogService_AppendBatch_Handler,
 		},
 		{
+			MethodName: "Read",
+			Handler:    _LogService_Read_Handler,
+		},
+		{
 			MethodName: "ListOffsets",
 			Handler:    _LogService_ListOffsets_Handler,
 		},
@@ -345,6 +494,11 @@ var LogService_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "Tail",
 			Handler:       _LogService_Tail_Handler,
 			ServerStreams: true,
+		},
+		{
+			StreamName:    "UploadSnapshot",
+			Handler:       _LogService_UploadSnapshot_Handler,
+			ClientStreams: true,
 		},
 	},
 	Metadata: "quorum/v1/log.proto",

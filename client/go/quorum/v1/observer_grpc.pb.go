@@ -47,8 +47,11 @@ type ObserverServiceClient interface {
 	// new. Two requests may be outstanding: the later one takes over the entries of the earlier one,
 	// which is then answered.
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
-	// Reads a piece of a snapshot (KIP-630; protocol.md 1.5). Entry errors: as Fetch, and
-	// SNAPSHOT_NOT_FOUND, POSITION_OUT_OF_RANGE. A server without snapshots answers UNIMPLEMENTED.
+	// Reads pieces of snapshots or images (KIP-630; docs/snapshots.md). Any replica that holds the
+	// bytes answers, because they are equal everywhere. A snapshot is a head followed by an image.
+	// The first 8 bytes of the head are its size, lowest byte first, these 8 included. Entry errors:
+	// UNKNOWN_TOPIC_OR_PARTITION, SNAPSHOT_NOT_FOUND (ask Fetch for the present snapshot),
+	// POSITION_OUT_OF_RANGE, THROTTLING_QUOTA_EXCEEDED (ask again later).
 	FetchSnapshot(ctx context.Context, in *FetchSnapshotRequest, opts ...grpc.CallOption) (*FetchSnapshotResponse, error)
 	// Returns the leaders of partitions and the addresses of nodes, as far as the responder knows
 	// them. An old answer costs the caller time, but never safety (protocol.md 8.3).
@@ -59,7 +62,7 @@ type ObserverServiceClient interface {
 	// Registers the sender in the catalog (KIP-631). Each start of a node calls this once, at the
 	// leader of `__metadata`. The answer comes after the registration is committed. Errors, in
 	// `error`: NOT_LEADER_OR_FOLLOWER, FENCED_INCARNATION, DUPLICATE_BROKER_REGISTRATION,
-	// REQUEST_TIMED_OUT (ask again), INVALID_REQUEST, INCONSISTENT_LANE_COUNT.
+	// REQUEST_TIMED_OUT (ask again), INVALID_REQUEST, INCONSISTENT_LANE_COUNT, UNSUPPORTED_VERSION.
 	RegisterBroker(ctx context.Context, in *RegisterBrokerRequest, opts ...grpc.CallOption) (*RegisterBrokerResponse, error)
 }
 
@@ -133,8 +136,11 @@ type ObserverServiceServer interface {
 	// new. Two requests may be outstanding: the later one takes over the entries of the earlier one,
 	// which is then answered.
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
-	// Reads a piece of a snapshot (KIP-630; protocol.md 1.5). Entry errors: as Fetch, and
-	// SNAPSHOT_NOT_FOUND, POSITION_OUT_OF_RANGE. A server without snapshots answers UNIMPLEMENTED.
+	// Reads pieces of snapshots or images (KIP-630; docs/snapshots.md). Any replica that holds the
+	// bytes answers, because they are equal everywhere. A snapshot is a head followed by an image.
+	// The first 8 bytes of the head are its size, lowest byte first, these 8 included. Entry errors:
+	// UNKNOWN_TOPIC_OR_PARTITION, SNAPSHOT_NOT_FOUND (ask Fetch for the present snapshot),
+	// POSITION_OUT_OF_RANGE, THROTTLING_QUOTA_EXCEEDED (ask again later).
 	FetchSnapshot(context.Context, *FetchSnapshotRequest) (*FetchSnapshotResponse, error)
 	// Returns the leaders of partitions and the addresses of nodes, as far as the responder knows
 	// them. An old answer costs the caller time, but never safety (protocol.md 8.3).
@@ -145,7 +151,7 @@ type ObserverServiceServer interface {
 	// Registers the sender in the catalog (KIP-631). Each start of a node calls this once, at the
 	// leader of `__metadata`. The answer comes after the registration is committed. Errors, in
 	// `error`: NOT_LEADER_OR_FOLLOWER, FENCED_INCARNATION, DUPLICATE_BROKER_REGISTRATION,
-	// REQUEST_TIMED_OUT (ask again), INVALID_REQUEST, INCONSISTENT_LANE_COUNT.
+	// REQUEST_TIMED_OUT (ask again), INVALID_REQUEST, INCONSISTENT_LANE_COUNT, UNSUPPORTED_VERSION.
 	RegisterBroker(context.Context, *RegisterBrokerRequest) (*RegisterBrokerResponse, error)
 	mustEmbedUnimplementedObserverServiceServer()
 }
