@@ -120,6 +120,8 @@ int Main(int argc, char** argv) {
 
 int main(int argc, char** argv) {
   FLAGS_logtostderr = true;
+  // The product warns of each image that a fault has damaged.
+  FLAGS_minloglevel = google::GLOG_ERROR;
   google::InitGoogleLogging(argv[0]);
   return quorum::sim::Main(argc, argv);
 }

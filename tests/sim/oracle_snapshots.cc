@@ -111,10 +111,12 @@ void SnapshotOracle::OnSubmit(const ReplicaKey& key, const storage::WriteSet& se
 
 void SnapshotOracle::OnRead(NodeId node, PartitionId partition, Offset from, bool continues,
                             const shard::ReadResult& result) {
-  reads_.push_back(Read{node, partition, from, continues, result});
+  if (!options_.beyond_tolerance) reads_.push_back(Read{node, partition, from, continues, result});
 }
 
 void SnapshotOracle::AfterRound(const ReplicaKey& key, int64_t wall_ms) {
+  // Such a run may have two histories of a log, and partitions that the oracles do not know.
+  if (options_.beyond_tolerance) writes_.clear();
   for (const storage::Write& write : writes_) {
     std::visit(
         Overloaded{

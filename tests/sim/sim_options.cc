@@ -259,6 +259,22 @@ void DrawFullDisks(Prng prng, SimOptions* options) {
   Enable(FaultKind::kFullDisks, prng, options);
 }
 
+// Most bugs need a rare order of faults, and few need much load. So most seeds are made small, and
+// more of them fit into the same time. One seed in sixteen stays as it was drawn.
+void MakeMostSeedsSmall(Prng prng, SimOptions* options) {
+  if (prng.Below(16) == 0) return;
+  const Duration election = options->raft.election_timeout;
+  options->safety_length = std::min(options->safety_length, election * prng.Between(30, 70));
+  TopicOptions& topics = options->topics;
+  topics.partitions = std::min(topics.partitions, static_cast<int>(prng.Between(2, 6)));
+  topics.late_partitions = std::min(topics.late_partitions, topics.partitions / 2);
+  WorkloadOptions& workload = options->workload;
+  workload.clients = std::min(workload.clients, 2);
+  workload.pipeline = std::min(workload.pipeline, 2);
+  workload.think_max = std::max(workload.think_max, election * prng.Between(2, 6) / 4);
+  if (prng.Chance(850'000)) options->raft.parked_fetches_max = raft::Config().parked_fetches_max;
+}
+
 shard::SnapshotConfig DrawSnapshotConfig(Prng& prng, const raft::Config& raft) {
   constexpr size_t kPieceBytes[] = {200, 600, 2'000, 100'000};
   const Duration election = raft.election_timeout;
@@ -378,6 +394,7 @@ SimOptions DrawOptions(uint64_t seed) {
   // More partitions cause more events in the same time, so such runs are shorter.
   options.safety_length = election * prng.Between(50, 120);
   if (options.topics.partitions > 6) options.safety_length = options.safety_length / 2;
+  MakeMostSeedsSmall(Prng(seed).Fork("size"), &options);
   DrawSnapshots(Prng(seed).Fork("snapshots"), &options);
   return options;
 }

@@ -15,7 +15,7 @@ namespace {
 // Takes the place of the client's number in an append that Probe has sent.
 constexpr int kProbe = -1;
 // How many clients read from each node.
-constexpr size_t kReadersPerNode = 3;
+constexpr size_t kReadersPerNode = 1;
 // How often a client appends to a deleted partition.
 constexpr uint64_t kDeletedPpm = 30'000;
 
