@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <optional>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -100,6 +101,26 @@ TEST(ShardCrowdsTest, BehindASlowDiskClientsAreRefusedFirst) {
   shard.Sync();
   ASSERT_TRUE(vote->has_value());
   EXPECT_TRUE(HeaderOf(**vote, kB)->granted);
+}
+
+TEST(ShardCrowdsTest, BehindASlowDiskAReadGrowsOlder) {
+  ShardConfig config;
+  config.cache_bytes_max = 0;
+  ShardHarness shard(1, config);
+  (void)shard.Birth(kA, VotersOf(1));
+  shard.Sync();
+  std::optional<ReadResult> result;
+  ReadCall call;
+  call.partition = kA;
+  call.max_bytes = 1'000;
+  call.done = [&](ReadResult read) { result = std::move(read); };
+  ASSERT_TRUE(shard.shard().Post(std::move(call)));
+  shard.Run();
+  shard.Advance(Ms(600));
+  ASSERT_TRUE(shard.disk().CompleteReads(1));
+  shard.Run();
+  ASSERT_TRUE(result.has_value());
+  EXPECT_EQ(result->as_of, Ms(600));
 }
 
 TEST(ShardCrowdsTest, TheCatalogIsWrittenWhenClientsHaveReachedTheirLimit) {
