@@ -130,7 +130,7 @@ void Faults::OnProgress(SimNode& node, PartitionId partition,
   const bool refills = change == shard::StartChange::kRefillBegun;
   if (refills && races_.count(partition) > 0) {
     const Duration turn = options.network.delay_max + options.disk.sync_max;
-    After(prng_.Between(Duration::zero(), 8 * turn),
+    After(prng_.Between(Duration::zero(), turn * prng_.Between(0, 3)),
           [this, partition, mend = races_.extract(partition).mapped()] {
             mend();
             if (const SimNode* leader = LeaderOf(partition))
@@ -138,6 +138,7 @@ void Faults::OnProgress(SimNode& node, PartitionId partition,
           });
     return;
   }
+
   uint64_t ppm = options.snapshots.disturb_ppm;
   if (refills) ppm *= 3;
   if (!change.has_value()) ppm /= 2;
@@ -160,6 +161,9 @@ void Faults::DisturbDownload(SimNode& node) {
     CutOff(node, DrawLength());
     return;
   }
+  // The download must outlast the change of the leader.
+  node.SlowDisk(world_.options.raft.election_timeout / 2);
+  After(DrawLength(), [&node] { node.SlowDisk(Duration::zero()); });
   // The next leader may have an older start, and serve the replica from its log.
   for (const PartitionId& partition : node.Partitions()) {
     SimNode* leader = LeaderOf(partition);

@@ -115,12 +115,24 @@ void SessionOracle::OnAnswerLeaves(const shard::LaneRequest& request,
     return;
   }
   const Link link = LinkOf(request);
+  for (const shard::FetchAnswerEntry& entry : answer->entries) {
+    if (!entry.snapshot.has_value()) continue;
+    offers_.emplace(link.follower, entry.partition, entry.header.epoch, entry.snapshot->offset);
+  }
   const auto found = sessions_.find(link);
   if (found == sessions_.end() || found->second.id != answer->session->session_id) return;
   const shard::PeerIdentity& follower = request.envelope.from;
   if (found->second.follower != follower.key || found->second.nonce != follower.nonce) return;
   if (found->second.leader != response.responder.key) return;
   CheckLeader(link, found->second, *answer);
+}
+
+// Without its own offer, the leader may have an older start and serve the replica from its log.
+void SessionOracle::OnInstalled(NodeId node, PartitionId partition, Offset start) {
+  const Epoch epoch = find_replica_(node, partition)->election().epoch;
+  if (offers_.count({node, partition, epoch, start}) > 0) return;
+  failure_.Report("installation", ToText(partition), " node ", node.value(), " installs the start ",
+                  start.value(), ", which the leader of epoch ", epoch.value(), " has not offered");
 }
 
 void SessionOracle::OnStopped(NodeId node) {

@@ -10,7 +10,8 @@
 //
 // A replica for which this is no longer true must be withdrawn by name. The oracle compares each
 // message with the replicas at the moment when the message leaves. In addition, it checks that a
-// replica has no fetch open at two leaders at once (I15), and counts the sessions that end.
+// replica has no fetch open at two leaders at once (I15), and installs only a snapshot that the
+// leader of its present epoch has offered. It also counts the sessions that end.
 //
 // Thread: the simulator's only one.
 
@@ -20,6 +21,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -41,6 +43,8 @@ class SessionOracle : public NetworkObserver {
   void OnRequestLeaves(const shard::LaneRequest& request) override;
   void OnAnswerLeaves(const shard::LaneRequest& request,
                       const shard::LaneResponse& response) override;
+  // The replica of the node has just installed the snapshot of `start`.
+  void OnInstalled(NodeId node, PartitionId partition, Offset start);
   // The process of the node has ended, and so have all its sessions.
   void OnStopped(NodeId node);
 
@@ -86,6 +90,8 @@ class SessionOracle : public NetworkObserver {
   Statistics& statistics_;
   const Oracle::FindReplica find_replica_;
   std::map<Link, Session> sessions_;
+  // The starts that leaders have offered: to which node, and in which epoch.
+  std::set<std::tuple<NodeId, PartitionId, Epoch, Offset>> offers_;
 };
 
 }  // namespace quorum::sim

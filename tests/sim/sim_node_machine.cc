@@ -115,6 +115,7 @@ void SimNode::OnStart(PartitionId partition, shard::StartChange change, const Lo
   const char* what = " trims to ";
   if (change == shard::StartChange::kInstalled) {
     what = " installs ";
+    world_.sessions.OnInstalled(id_, partition, start.point().offset);
     world_.statistics.Add(Counter::kInstallations);
     if (partition == kMetadataPartition) world_.statistics.Add(Counter::kCatalogInstallations);
   } else if (change == shard::StartChange::kRefillBegun) {

@@ -19,14 +19,14 @@ constexpr size_t kReadersPerNode = 1;
 // How often a client appends to a deleted partition.
 constexpr uint64_t kDeletedPpm = 30'000;
 
-// A node that leads a partition, and does not know that a successor has acknowledged appends.
+// A node that leads a partition, and does not know that a successor has committed records.
 std::optional<std::pair<SimNode*, PartitionId>> FindDeposed(
     const World& world, const std::vector<std::unique_ptr<SimNode>>& nodes) {
   for (const auto& [partition, fact] : world.catalog.partitions()) {
     for (const auto& node : nodes) {
       const raft::Replica* replica = node->Find(partition);
       if (replica != nullptr && replica->is_ready_leader() &&
-          replica->committed() < world.clients.AcknowledgedEnd(partition)) {
+          replica->committed() < world.oracle.Committed(partition).end()) {
         return std::make_pair(node.get(), partition);
       }
     }
@@ -339,15 +339,19 @@ void Workload::OnReadDone(size_t index, uint64_t life, Offset from,
 }
 
 void Workload::DescribeSometimes() {
-  world_.queue.After(world_.options.raft.election_timeout, [this] {
+  world_.queue.After(world_.options.raft.election_timeout / 4, [this] {
     if (stopped_) return;
     const auto deposed = FindDeposed(world_, nodes_);
+    if (!deposed.has_value() && prng_.Chance(750'000)) return DescribeSometimes();
     SimNode& node = deposed.has_value() ? *deposed->first : *nodes_[prng_.Below(nodes_.size())];
     shard::DescribeCall call;
     call.partition = deposed.has_value() ? deposed->second : PartitionToRead();
     call.linearizable = world_.options.workload.linearizable || deposed.has_value();
     call.deadline = node.clock().Now() + 4 * world_.options.raft.election_timeout;
-    const Offset acknowledged = world_.clients.AcknowledgedEnd(call.partition);
+    // Readers of the successor may have seen all that it has committed.
+    const Offset acknowledged = deposed.has_value()
+                                    ? world_.oracle.Committed(call.partition).end()
+                                    : world_.clients.AcknowledgedEnd(call.partition);
     call.done = [this, id = node.id(), acknowledged,
                  newest = call.linearizable](const shard::PartitionDescription& description) {
       world_.clients.OnDescribe(id, description);
