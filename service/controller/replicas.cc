@@ -129,6 +129,11 @@ void Take(ControllerState& state, PartitionId id) {
 void Introduce(ControllerState& state) {
   for (auto id = state.to_introduce.begin(); id != state.to_introduce.end();) {
     const PartitionPlan* plan = state.catalog.FindPartition(*id);
+    // The replica may be newer than the part of the catalog that this process has read so far.
+    if (plan == nullptr && id->topic >= state.catalog.next_topic_id()) {
+      ++id;
+      continue;
+    }
     const bool told =
         plan == nullptr ||
         PostTo(state, *id, shard::DiscoveryCall{*id, Others(state.config.self, *plan)});
