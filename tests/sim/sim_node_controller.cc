@@ -127,13 +127,15 @@ void SimNode::OnCatalogFailure(const std::string& reason) {
 }
 
 void SimNode::OnFenced(const std::string& reason, bool for_good) {
-  if (!forgetful_) {
+  // An upgrade does not wait for a node that has never registered. Its operator updates it then.
+  const bool outdated = !for_good && world_.catalog.catalog().format_level() > 0 && UpdateProgram();
+  if (!forgetful_ && !outdated) {
     world_.failure.Report("fenced", "node ", id_.value(), " ", ToText(key_),
                           " ends for no reason: ", reason);
     return;
   }
   world_.tracer.Note(id_, absl::StrCat("is fenced", for_good ? " permanently" : ""));
-  world_.statistics.Add(Counter::kFencedLives);
+  if (!outdated) world_.statistics.Add(Counter::kFencedLives);
   if (for_good) disk_.Fence(reason);
   // The process ends after this round, because the round still uses its objects.
   world_.queue.After(Duration::zero(), [this, life = life_] {
