@@ -16,6 +16,7 @@
 
 #include "absl/status/statusor.h"
 #include "service/base/ids.h"
+#include "service/base/log_point.h"
 #include "service/base/record_batch.h"
 #include "service/base/voter_set.h"
 
@@ -63,7 +64,7 @@ struct ProducerBinding {
   }
 };
 
-using ControlRecord = std::variant<LeaderChange, VotersRecord, ProducerBinding>;
+using ControlRecord = std::variant<LeaderChange, VotersRecord, ProducerBinding, LogPoint>;
 
 // Makes the draft of one control batch with `records` in their order. CHECK-fails if there are no
 // records, if a voter set is empty, if a replica key is illegal, or if a binding is out of range.
@@ -71,7 +72,8 @@ BatchDraft EncodeControlBatch(const std::vector<ControlRecord>& records, int64_t
 
 // Reads the records of a control batch; CHECK-fails on any other batch. Returns DATA_LOSS if they
 // do not parse or are of an unknown kind, because a replica that cannot read them cannot know its
-// voter set.
+// voter set. The same holds for a LogPoint that is not alone, or that names an offset above its
+// point.
 absl::StatusOr<std::vector<ControlRecord>> DecodeControlBatch(const RecordBatch& batch);
 
 }  // namespace quorum

@@ -41,7 +41,7 @@ struct StepContext {
   // The longest time that the disk has lately needed to sync a write.
   Duration sync_time = Duration::zero();
 
-  void Emit(Effect effect) { effects.push_back(std::move(effect)); }
+  void Emit(Effect effect);
 };
 
 // The Fetch that this replica has sent and that has no answer yet, or the time of the next one.
@@ -63,7 +63,12 @@ struct FetchState {
   // The next Fetch goes to another replica than the leader, because that one may know a newer
   // leader.
   bool ask_others = false;
+  // The Fetch was sent with Refill::kDemanding.
+  bool demands_refill = false;
 };
+
+// See State::stand_back.
+inline constexpr int kStandBackTimeouts = 10;
 
 struct State {
   State(ReplicaKey self_key, const Config& timeouts, LogShape shape, VoterSetHistory sets)
@@ -108,6 +113,13 @@ struct State {
   // fired.
   bool waited_for_leader = false;
   std::optional<std::string> quarantine;
+  // The log was damaged when the process started, so it may have been longer than `log` says.
+  bool end_unknown = false;
+  // While quarantined: the leader that the last answer has named.
+  std::optional<ReplicaKey> refill_hint;
+  // How many election timeouts in a row this replica lets pass before it campaigns
+  // (ResignRequested::stand_back). Absent if it does not stand back.
+  std::optional<int> stand_back;
   MonoTime armed = kNever;
 
   bool IsVoter() const { return voters.Latest().Contains(self); }
@@ -133,5 +145,12 @@ Duration RetryBackoff(const Config& config, int failures);
 // Emits a Send effect and returns its number.
 uint64_t SendTo(State& state, const ReplicaKey& peer, Gate gate, PeerMessage message,
                 StepContext& context);
+
+// Notes that the outstanding Fetch has its answer. Returns false if `correlation` belongs to
+// another request.
+bool TakeOutstanding(State& state, const Correlation& correlation);
+
+// All replicas that may know the leader, except this one and `except`.
+std::vector<ReplicaKey> Acquaintances(const State& state, const std::optional<ReplicaKey>& except);
 
 }  // namespace quorum::raft

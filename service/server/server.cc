@@ -23,7 +23,7 @@
 
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
-#include "service/controller/controller_state.h"
+#include "service/controller/controller_config.h"
 #include "service/controller/node_controller.h"
 #include "service/server/address.h"
 #include "service/server/discovery.h"
@@ -70,7 +70,7 @@ constexpr Duration kDrainGrace = std::chrono::milliseconds(1000);
 // The least time for a stop. A hand-over also leaves up to this much of the time-out to the later
 // steps.
 constexpr Duration kStopTimeMin = std::chrono::milliseconds(2000);
-// How often the node checks whether files of the store are lost.
+// How often the node checks whether files of the store are lost, and measures their sizes.
 constexpr Duration kFilesPeriod = std::chrono::seconds(10);
 
 }  // namespace
@@ -96,6 +96,7 @@ struct Server::Node {
   MonoTime KeepHouse();
   void UpdateHealth();
   void LookForLeader();
+  void Introduce(std::vector<ReplicaKey> known);
   void HandOver(StopGuard* guard);
   [[noreturn]] void GiveUpStop() const;
   NodeStats Stats() const;
@@ -136,6 +137,7 @@ struct Server::Node {
   std::unique_ptr<DiskWatchdog> watchdog;
   std::unique_ptr<DiskSpaceMonitor> disk_space;
   transport::VoterMarginBoard margins;
+  Board<storage::DiskUse> disk_use;
   NodeHealth health;
   std::unique_ptr<HealthWatch> health_watch;
 
@@ -145,6 +147,8 @@ struct Server::Node {
   std::atomic<bool> caught_up{false};
   std::atomic<bool> catalog_failed{false};
   std::atomic<bool> leader_known{false};
+  // The replica of `__metadata` is being refilled, and has not read its voters again yet.
+  std::atomic<bool> voters_forgotten{false};
   std::atomic<bool> draining{false};
   FencedNotice fenced;
   bool stopped = false;
@@ -175,8 +179,10 @@ std::optional<StoreError> Server::Node::OpenStore() {
   // must never have the same nonce.
   options.start_nonce = DrawSeed();
   options.reader_threads = static_cast<int>(config.reader_threads);
+  options.images.fold_memory = config.fold_memory;
   if (auto error = storage::RocksStore::Open(options, &store)) return error;
   store_state = store->recovered();
+  store->KeepFreeOfImages(FloorOfImages(config.disk_free_min));
   if (trace != nullptr) trace->SetIncarnation(identity().incarnation);
   return std::nullopt;
 }
@@ -219,6 +225,11 @@ void Server::Node::MakeShards() {
   shard_config.fetched_unsynced_bytes_max = config.unsynced_bytes_max;
   shard_config.fetch_bytes_max = config.fetch_bytes_max;
   shard_config.disk_room = RoomAtStart(config.data_dir, config.disk_free_min);
+  shard_config.format_level = store_state.format_level;
+  shard_config.snapshots.rate = config.snapshot_rate;
+  shard_config.snapshots.memory = config.snapshot_memory;
+  shard_config.snapshots.scrub_period = config.scrub_period;
+  shard_config.snapshots.scrub_rate = config.scrub_rate;
   NodeObserver::Outputs outputs;
   // This uses the controller, which is made later. That is safe, because no shard runs before.
   outputs.topic_name = [this](TopicId id) { return NameTopic(id); };
@@ -226,8 +237,8 @@ void Server::Node::MakeShards() {
   outputs.trace = trace.get();
   shards = std::make_unique<ShardPool>(
       shard_config, config.shards,
-      ShardPool::Parts{clock, *store->writer(), *store->reader(), *peers, *store_state.starts,
-                       std::move(outputs), config.metrics_partitions_max});
+      ShardPool::Parts{clock, *store->writer(), *store->reader(), *store->images(), *peers,
+                       *store_state.starts, std::move(outputs), config.metrics_partitions_max});
   watchdog = std::make_unique<DiskWatchdog>(
       &clock, &syncs, DiskWatchdog::Limits{config.raft.fetch_timeout, config.disk_stuck_exit_after},
       DiskWatchdog::Actions{[this] {
@@ -242,7 +253,8 @@ void Server::Node::MakeShards() {
                                   return shards->PostAll([room] {
                                     return shard::ShardCall(shard::DiskRoomCall{room});
                                   });
-                                }});
+                                },
+                                [this] { return shards->LargestFold(); }});
 }
 
 void Server::Node::MakeController() {
@@ -257,19 +269,15 @@ void Server::Node::MakeController() {
   controller_config.software_version = kSoftwareVersion;
   controller_config.fetch_timeout = config.raft.fetch_timeout;
   controller_config.request_timeout = config.raft.request_timeout;
+  controller_config.metadata_segment_bytes = config.metadata_segment_bytes;
   controller = std::make_unique<controller::NodeController>(
       controller_config,
       controller::ControllerSeams{clock, *shards, *peers, *link, *store_state.starts},
       [this] { controller_waker.Wake(); });
   discovery = std::make_unique<Discovery>(
       identity().cluster_id, own_address(), config.bootstrap,
-      Discovery::Parts{addresses, founding, [this](std::vector<ReplicaKey> known) {
-                         controller->Introduce(known);
-                         shard::DiscoveryCall call{kMetadataPartition, std::move(known)};
-                         // If the mailbox is full, the call is lost. That does no harm, because the
-                         // next round asks again.
-                         (void)shards->ForPartition(kMetadataPartition).Post(std::move(call));
-                       }});
+      Discovery::Parts{addresses, founding,
+                       [this](std::vector<ReplicaKey> known) { Introduce(std::move(known)); }});
 }
 
 void Server::Node::MakeHealth() {
@@ -292,7 +300,7 @@ std::string Server::Node::NameTopic(TopicId id) const {
 void Server::Node::OpenReplicas() {
   for (const storage::RecoveredReplica& replica : store_state.replicas) {
     if (replica.partition != kMetadataPartition) continue;
-    early_names = ReadTopicNames(replica, clock, store->reader());
+    early_names = ReadTopicNames(replica, clock, store->reader(), store->images());
   }
   shards->Open(store_state.replicas);
   controller::LocalReplicas local;
@@ -339,6 +347,7 @@ void Server::Node::StartThreads() {
   files_thread = std::make_unique<LoopThread>("files", &clock, &files_waker, [this] {
     if (clock.Now() < look_at_files_at) return look_at_files_at;
     health_watch->NoteLostFiles(store->LostFiles());
+    disk_use.Set(store->MeasureUse());
     return look_at_files_at = clock.Now() + kFilesPeriod;
   });
 }
@@ -369,15 +378,33 @@ void Server::Node::UpdateHealth() {
             << " after_ms=" << after.count();
 }
 
+void Server::Node::Introduce(std::vector<ReplicaKey> known) {
+  controller->Introduce(known);
+  shard::DiscoveryCall call{kMetadataPartition, std::move(known)};
+  // If the mailbox is full, the call is lost. That does no harm, because the
+  // next round asks again.
+  (void)shards->ForPartition(kMetadataPartition).Post(std::move(call));
+}
+
 void Server::Node::LookForLeader() {
   shard::DescribeCall call{kMetadataPartition, [this](const shard::PartitionDescription& found) {
                              founding.Learn(found.first_voters);
+                             voters_forgotten =
+                                 found.voters.empty() && found.promised_end.has_value();
                              // A quarantined replica learns of no later leader, so its knowledge
                              // does not count.
                              leader_known = !found.quarantine.has_value() && FindsItsWay(found);
                            }};
   (void)shards->ForPartition(kMetadataPartition).Post(std::move(call));
   discovery->Ask(leader_known);
+  if (!voters_forgotten || !config.bootstrap.empty()) return;
+  // A founder needs no bootstrap list, so it knows nobody if it restarts in a refill. But leaders
+  // announce themselves to their voters, with their addresses.
+  std::vector<ReplicaKey> known;
+  for (const KnownAddress& node : addresses.List()) {
+    if (node.key.id != config.node) known.push_back(node.key);
+  }
+  if (!known.empty()) Introduce(std::move(known));
 }
 
 void Server::Node::HandOver(StopGuard* guard) {
@@ -406,6 +433,9 @@ NodeStats Server::Node::Stats() const {
   stats.disk_stalls = watchdog->stalls();
   stats.disk_space = disk_space->space();
   stats.disk_room = disk_space->room();
+  stats.disk_low_water_mark = disk_space->low_water_mark();
+  stats.disk_use = disk_use.Get();
+  stats.format_level = controller->view().FormatLevel();
   stats.bugs = BugCount().load();
   stats.ready = health.ready();
   if (front != nullptr) {
@@ -447,6 +477,7 @@ std::optional<StoreError> Server::Start(const ServeConfig& config,
             << " listen=" << config.listen_address << " advertised=" << config.advertised_address
             << " shards=" << config.shards << " lanes=" << identity.lanes
             << " replicas=" << replicas << " seed=" << config.seed
+            << " format_level=" << made->node_->store_state.format_level
             << " version=" << kSoftwareVersion;
   *server = std::move(made);
   return std::nullopt;

@@ -25,6 +25,7 @@ void Router::FinishRound() {
   for (const DescribeCall& call : proofs_.TakeProven()) {
     Describe(*replicas_.Find(call.partition), call);
   }
+  Upkeep();
   FinishFetches();
   FinishRequests();
   FinishWrites();
@@ -53,14 +54,15 @@ void Router::FinishRequests() {
 void Router::FinishWrites() {
   log_.FinishRound();
   writer_.Submit([this, &mailbox = context_.mailbox](uint64_t number) {
-    mailbox.PostOwn(Completion([this, number](Steps&) { OnWriteDurable(number); }));
+    PostCompletion(mailbox, Completion([this, number](Steps&) { OnWriteDurable(number); }));
   });
 }
 
 MonoTime Router::NextDeadline() const {
   return std::min({timers_.next_deadline(), links_.next_deadline(), fetches_.next_deadline(),
                    log_.next_deadline(), appends_.next_deadline(), reads_.next_deadline(),
-                   proofs_.next_deadline()});
+                   proofs_.next_deadline(), agenda_.next_deadline(), downloads_.next_deadline(),
+                   scrubber_.next_deadline()});
 }
 
 }  // namespace quorum::shard

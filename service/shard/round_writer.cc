@@ -7,9 +7,19 @@
 
 namespace quorum::shard {
 
+RoundWriter::RoundWriter(const ShardContext& context) : context_(context) {}
+
+void RoundWriter::Add(storage::Write write) { writes_.writes.push_back(std::move(write)); }
+
 void RoundWriter::AddExact(storage::Write write) {
   Add(std::move(write));
   writes_.exact_floor = true;
+}
+
+void RoundWriter::RaiseFormatLevel(uint32_t level) {
+  if (level <= format_level_) return;
+  format_level_ = level;
+  Add(storage::PutFormatLevel{level});
 }
 
 void RoundWriter::CountAppended(size_t bytes) {

@@ -26,7 +26,7 @@
 namespace quorum::storage {
 
 struct RecoveryBudget {
-  // Divided equally among all logs.
+  // Divided equally among all logs. A batch counts as at least 1 KiB.
   size_t total_bytes = size_t{1} << 30;
   // At least this much of each log is checked, even if there are many logs.
   size_t replica_bytes_min = size_t{1} << 20;
@@ -38,7 +38,7 @@ struct ExpectedIdentity {
   NodeId node;
 };
 
-struct RecoveredImage {
+struct FoundStore {
   RecoveredStore store;
   StoredStarts starts;
   // The number of the newest synced write that survived.
@@ -47,7 +47,7 @@ struct RecoveredImage {
 
 // Reads the identity, the incarnation, the known starts, the catalog position, and the number of
 // the newest synced write. HALF_FORMATTED if the formatted marker is absent.
-std::optional<StoreError> ReadNodeRecords(const Image& image, RecoveredImage* result);
+std::optional<StoreError> ReadNodeRecords(const Image& image, FoundStore* result);
 
 // CLUSTER_MISMATCH or NODE_MISMATCH.
 std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
@@ -56,6 +56,6 @@ std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
 // Fills `result` completely, with the replicas sorted by partition, or returns the reason why the
 // store is unusable.
 std::optional<StoreError> RecoverImage(const Image& image, const RecoveryBudget& budget,
-                                       RecoveredImage* result);
+                                       FoundStore* result);
 
 }  // namespace quorum::storage

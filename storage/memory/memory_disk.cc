@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <iterator>
+#include <memory>
 #include <utility>
+#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
@@ -10,8 +12,56 @@
 #include "storage/layout/key_codec.h"
 #include "storage/layout/read_batches.h"
 #include "storage/layout/starts_codec.h"
+#include "storage/memory/simulated_images.h"
 
 namespace quorum::storage {
+namespace {
+
+void InstallWithOldEndBound(const ReplaceLog& install, MemoryImage* image) {
+  const std::string key = ReplicaKeyOf(install.partition, ReplicaField::kEndBound);
+  std::string bound;
+  const bool found = image->Get(ColumnFamily::kDefault, key, &bound).ok();
+  EncodeWriteSet(WriteSet{{install}}, image);
+  if (found) image->Put(ColumnFamily::kDefault, key, bound);
+}
+
+void TrimWithoutVoters(TrimLog trim, MemoryImage* image) {
+  auto state = std::make_shared<PointState>(*trim.start.state);
+  state->voters.reset();
+  trim.start.state = std::move(state);
+  EncodeWriteSet(WriteSet{{trim}}, image);
+  const KeyRange all = RangeOf(trim.partition);
+  image->DeleteRange(ColumnFamily::kVoters, all.begin, all.end);
+}
+
+// EncodeWriteSet with its planted bugs. They are here because storage/layout has only one flavour.
+void Apply(const WriteSet& set, MemoryImage* image) {
+  const bool keeps_bound = Planted(Plant::kInstallForgetsEndBound);
+  const bool deletes_voters = Planted(Plant::kTrimDeletesVoterSet);
+  if (!keeps_bound && !deletes_voters) return EncodeWriteSet(set, image);
+  for (const Write& write : set.writes) {
+    const auto* install = std::get_if<ReplaceLog>(&write);
+    const auto* trim = std::get_if<TrimLog>(&write);
+    if (keeps_bound && install != nullptr) {
+      InstallWithOldEndBound(*install, image);
+    } else if (deletes_voters && trim != nullptr && trim->start.state != nullptr) {
+      TrimWithoutVoters(*trim, image);
+    } else {
+      EncodeWriteSet(WriteSet{{write}}, image);
+    }
+  }
+}
+
+}  // namespace
+
+MemoryDisk::MemoryDisk(const Clock* clock)
+    : clock_(*clock),
+      images_(std::make_unique<SimulatedImages>(
+          &image_, this, [this](std::function<void()> task) { QueueRead(std::move(task)); })) {}
+
+MemoryDisk::~MemoryDisk() = default;
+
+ImageStore& MemoryDisk::images() { return images_->keeper(); }
 
 void MemoryDisk::SetObservers(std::function<void()> writes_pending,
                               std::function<void()> reads_pending) {
@@ -21,7 +71,7 @@ void MemoryDisk::SetObservers(std::function<void()> writes_pending,
 
 std::optional<StoreError> MemoryDisk::Format(const FormatPlan& plan) {
   if (!image_.empty()) {
-    RecoveredImage found;
+    FoundStore found;
     if (auto error = ReadNodeRecords(image_, &found)) return error;
     const NodeIdentity& node = found.store.node;
     if (auto error = CheckIdentity(node, {plan.identity.cluster_id, plan.identity.node})) {
@@ -54,12 +104,12 @@ std::optional<StoreError> MemoryDisk::Recover(const ExpectedIdentity& expected,
                                               RecoveredStore* result) {
   if (image_.empty()) return IdentityError(kNotFormatted, "The disk is blank.");
   MemoryImage recovered = image_;
-  RecoveredImage found;
+  FoundStore found;
   if (auto error = ReadNodeRecords(recovered, &found)) return error;
   // A restarted process also reads the writes that are only in the page cache.
   uint64_t number = found.synced_number;
   for (const WriteSet& set : page_cache_) {
-    EncodeWriteSet(set, &recovered);
+    Apply(set, &recovered);
     EncodeSyncedNumber(++number, &recovered);
   }
   if (auto error = RecoverImage(recovered, RecoveryBudget(), &found)) return error;
@@ -80,6 +130,9 @@ std::optional<StoreError> MemoryDisk::Recover(const ExpectedIdentity& expected,
     RaiseFloor(synced_number_);
   }
   page_cache_.clear();
+  const absl::StatusOr<WriteSet> deletions = images_->keeper().Open(&found.store);
+  if (!deletions.ok()) return ErrorOfStatus(deletions.status());
+  EncodeWriteSet(*deletions, &image_);
   starts_ = std::make_shared<KnownStarts>(std::move(found.starts));
   starts_->RaiseOwnWrite(synced_number_);
   *result = std::move(found.store);
@@ -98,8 +151,12 @@ void MemoryDisk::Submit(WriteSet set, std::function<void()> on_durable) {
 }
 
 void MemoryDisk::Read(const ReadRequest& request, std::function<void(ReadResult)> done) {
+  QueueRead([this, request, done = std::move(done)] { done(ReadBatches(image_, request)); });
+}
+
+void MemoryDisk::QueueRead(std::function<void()> read) {
   const bool was_empty = reads_.empty();
-  reads_.push_back(PendingRead{request, std::move(done)});
+  reads_.push_back(std::move(read));
   if (was_empty && reads_pending_) reads_pending_();
 }
 
@@ -128,11 +185,11 @@ bool MemoryDisk::CompleteWrites(size_t count) {
 bool MemoryDisk::CompleteReads(size_t count) {
   count = std::min(count, reads_.size());
   if (stuck_ || count == 0) return false;
-  std::vector<PendingRead> reads(
+  std::vector<std::function<void()>> reads(
       std::make_move_iterator(reads_.begin()),
       std::make_move_iterator(reads_.begin() + static_cast<int64_t>(count)));
   reads_.erase(reads_.begin(), reads_.begin() + static_cast<int64_t>(count));
-  for (const PendingRead& read : reads) read.done(ReadBatches(image_, read.request));
+  for (const std::function<void()>& read : reads) read();
   return true;
 }
 
@@ -151,6 +208,7 @@ void MemoryDisk::Crash(const CrashOutcome& outcome) {
   for (size_t i = synced; i < written; ++i) page_cache_.push_back(std::move(queue_[i].set));
   queue_.clear();
   reads_.clear();
+  images_->Crash();
   watchdog_.End();
 }
 
@@ -160,8 +218,12 @@ void MemoryDisk::PowerCut() {
   if (!platter_.has_value()) return;
   image_ = *std::move(platter_);
   platter_.reset();
-  RecoveredImage found;
+  FoundStore found;
   if (!ReadNodeRecords(image_, &found).has_value()) synced_number_ = found.synced_number;
+}
+
+MemoryDisk::Directory MemoryDisk::SaveDirectory() const {
+  return Directory{image_, floor_, images_->SyncedFiles()};
 }
 
 void MemoryDisk::RestoreDirectory(Directory directory) {
@@ -170,8 +232,9 @@ void MemoryDisk::RestoreDirectory(Directory directory) {
   platter_.reset();
   image_ = std::move(directory.database);
   floor_ = directory.floor;
+  images_->RestoreFiles(directory.image_files);
   fence_.reset();
-  RecoveredImage found;
+  FoundStore found;
   CHECK(!ReadNodeRecords(image_, &found).has_value());
   synced_number_ = found.synced_number;
 }
@@ -190,6 +253,7 @@ void MemoryDisk::ForgetReplicas() {
 
 void MemoryDisk::Wipe() {
   image_ = MemoryImage();
+  images_->RestoreFiles({});
   fence_.reset();
   platter_.reset();
   page_cache_.clear();
@@ -218,7 +282,7 @@ bool MemoryDisk::FlipBitOfLog(PartitionId partition, Prng* prng) {
 }
 
 void MemoryDisk::ApplyGroup(const std::vector<WriteSet>& sets) {
-  for (const WriteSet& set : sets) EncodeWriteSet(set, &image_);
+  for (const WriteSet& set : sets) Apply(set, &image_);
   if (starts_ != nullptr) EncodeKnownStarts(starts_.get(), &image_);
   EncodeSyncedNumber(++synced_number_, &image_);
   if (starts_ != nullptr) starts_->RaiseOwnWrite(synced_number_);

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/controller/controller_state.h"
+#include "service/controller/controller_config.h"
 #include "tests/sim/sim_node.h"
 
 namespace quorum::sim {
@@ -31,6 +31,14 @@ void SimNode::OpenController(const storage::RecoveredStore& store) {
   config.request_timeout = raft.request_timeout;
   config.retry = raft.fetch_timeout / kTriesPerTimeout;
   config.mailbox_max = world_.options.mailbox_max;
+  const SnapshotOptions& snapshots = world_.options.snapshots;
+  if (old_program_) config.format_level_max = 0;
+  config.segment_bytes_min = 1;
+  config.metadata_segment_bytes = snapshots.metadata_segment_bytes;
+  config.renewal_period = snapshots.renewal_period;
+  config.fold_dead_min = snapshots.fold_dead_min;
+  config.fold_quiet = raft.election_timeout;
+  config.image_piece_bytes = snapshots.config.piece_bytes_max;
   controller_ = std::make_unique<controller::NodeController>(
       config, controller::ControllerSeams{clock_, *this, *this, *this, *store.starts},
       [this] { ScheduleRun(shard_count_, WorldTime::zero()); });
@@ -92,6 +100,24 @@ void SimNode::Register(const ReplicaKey& leader, const controller::BrokerRegistr
   world_.network.CallController(id_, leader, registration, timeout, std::move(done));
 }
 
+void SimNode::ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
+                             std::function<void(std::optional<Offset>)> done) {
+  world_.network.ConfirmCatalog(id_, leader, timeout, std::move(done));
+}
+
+void SimNode::ProveCatalog(Duration timeout, std::function<void(std::optional<Offset>)> done) {
+  shard::DescribeCall call;
+  call.partition = kMetadataPartition;
+  call.linearizable = true;
+  call.deadline = clock_.Now() + timeout;
+  call.done = [done](const shard::PartitionDescription& description) {
+    const bool proved =
+        description.error == raft::RaftError::kNone && description.role == raft::RoleKind::kLeader;
+    done(proved ? description.high_watermark : std::nullopt);
+  };
+  if (!Post(kMetadataPartition, std::move(call))) done(std::nullopt);
+}
+
 void SimNode::OnNode(const controller::NodeView& node) {
   addresses_->Learn({node.key, node.incarnation, node.endpoints.front().address});
 }
@@ -101,13 +127,15 @@ void SimNode::OnCatalogFailure(const std::string& reason) {
 }
 
 void SimNode::OnFenced(const std::string& reason, bool for_good) {
-  if (!forgetful_) {
+  // An upgrade does not wait for a node that has never registered. Its operator updates it then.
+  const bool outdated = !for_good && world_.catalog.catalog().format_level() > 0 && UpdateProgram();
+  if (!forgetful_ && !outdated) {
     world_.failure.Report("fenced", "node ", id_.value(), " ", ToText(key_),
                           " ends for no reason: ", reason);
     return;
   }
   world_.tracer.Note(id_, absl::StrCat("is fenced", for_good ? " permanently" : ""));
-  world_.statistics.Add(Counter::kFencedLives);
+  if (!outdated) world_.statistics.Add(Counter::kFencedLives);
   if (for_good) disk_.Fence(reason);
   // The process ends after this round, because the round still uses its objects.
   world_.queue.After(Duration::zero(), [this, life = life_] {

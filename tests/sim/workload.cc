@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/record_codec.h"
 
 namespace quorum::sim {
 namespace {
@@ -15,18 +15,23 @@ namespace {
 // Takes the place of the client's number in an append that Probe has sent.
 constexpr int kProbe = -1;
 // How many clients read from each node.
-constexpr size_t kReadersPerNode = 3;
+constexpr size_t kReadersPerNode = 1;
 // How often a client appends to a deleted partition.
 constexpr uint64_t kDeletedPpm = 30'000;
 
-BatchDraft MakeDraft(uint64_t attempt, int records, size_t size, int64_t now_ms) {
-  RecordsBuilder builder;
-  for (int i = 0; i < records; ++i) {
-    RecordFields record;
-    record.value = EncodePayload(attempt, size);
-    builder.Add(record);
+// A node that leads a partition, and does not know that a successor has committed records.
+std::optional<std::pair<SimNode*, PartitionId>> FindDeposed(
+    const World& world, const std::vector<std::unique_ptr<SimNode>>& nodes) {
+  for (const auto& [partition, fact] : world.catalog.partitions()) {
+    for (const auto& node : nodes) {
+      const raft::Replica* replica = node->Find(partition);
+      if (replica != nullptr && replica->is_ready_leader() &&
+          replica->committed() < world.oracle.Committed(partition).end()) {
+        return std::make_pair(node.get(), partition);
+      }
+    }
   }
-  return builder.Finish(now_ms);
+  return std::nullopt;
 }
 
 // Readers that wait at the end of the log of the newest partition. Only some seeds have them, and
@@ -194,7 +199,8 @@ void Workload::SendAppend(int client, PartitionId partition, SimNode& node) {
   const uint64_t attempt = ++last_attempt_;
   shard::AppendCall call;
   call.partition = partition;
-  call.draft = MakeDraft(attempt, records, size, node.clock().WallTimeMs());
+  call.draft = MakeDraft(EncodePayload(attempt, size), records, world_.options.snapshots.keys,
+                         node.clock().WallTimeMs(), prng_);
   if (!prng_.Chance(workload.no_deadline_ppm)) {
     call.deadline = node.clock().Now() + prng_.Between(Duration(1), workload.deadline_max);
   }
@@ -323,11 +329,9 @@ void Workload::OnReadDone(size_t index, uint64_t life, Offset from,
     ReadAgain(index, election / 2);
     return;
   }
-  if (result.below_log_start) {
-    world_.failure.Report("I14", ToText(reader.partition), " node ", reader.node->id().value(),
-                          " has forgotten the beginning of its log");
-  }
   world_.clients.OnRead(reader.node->id(), reader.partition, from, result);
+  if (!reader.node->forgetful())
+    world_.snapshots.OnRead(reader.node->id(), reader.partition, from, false, result);
   reader.next = std::max(reader.next, result.next);
   reader.seen_high_watermark = result.exposed;
   reader.seen_epoch = result.hint.epoch;
@@ -335,14 +339,19 @@ void Workload::OnReadDone(size_t index, uint64_t life, Offset from,
 }
 
 void Workload::DescribeSometimes() {
-  world_.queue.After(world_.options.raft.election_timeout, [this] {
+  world_.queue.After(world_.options.raft.election_timeout / 4, [this] {
     if (stopped_) return;
-    SimNode& node = *nodes_[prng_.Below(nodes_.size())];
+    const auto deposed = FindDeposed(world_, nodes_);
+    if (!deposed.has_value() && prng_.Chance(750'000)) return DescribeSometimes();
+    SimNode& node = deposed.has_value() ? *deposed->first : *nodes_[prng_.Below(nodes_.size())];
     shard::DescribeCall call;
-    call.partition = PartitionToRead();
-    call.linearizable = world_.options.workload.linearizable;
+    call.partition = deposed.has_value() ? deposed->second : PartitionToRead();
+    call.linearizable = world_.options.workload.linearizable || deposed.has_value();
     call.deadline = node.clock().Now() + 4 * world_.options.raft.election_timeout;
-    const Offset acknowledged = world_.clients.AcknowledgedEnd(call.partition);
+    // Readers of the successor may have seen all that it has committed.
+    const Offset acknowledged = deposed.has_value()
+                                    ? world_.oracle.Committed(call.partition).end()
+                                    : world_.clients.AcknowledgedEnd(call.partition);
     call.done = [this, id = node.id(), acknowledged,
                  newest = call.linearizable](const shard::PartitionDescription& description) {
       world_.clients.OnDescribe(id, description);

@@ -15,6 +15,7 @@ _TRANSPORT = [
     "service/base/", "service/raft/", "service/shard/", "service/transport/common/", "quorum/v1/",
     # The interfaces that the two layers share; nothing else of the controller.
     "service/controller/catalog_api.h", "service/controller/controller_link.h",
+    "service/controller/topic_config.h",
 ]
 
 # Layer -> prefixes of the includes of ours that it may see (docs/architecture.md, section 2).
@@ -23,15 +24,17 @@ LAYERS = {
     "service/raft/": ["service/base/", "service/raft/"],
     "storage/api/": ["service/base/", "storage/api/"],
     "storage/layout/": ["service/base/", "storage/api/", "storage/layout/", "quorum/storage/"],
+    "storage/images/": ["service/base/", "storage/api/", "storage/layout/", "storage/images/"],
     "storage/directory/": [
-        "service/base/", "storage/api/", "storage/layout/", "storage/directory/",
+        "service/base/", "storage/api/", "storage/layout/", "storage/images/", "storage/directory/",
     ],
     "storage/rocksdb/": [
         "service/base/", "storage/api/", "storage/layout/", "storage/directory/",
-        "storage/rocksdb/", "quorum/storage/",
+        "storage/images/", "storage/rocksdb/", "quorum/storage/",
     ],
     "storage/memory/": [
-        "service/base/", "storage/api/", "storage/layout/", "storage/memory/", "quorum/storage/",
+        "service/base/", "storage/api/", "storage/layout/", "storage/images/", "storage/memory/",
+        "quorum/storage/",
     ],
     "service/shard/": ["service/base/", "service/raft/", "storage/api/", "service/shard/"],
     "service/controller/": [

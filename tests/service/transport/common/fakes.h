@@ -76,7 +76,7 @@ class FakeCatalog : public controller::CatalogView {
  public:
   // Adds a topic. All its partitions are assigned to `nodes` (see KeyOf).
   void Add(uint64_t id, const std::string& name, uint32_t partitions,
-           const std::vector<int32_t>& nodes);
+           const std::vector<int32_t>& nodes, const CleanupPolicy& policy = {});
   void Remove(const std::string& name);
   // The next `lookups` lookups by id find only the topics that exist now.
   void Lag(int lookups);
@@ -89,13 +89,17 @@ class FakeCatalog : public controller::CatalogView {
   std::shared_ptr<const controller::TopicView> FindTopic(TopicId id) const override;
   std::vector<std::shared_ptr<const controller::TopicView>> ListTopics(const std::string& after,
                                                                        size_t count) const override;
+  Offset Position() const override { return Offset(position.load()); }
   std::vector<controller::NodeView> Nodes() const override { return nodes; }
   controller::CatalogCounts Counts() const override;
   bool CaughtUp() const override { return unread_.load() == 0; }
+  uint32_t FormatLevel() const override { return format_level; }
 
   std::vector<controller::NodeView> nodes;
+  std::atomic<uint32_t> format_level{1};
   // The name of a topic that ReadSlowly does not hide.
   std::string known;
+  std::atomic<int64_t> position{0};
 
  private:
   mutable Mutex mutex_;
@@ -113,6 +117,8 @@ class FakeController : public controller::ControllerApi {
   controller::ControllerResult result;
   std::vector<controller::TopicCreation> creations;
   std::vector<controller::TopicRemoval> removals;
+  std::vector<controller::TopicAlteration> alterations;
+  std::vector<controller::ClusterUpgrade> upgrades;
   std::vector<controller::BrokerRegistration> registrations;
 
   void CreateTopic(controller::TopicCreation creation, controller::ControllerDone done) override {
@@ -121,6 +127,16 @@ class FakeController : public controller::ControllerApi {
   }
   void DeleteTopic(controller::TopicRemoval removal, controller::ControllerDone done) override {
     removals.push_back(std::move(removal));
+    done(result);
+  }
+  void AlterTopic(controller::TopicAlteration alteration,
+                  controller::ControllerDone done) override {
+    alterations.push_back(std::move(alteration));
+    done(result);
+  }
+  void UpgradeCluster(controller::ClusterUpgrade upgrade,
+                      controller::ControllerDone done) override {
+    upgrades.push_back(std::move(upgrade));
     done(result);
   }
   void RegisterBroker(controller::BrokerRegistration registration,
