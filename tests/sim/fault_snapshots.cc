@@ -63,7 +63,9 @@ void Faults::DamageImage(SimNode& node) {
 
 void Faults::SkewFolds(SimNode& node) {
   const PartitionId partition = RandomPartition();
-  if (!MayDestroy(partition, node.key())) return;
+  // MayDestroy allows a replica that is destroyed already, even if it is the only voter. Its wrong
+  // fold would then be the fold of a majority.
+  if (!MayDestroy(partition, node.key()) || IsLost(partition.topic)) return;
   world_.tracer.Note(node.id(), absl::StrCat(ToText(partition), " its folds go wrong"));
   node.images().Skew(partition);
   MarkDestroyed(partition, node.key());

@@ -108,7 +108,10 @@ std::string SimCluster::WhatStartMisses(PartitionId partition) const {
   const controller::Topic* topic = catalog_.catalog().FindTopic(partition.topic);
   const bool ages =
       topic != nullptr && topic->policy.retention_ms.has_value() && !ClocksWereWrong();
-  if (!ages || image.end >= now.summary.data_end) return "";
+  if (!ages) return "";
+  // The records of an image expire too.
+  if (image.kind != ImageKind::kEmpty) return "keeps an old image";
+  if (image.end >= now.summary.data_end) return "";
   return absl::StrCat("keeps the old records from ", image.end.value());
 }
 

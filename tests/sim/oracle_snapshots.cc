@@ -225,7 +225,10 @@ void SnapshotOracle::CheckUploader(PartitionId partition, const ReplicaLog& log,
                       ", and its producer was fenced at ", offset.value());
     }
   }
-  if (image.end != log.origin().offset && log.EndingAt(image.end) == nullptr) {
+  // A leader cannot see the batches below its start. There the upload can split only control
+  // records, because CheckStart allows no others between an image and its start.
+  const bool trimmed = image.end <= Model(partition).now().adopted.start;
+  if (!trimmed && image.end != log.origin().offset && log.EndingAt(image.end) == nullptr) {
     failure_.Report("upload", ToText(partition), " an upload ends inside of a batch, at ",
                     image.end.value());
   }
