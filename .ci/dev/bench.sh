@@ -21,6 +21,7 @@ usage: ./dev bench [FLAGS]
                       (default all)
   --runs=LIST         any of load, kills, idle, many, compact, space, install and catalog
                       (default all)
+  --single            the run `load` measures only single records with one outstanding call
   --kills=N           how many times the leader of each system is killed (default 30)
   --partitions=N      partitions of the runs `kills`, `idle` and `install` (default 1000)
   --many=N            partitions of the run `many`, and topics of `catalog` (default 10000)
@@ -36,7 +37,7 @@ Close other programs first. The report says how much CPU time they have used.
 TEXT
 }
 
-quick=false save=false quorumd_flags=()
+quick=false save=false single=false quorumd_flags=()
 rounds="" seconds="" systems=quorum,etcd,floors partitions=1000 many=10000
 all_runs=load,kills,idle,many,compact,space,install,catalog
 runs="${all_runs}" kills="" starts="" rate=300
@@ -47,6 +48,7 @@ for argument in "$@"; do
   case "${argument}" in
     --quick) quick=true ;;
     --save) save=true ;;
+    --single) single=true ;;
     --rounds=*) rounds="${value}" ;;
     --seconds=*) seconds="${value}" ;;
     --systems=*) systems="${value}" ;;
@@ -84,6 +86,7 @@ else
   installs="${partitions}" topics="${many}" starts="${starts:-20}"
   shapes=("1 1" "1 16" "1 100" "100 1" "100 16" "100 100")
 fi
+! "${single}" || shapes=("1 1")
 [[ "${rounds}" =~ ^[1-9][0-9]?$ ]] || die "--rounds is a number from 1 to 99"
 [[ "${seconds}" =~ ^[0-9]+(\.[0-9]+)?$ ]] || die "--seconds is a number"
 [[ "${partitions}" =~ ^[1-9][0-9]{0,3}$ ]] || die "--partitions is a number from 1 to 9999"
@@ -276,6 +279,7 @@ load() {
     measure "$1: ${outstanding} outstanding, ${records} a batch" load "${target[@]}" \
       --outstanding="${outstanding}" --records="${records}" --seconds="${seconds}" \
       --warmup_seconds="${warmup}"
+    ! "${single}" || continue
     # Measure idempotent appends directly after plain ones. Later they would be slower, because the
     # disk holds more data.
     [[ "$1" == Quorum && "${shape}" =~ ^(1 1|1 16|100 16)$ ]] || continue
@@ -289,12 +293,16 @@ round_of_quorum() {
   start_quorum
   about_quorum
   load Quorum
+  "${single}" || spread_loads
+  stop_all
+}
+
+spread_loads() {
   local flags=(--topic=spread --partitions=12 --outstanding=100 --seconds="${seconds}"
     --warmup_seconds="${warmup}")
   measure "Quorum: 100 outstanding over 12 partitions" load "${target[@]}" "${flags[@]}"
   measure "Quorum: AppendBatch to 12 partitions, 100 a batch" load "${target[@]}" "${flags[@]}" \
     --append_batch --records=100 --outstanding=6
-  stop_all
 }
 
 round_of_etcd() {
