@@ -42,7 +42,7 @@ TEST(RetryPolicyTest, EachKind_IsRepeatedForItsReasons) {
       v1::ERROR_REASON_THROTTLED, v1::ERROR_REASON_STORAGE_FULL, v1::ERROR_REASON_SHUTTING_DOWN};
   EXPECT_EQ(RepeatedReasons(CallKind::kChange), transient);
   std::set<v1::ErrorReason> read = transient;
-  read.insert(v1::ERROR_REASON_STORAGE_FAILED);
+  read.insert({v1::ERROR_REASON_STORAGE_FAILED, v1::ERROR_REASON_REPLICA_BEHIND});
   EXPECT_EQ(RepeatedReasons(CallKind::kRead), read);
   std::set<v1::ErrorReason> idempotent = transient;
   idempotent.insert({v1::ERROR_REASON_COMMIT_UNKNOWN, v1::ERROR_REASON_INTERNAL,

@@ -23,6 +23,7 @@
 #include "service/base/record_batch.h"
 #include "service/base/record_codec.h"
 #include "service/shard/peer_messages.h"
+#include "service/transport/common/call_error.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/observer_service.h"
@@ -124,6 +125,9 @@ TEST(CompletionsTest, ALargeAppendThatGoesOnToAnotherNode) {
   ClientNode one(1);
   ClientNode two(2);
   one.Knows(two);
+  // Protobuf builds the descriptors of the errors at their first use, once in each process. That
+  // takes more than 60 KiB for a request of any size, so it must happen before the measurement.
+  (void)CallError(v1::ERROR_REASON_NOT_LEADER, "").ToRpc();
   Meter meter;
   one.shards.on_call = [&](shard::ShardCall call) {
     const auto append = std::get<shard::AppendCall>(std::move(call));
