@@ -221,6 +221,11 @@ struct ControllerState {
   Offset noted_position;
   size_t acts_in_flight = 0;
   bool act_again = true;
+  // New replicas that still count as electing, each until its time, and the replicas that wait for
+  // them. The waiting ones are checked again at `release_at`.
+  std::map<PartitionId, MonoTime> electing;
+  std::set<PartitionId> held_back;
+  MonoTime release_at;
   // Replicas from the disk that have not been told yet which nodes they may ask for their leader.
   std::set<PartitionId> to_introduce;
 

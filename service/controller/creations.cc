@@ -112,6 +112,8 @@ std::vector<PartitionId> NextAsked(ControllerState& state) {
   for (size_t left = state.creations.size(); left > 0; --left, ++next) {
     if (next == state.creations.end()) next = state.creations.begin();
     if (next->second.asking || next->second.committed) continue;
+    // The other nodes hold back about the same partitions, so these have no leader yet.
+    if (state.held_back.count(next->first) > 0) continue;
     if (asked.size() == state.config.creations_asked_max) break;
     asked.push_back(next->first);
   }

@@ -18,6 +18,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -27,6 +28,14 @@
 
 namespace quorum::controller {
 namespace {
+
+// How many new partitions of one topic elect their first leader at the same time on this node. If
+// ten thousand elect at once on a slow machine, the answers arrive after their timeouts. The
+// replicas then campaign again, which slows the machine further and deposes the new leaders.
+constexpr size_t kElectingMax = 1'000;
+// A partition that lacks a majority must not hold back the others permanently. So it counts as
+// electing for only so many fetch timeouts.
+constexpr int kElectingTimeouts = 5;
 
 // The planted bug LateReplicaTakesFirstVoters compares only the node ids. So a replica on a new
 // directory takes the first voters too.
@@ -142,11 +151,42 @@ void Introduce(ControllerState& state) {
   }
 }
 
+// Forgets the replicas that no longer count as electing, and counts the others by topic.
+std::map<TopicId, size_t> CountElecting(ControllerState& state) {
+  std::map<TopicId, size_t> counts;
+  for (auto entry = state.electing.begin(); entry != state.electing.end();) {
+    const PartitionPlan* plan = state.catalog.FindPartition(entry->first);
+    const bool elects =
+        plan != nullptr && plan->life == PartitionLife::kCreating && entry->second > state.now;
+    if (elects) ++counts[entry->first.topic];
+    entry = elects ? std::next(entry) : state.electing.erase(entry);
+  }
+  return counts;
+}
+
+// Whether the replica may be created now. If not, it is held back.
+bool Admit(ControllerState& state, const PartitionPlan& plan, size_t* electing) {
+  if (!IsFirstBirth(state, plan) || state.electing.count(plan.id) > 0) return true;
+  if (*electing >= kElectingMax) {
+    state.held_back.insert(plan.id);
+    return false;
+  }
+  ++*electing;
+  state.electing[plan.id] = state.now + kElectingTimeouts * state.config.fetch_timeout;
+  return true;
+}
+
 void GiveAssigned(ControllerState& state) {
+  std::map<TopicId, size_t> electing = CountElecting(state);
+  state.held_back.clear();
   for (const auto& [id, plan] : state.catalog.partitions()) {
     const std::optional<size_t> place = PlaceOf(state.config.self, plan);
-    if (place.has_value() && state.local.count(id) == 0) Give(state, plan, *place);
+    if (!place.has_value() || state.local.count(id) > 0) continue;
+    if (Admit(state, plan, &electing[id.topic])) Give(state, plan, *place);
   }
+  state.release_at = state.now + state.config.fetch_timeout;
+  // After a restart, a replica that was held back must still start with the first voters.
+  if (!state.held_back.empty()) return;
   state.acted_position = state.catalog.position();
 }
 
@@ -209,6 +249,7 @@ void ActOnCatalog(ControllerState& state) {
   if (!state.caught_up || state.failed) return;
   // A shard must know the level before it creates a replica that needs it.
   if (state.told.format_level < state.catalog.format_level()) return;
+  if (!state.held_back.empty() && state.now >= state.release_at) state.act_again = true;
   if (!std::exchange(state.act_again, false)) {
     NotePosition(state);
     return;
