@@ -33,6 +33,8 @@ const (
 	AdminService_AlterQuorum_FullMethodName         = "/quorum.v1.AdminService/AlterQuorum"
 	AdminService_AddVoter_FullMethodName            = "/quorum.v1.AdminService/AddVoter"
 	AdminService_RemoveVoter_FullMethodName         = "/quorum.v1.AdminService/RemoveVoter"
+	AdminService_DrainNode_FullMethodName           = "/quorum.v1.AdminService/DrainNode"
+	AdminService_RemoveNode_FullMethodName          = "/quorum.v1.AdminService/RemoveNode"
 	AdminService_ElectLeader_FullMethodName         = "/quorum.v1.AdminService/ElectLeader"
 	AdminService_DescribeCluster_FullMethodName     = "/quorum.v1.AdminService/DescribeCluster"
 	AdminService_UpgradeCluster_FullMethodName      = "/quorum.v1.AdminService/UpgradeCluster"
@@ -77,15 +79,24 @@ type AdminServiceClient interface {
 	// Gives partitions other replicas (protocol.md 8.4). The call changes the assignment in the
 	// catalog. Each partition's leader then changes one voter at a time until the voters are those of
 	// the assignment. The answer comes once the assignment is committed; DescribeQuorum shows the
-	// progress. A server that cannot change voters answers UNIMPLEMENTED.
+	// progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE, NODE_UNFIT, PLAN_CHANGED,
+	// PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterQuorum(ctx context.Context, in *AlterQuorumRequest, opts ...grpc.CallOption) (*AlterQuorumResponse, error)
-	// Adds one replica to the voters of a partition (KIP-853). Errors: UNKNOWN_TOPIC_OR_PARTITION,
-	// DUPLICATE_VOTER, REQUEST_TIMED_OUT. A server that cannot change voters answers UNIMPLEMENTED.
+	// Adds one replica to the voters of each named partition (KIP-853). The call adds the replica to
+	// the assignment, as AlterQuorum does, and waits until a voter set with it is committed. The
+	// change goes on after REQUEST_TIMED_OUT. Errors: DUPLICATE_VOTER, and those of AlterQuorum.
 	AddVoter(ctx context.Context, in *AddVoterRequest, opts ...grpc.CallOption) (*AddVoterResponse, error)
-	// Removes one replica from the voters of a partition (KIP-853). Errors:
-	// UNKNOWN_TOPIC_OR_PARTITION, VOTER_NOT_FOUND, REQUEST_TIMED_OUT. A server that cannot change
-	// voters answers UNIMPLEMENTED.
+	// Removes one replica from the voters of each named partition (KIP-853), in the same way as
+	// AddVoter adds one. Errors: VOTER_NOT_FOUND, and those of AlterQuorum.
 	RemoveVoter(ctx context.Context, in *RemoveVoterRequest, opts ...grpc.CallOption) (*RemoveVoterResponse, error)
+	// Marks a node as draining: it gets no new replicas, and its replicas and leaderships move to
+	// other nodes. The answer comes once the mark is committed; DescribeCluster shows the progress.
+	// Repeating the call is harmless. Errors: UNKNOWN_NODE, NOT_ENOUGH_NODES, FORMAT_LEVEL_TOO_LOW,
+	// REQUEST_TIMED_OUT.
+	DrainNode(ctx context.Context, in *DrainNodeRequest, opts ...grpc.CallOption) (*DrainNodeResponse, error)
+	// Makes the cluster forget a node. Its data directory can never join again. Errors:
+	// UNKNOWN_NODE, NODE_IN_USE, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
 	// Asks the leaders of partitions to hand over their leadership. The answer comes when the new
 	// leaders are known or the timeout has passed. Each partition has its own outcome.
 	ElectLeader(ctx context.Context, in *ElectLeaderRequest, opts ...grpc.CallOption) (*ElectLeaderResponse, error)
@@ -208,6 +219,24 @@ func (c *adminServiceClient) RemoveVoter(ctx context.Context, in *RemoveVoterReq
 	return out, nil
 }
 
+func (c *adminServiceClient) DrainNode(ctx context.Context, in *DrainNodeRequest, opts ...grpc.CallOption) (*DrainNodeResponse, error) {
+	out := new(DrainNodeResponse)
+	err := c.cc.Invoke(ctx, AdminService_DrainNode_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error) {
+	out := new(RemoveNodeResponse)
+	err := c.cc.Invoke(ctx, AdminService_RemoveNode_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminServiceClient) ElectLeader(ctx context.Context, in *ElectLeaderRequest, opts ...grpc.CallOption) (*ElectLeaderResponse, error) {
 	out := new(ElectLeaderResponse)
 	err := c.cc.Invoke(ctx, AdminService_ElectLeader_FullMethodName, in, out, opts...)
@@ -290,15 +319,24 @@ type AdminServiceServer interface {
 	// Gives partitions other replicas (protocol.md 8.4). The call changes the assignment in the
 	// catalog. Each partition's leader then changes one voter at a time until the voters are those of
 	// the assignment. The answer comes once the assignment is committed; DescribeQuorum shows the
-	// progress. A server that cannot change voters answers UNIMPLEMENTED.
+	// progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE, NODE_UNFIT, PLAN_CHANGED,
+	// PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterQuorum(context.Context, *AlterQuorumRequest) (*AlterQuorumResponse, error)
-	// Adds one replica to the voters of a partition (KIP-853). Errors: UNKNOWN_TOPIC_OR_PARTITION,
-	// DUPLICATE_VOTER, REQUEST_TIMED_OUT. A server that cannot change voters answers UNIMPLEMENTED.
+	// Adds one replica to the voters of each named partition (KIP-853). The call adds the replica to
+	// the assignment, as AlterQuorum does, and waits until a voter set with it is committed. The
+	// change goes on after REQUEST_TIMED_OUT. Errors: DUPLICATE_VOTER, and those of AlterQuorum.
 	AddVoter(context.Context, *AddVoterRequest) (*AddVoterResponse, error)
-	// Removes one replica from the voters of a partition (KIP-853). Errors:
-	// UNKNOWN_TOPIC_OR_PARTITION, VOTER_NOT_FOUND, REQUEST_TIMED_OUT. A server that cannot change
-	// voters answers UNIMPLEMENTED.
+	// Removes one replica from the voters of each named partition (KIP-853), in the same way as
+	// AddVoter adds one. Errors: VOTER_NOT_FOUND, and those of AlterQuorum.
 	RemoveVoter(context.Context, *RemoveVoterRequest) (*RemoveVoterResponse, error)
+	// Marks a node as draining: it gets no new replicas, and its replicas and leaderships move to
+	// other nodes. The answer comes once the mark is committed; DescribeCluster shows the progress.
+	// Repeating the call is harmless. Errors: UNKNOWN_NODE, NOT_ENOUGH_NODES, FORMAT_LEVEL_TOO_LOW,
+	// REQUEST_TIMED_OUT.
+	DrainNode(context.Context, *DrainNodeRequest) (*DrainNodeResponse, error)
+	// Makes the cluster forget a node. Its data directory can never join again. Errors:
+	// UNKNOWN_NODE, NODE_IN_USE, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
 	// Asks the leaders of partitions to hand over their leadership. The answer comes when the new
 	// leaders are known or the timeout has passed. Each partition has its own outcome.
 	ElectLeader(context.Context, *ElectLeaderRequest) (*ElectLeaderResponse, error)
@@ -357,6 +395,12 @@ func (UnimplementedAdminServiceServer) AddVoter(context.Context, *AddVoterReques
 }
 func (UnimplementedAdminServiceServer) RemoveVoter(context.Context, *RemoveVoterRequest) (*RemoveVoterResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method RemoveVoter not implemented")
+}
+func (UnimplementedAdminServiceServer) DrainNode(context.Context, *DrainNodeRequest) (*DrainNodeResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method DrainNode not implemented")
+}
+func (UnimplementedAdminServiceServer) RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method RemoveNode not implemented")
 }
 func (UnimplementedAdminServiceServer) ElectLeader(context.Context, *ElectLeaderRequest) (*ElectLeaderResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ElectLeader not implemented")
@@ -566,6 +610,42 @@ func _AdminService_RemoveVoter_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_DrainNode_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DrainNodeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).DrainNode(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_DrainNode_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).DrainNode(ctx, req.(*DrainNodeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_RemoveNode_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RemoveNodeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).RemoveNode(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_RemoveNode_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).RemoveNode(ctx, req.(*RemoveNodeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AdminService_ElectLeader_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ElectLeaderRequest)
 	if err := dec(in); err != nil {
@@ -702,6 +782,14 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveVoter",
 			Handler:    _AdminService_RemoveVoter_Handler,
+		},
+		{
+			MethodName: "DrainNode",
+			Handler:    _AdminService_DrainNode_Handler,
+		},
+		{
+			MethodName: "RemoveNode",
+			Handler:    _AdminService_RemoveNode_Handler,
 		},
 		{
 			MethodName: "ElectLeader",

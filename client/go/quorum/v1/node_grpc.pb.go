@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion7
 
 const (
 	NodeService_DescribeVoterMargin_FullMethodName = "/quorum.v1.NodeService/DescribeVoterMargin"
+	NodeService_ReportPlans_FullMethodName         = "/quorum.v1.NodeService/ReportPlans"
 )
 
 // NodeServiceClient is the client API for NodeService service.
@@ -33,6 +34,10 @@ type NodeServiceClient interface {
 	// asks all others about once a second. From the answers it decides whether it may stop, and,
 	// after its own start, whether the next node may stop.
 	DescribeVoterMargin(ctx context.Context, in *DescribeVoterMarginRequest, opts ...grpc.CallOption) (*DescribeVoterMarginResponse, error)
+	// Tells the controller that partitions have reached their assignments, or asks the leader of a
+	// partition to hand over to its preferred leader. The answer says only that the report has
+	// arrived. The sender repeats the report until it sees the effect.
+	ReportPlans(ctx context.Context, in *ReportPlansRequest, opts ...grpc.CallOption) (*ReportPlansResponse, error)
 }
 
 type nodeServiceClient struct {
@@ -52,6 +57,15 @@ func (c *nodeServiceClient) DescribeVoterMargin(ctx context.Context, in *Describ
 	return out, nil
 }
 
+func (c *nodeServiceClient) ReportPlans(ctx context.Context, in *ReportPlansRequest, opts ...grpc.CallOption) (*ReportPlansResponse, error) {
+	out := new(ReportPlansResponse)
+	err := c.cc.Invoke(ctx, NodeService_ReportPlans_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeServiceServer is the server API for NodeService service.
 // All implementations must embed UnimplementedNodeServiceServer
 // for forward compatibility
@@ -60,6 +74,10 @@ type NodeServiceServer interface {
 	// asks all others about once a second. From the answers it decides whether it may stop, and,
 	// after its own start, whether the next node may stop.
 	DescribeVoterMargin(context.Context, *DescribeVoterMarginRequest) (*DescribeVoterMarginResponse, error)
+	// Tells the controller that partitions have reached their assignments, or asks the leader of a
+	// partition to hand over to its preferred leader. The answer says only that the report has
+	// arrived. The sender repeats the report until it sees the effect.
+	ReportPlans(context.Context, *ReportPlansRequest) (*ReportPlansResponse, error)
 	mustEmbedUnimplementedNodeServiceServer()
 }
 
@@ -69,6 +87,9 @@ type UnimplementedNodeServiceServer struct {
 
 func (UnimplementedNodeServiceServer) DescribeVoterMargin(context.Context, *DescribeVoterMarginRequest) (*DescribeVoterMarginResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method DescribeVoterMargin not implemented")
+}
+func (UnimplementedNodeServiceServer) ReportPlans(context.Context, *ReportPlansRequest) (*ReportPlansResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ReportPlans not implemented")
 }
 func (UnimplementedNodeServiceServer) mustEmbedUnimplementedNodeServiceServer() {}
 
@@ -101,6 +122,24 @@ func _NodeService_DescribeVoterMargin_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeService_ReportPlans_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportPlansRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeServiceServer).ReportPlans(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeService_ReportPlans_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeServiceServer).ReportPlans(ctx, req.(*ReportPlansRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeService_ServiceDesc is the grpc.ServiceDesc for NodeService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -111,6 +150,10 @@ var NodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeVoterMargin",
 			Handler:    _NodeService_DescribeVoterMargin_Handler,
+		},
+		{
+			MethodName: "ReportPlans",
+			Handler:    _NodeService_ReportPlans_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

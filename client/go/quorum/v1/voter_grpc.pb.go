@@ -48,10 +48,10 @@ type VoterServiceClient interface {
 	// Announces that a leader resigns, and in which order the other voters should try to become
 	// leader (KIP-595; protocol.md 1.3). Entry errors: as for BeginQuorumEpoch.
 	EndQuorumEpoch(ctx context.Context, in *EndQuorumEpochRequest, opts ...grpc.CallOption) (*EndQuorumEpochResponse, error)
-	// Tells the leader the current address of a voter, so that the leader writes a new voter set
-	// (KIP-853; protocol.md 1.9). Entry errors: FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
-	// NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT when another change is not committed yet,
-	// VOTER_NOT_FOUND. A server without this call answers UNIMPLEMENTED.
+	// Tells a leader the current addresses of a voter (KIP-853; protocol.md 1.9). The receiver only
+	// remembers them, and writes nothing into any log. At most 10000 entries, of any lanes. Entry
+	// errors: INVALID_VOTER_KEY, UNKNOWN_TOPIC_OR_PARTITION, FENCED_LEADER_EPOCH,
+	// UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, VOTER_NOT_FOUND, THROTTLING_QUOTA_EXCEEDED.
 	UpdateVoter(ctx context.Context, in *UpdateVoterRequest, opts ...grpc.CallOption) (*UpdateVoterResponse, error)
 }
 
@@ -117,10 +117,10 @@ type VoterServiceServer interface {
 	// Announces that a leader resigns, and in which order the other voters should try to become
 	// leader (KIP-595; protocol.md 1.3). Entry errors: as for BeginQuorumEpoch.
 	EndQuorumEpoch(context.Context, *EndQuorumEpochRequest) (*EndQuorumEpochResponse, error)
-	// Tells the leader the current address of a voter, so that the leader writes a new voter set
-	// (KIP-853; protocol.md 1.9). Entry errors: FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
-	// NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT when another change is not committed yet,
-	// VOTER_NOT_FOUND. A server without this call answers UNIMPLEMENTED.
+	// Tells a leader the current addresses of a voter (KIP-853; protocol.md 1.9). The receiver only
+	// remembers them, and writes nothing into any log. At most 10000 entries, of any lanes. Entry
+	// errors: INVALID_VOTER_KEY, UNKNOWN_TOPIC_OR_PARTITION, FENCED_LEADER_EPOCH,
+	// UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, VOTER_NOT_FOUND, THROTTLING_QUOTA_EXCEEDED.
 	UpdateVoter(context.Context, *UpdateVoterRequest) (*UpdateVoterResponse, error)
 	mustEmbedUnimplementedVoterServiceServer()
 }
