@@ -26,12 +26,16 @@ constexpr uint32_t kLeaderChangeField = 1;
 constexpr uint32_t kVotersRecordField = 2;
 constexpr uint32_t kLogPointField = 5;
 constexpr uint32_t kProducerBindingField = 6;
+constexpr uint32_t kRecoveryField = 7;
 constexpr uint32_t kLeaderField = 1;
 constexpr uint32_t kVoterKeysField = 2;
 constexpr uint32_t kGrantingKeysField = 3;
 constexpr uint32_t kProducerNameField = 1;
 constexpr uint32_t kProducerIdField = 2;
 constexpr uint32_t kProducerEpochField = 3;
+constexpr uint32_t kOldVotersField = 1;
+constexpr uint32_t kLostField = 2;
+constexpr uint32_t kPlanDigestField = 3;
 
 std::string EncodeLeaderChange(const LeaderChange& change) {
   std::string out;
@@ -60,6 +64,16 @@ std::string EncodeBinding(const ProducerBinding& binding) {
   return out;
 }
 
+std::string EncodeRecovery(const RecoveryRecord& recovery) {
+  std::string out;
+  for (const ReplicaKey& key : recovery.old_voters) {
+    wire::AddBytes(kOldVotersField, EncodeVoterKey(key), &out);
+  }
+  for (const ReplicaKey& key : recovery.lost) wire::AddBytes(kLostField, EncodeVoterKey(key), &out);
+  wire::AddBytes(kPlanDigestField, recovery.plan.bytes(), &out);
+  return out;
+}
+
 std::string EncodeControlRecord(const ControlRecord& record) {
   std::string out;
   std::visit(Overloaded{[&out](const LeaderChange& change) {
@@ -70,6 +84,9 @@ std::string EncodeControlRecord(const ControlRecord& record) {
                         },
                         [&out](const ProducerBinding& binding) {
                           wire::AddBytes(kProducerBindingField, EncodeBinding(binding), &out);
+                        },
+                        [&out](const RecoveryRecord& recovery) {
+                          wire::AddBytes(kRecoveryField, EncodeRecovery(recovery), &out);
                         },
                         [&out](const LogPoint& point) {
                           wire::AddBytes(kLogPointField, point_codec::Encode(point), &out);
@@ -139,6 +156,27 @@ std::optional<ProducerBinding> DecodeBinding(absl::string_view bytes) {
   return ProducerBinding{*std::move(name), static_cast<int64_t>(*id), static_cast<int32_t>(*epoch)};
 }
 
+std::optional<RecoveryRecord> DecodeRecovery(absl::string_view bytes) {
+  RecoveryRecord recovery;
+  std::optional<Digest> plan;
+  wire::Reader reader(bytes);
+  wire::Field field;
+  while (reader.Next(&field)) {
+    if (field.number == kOldVotersField || field.number == kLostField) {
+      const std::optional<ReplicaKey> key = DecodeVoterKey(field.content);
+      if (!key.has_value()) return std::nullopt;
+      (field.number == kLostField ? recovery.lost : recovery.old_voters).push_back(*key);
+    } else if (field.number == kPlanDigestField) {
+      if (plan.has_value()) return std::nullopt;
+      plan = Digest::FromBytes(field.content);
+      if (!plan.has_value()) return std::nullopt;
+    }
+  }
+  if (!reader.ok() || !plan.has_value()) return std::nullopt;
+  recovery.plan = *plan;
+  return recovery;
+}
+
 std::optional<ControlRecord> DecodeOneOf(const wire::Field& field) {
   switch (field.number) {
     case kLeaderChangeField:
@@ -147,6 +185,8 @@ std::optional<ControlRecord> DecodeOneOf(const wire::Field& field) {
       return DecodeVoters(field.content);
     case kLogPointField:
       return point_codec::DecodeLogPoint(field.content);
+    case kRecoveryField:
+      return DecodeRecovery(field.content);
     default:
       return DecodeBinding(field.content);
   }
@@ -158,7 +198,8 @@ std::optional<ControlRecord> DecodeControlRecord(absl::string_view bytes) {
   wire::Field field;
   while (reader.Next(&field)) {
     if (field.number != kLeaderChangeField && field.number != kVotersRecordField &&
-        field.number != kLogPointField && field.number != kProducerBindingField) {
+        field.number != kLogPointField && field.number != kProducerBindingField &&
+        field.number != kRecoveryField) {
       continue;
     }
     if (record.has_value() || field.type != wire::Type::kLengthDelimited) return std::nullopt;

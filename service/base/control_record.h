@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "service/base/digest.h"
 #include "service/base/ids.h"
 #include "service/base/log_point.h"
 #include "service/base/record_batch.h"
@@ -64,7 +65,21 @@ struct ProducerBinding {
   }
 };
 
-using ControlRecord = std::variant<LeaderChange, VotersRecord, ProducerBinding, LogPoint>;
+// The audit record of a recovery from a lost majority. The log before its batch is the copy of one
+// survivor. The time of the recovery is that of the batch.
+struct RecoveryRecord {
+  std::vector<ReplicaKey> old_voters;
+  std::vector<ReplicaKey> lost;
+  // The digest of the plan file.
+  Digest plan;
+
+  friend bool operator==(const RecoveryRecord& a, const RecoveryRecord& b) {
+    return a.old_voters == b.old_voters && a.lost == b.lost && a.plan == b.plan;
+  }
+};
+
+using ControlRecord =
+    std::variant<LeaderChange, VotersRecord, ProducerBinding, LogPoint, RecoveryRecord>;
 
 // Makes the draft of one control batch with `records` in their order. CHECK-fails if there are no
 // records, if a voter set is empty, if a replica key is illegal, or if a binding is out of range.

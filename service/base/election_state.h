@@ -24,10 +24,13 @@ struct ElectionState {
   // its log. It judges candidates by this end, and does not campaign. The promise outlives the
   // epoch. An offset of kOffsetLimit stands for all records of that epoch.
   std::optional<OffsetAndEpoch> promised_end = std::nullopt;
+  // The partition was recovered without this replica, and `epoch` is of that later generation
+  // (generation.h). The replica stays quarantined until it gives up its log.
+  bool superseded = false;
 
   friend bool operator==(const ElectionState& a, const ElectionState& b) {
     return a.epoch == b.epoch && a.leader == b.leader && a.voted == b.voted &&
-           a.promised_end == b.promised_end;
+           a.promised_end == b.promised_end && a.superseded == b.superseded;
   }
   friend bool operator!=(const ElectionState& a, const ElectionState& b) { return !(a == b); }
 };
@@ -40,6 +43,7 @@ inline std::ostream& operator<<(std::ostream& out, const ElectionState& state) {
     out << "none";
   }
   if (state.promised_end.has_value()) out << " promised_end=" << *state.promised_end;
+  if (state.superseded) out << " superseded";
   out << " voted=";
   if (state.voted.has_value()) return out << *state.voted;
   return out << "none";

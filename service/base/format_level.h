@@ -14,6 +14,8 @@ namespace quorum {
 // Level 0 keeps every log whole. This level adds points, images, promised ends, the settings of
 // topics, and tombstones in the catalog.
 inline constexpr uint32_t kLevelOfPoints = 1;
+// The level from which on voters may change. A replica that returns needs its promised end.
+inline constexpr uint32_t kLevelOfVoterChanges = kLevelOfPoints;
 // The highest level that this program supports.
 inline constexpr uint32_t kFormatLevelMax = 1;
 

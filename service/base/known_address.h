@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "service/base/ids.h"
@@ -16,9 +17,12 @@ struct KnownAddress {
   Incarnation incarnation;
   // `host:port`, usable as a gRPC target.
   std::string address;
+  // Orders the addresses that one process has announced; the highest is the newest.
+  uint64_t version = 0;
 
   friend bool operator==(const KnownAddress& a, const KnownAddress& b) {
-    return a.key == b.key && a.incarnation == b.incarnation && a.address == b.address;
+    return a.key == b.key && a.incarnation == b.incarnation && a.address == b.address &&
+           a.version == b.version;
   }
 };
 

@@ -110,6 +110,36 @@ enum class Plant {
   kDamagedLogPromisesNothing,
   // The state at a point is dropped although the point can still be adopted.
   kPointIsThinnedTooEarly,
+  // A leader changes the voters while the change before is not committed.
+  kSecondChangeBeforeCommit,
+  // A leader changes the voters before it has committed a record of its epoch.
+  kVotersChangeBeforeFirstCommit,
+  // One record adds a voter and removes another one.
+  kTwoVotersChangeAtOnce,
+  // A leader appends its own removal, and goes on counting itself.
+  kLeaderRemovesItself,
+  // A replica outside the voter set gets records above the watermark.
+  kObserverGetsUncommittedRecords,
+  // A replica that was deleted returns without its promised end.
+  kReturningReplicaForgetsPromise,
+  // A replica that is no voter by its own log never notices that its leader is gone.
+  kObserverRefusesPollsPermanently,
+  // The assignment of a partition changes while the partition is being created.
+  kAssignmentChangesWhileCreating,
+  // A fold of the catalog forgets that a directory was replaced.
+  kRetiredDirectoryRegistersAgain,
+  // The acknowledgement of an older start counts after a newer start was heard.
+  kOlderStartAcknowledges,
+  // An image of a running directory counts, because only the nonces of its starts are compared.
+  kImagePassesByItsNonces,
+  // A leader whose catalog is behind undoes the changes of a newer plan.
+  kOldPlanIsFollowed,
+  // A replacement is added before the dead voter is removed.
+  kAdditionBeforeDeadVoterLeaves,
+  // A replica of a quorum that was recovered without it takes the new leader for an ordinary one.
+  kGenerationIsNotCompared,
+  // A catalog that was recovered from an older copy deletes the partitions that it does not know.
+  kRecoveredCatalogBuries,
 };
 
 #ifdef QUORUM_PLANTS

@@ -64,6 +64,21 @@ constexpr NamedPlant kPlants[] = {
     {"TrimDeletesVoterSet", Plant::kTrimDeletesVoterSet},
     {"DamagedLogPromisesNothing", Plant::kDamagedLogPromisesNothing},
     {"PointIsThinnedTooEarly", Plant::kPointIsThinnedTooEarly},
+    {"SecondChangeBeforeCommit", Plant::kSecondChangeBeforeCommit},
+    {"VotersChangeBeforeFirstCommit", Plant::kVotersChangeBeforeFirstCommit},
+    {"TwoVotersChangeAtOnce", Plant::kTwoVotersChangeAtOnce},
+    {"LeaderRemovesItself", Plant::kLeaderRemovesItself},
+    {"ObserverGetsUncommittedRecords", Plant::kObserverGetsUncommittedRecords},
+    {"ReturningReplicaForgetsPromise", Plant::kReturningReplicaForgetsPromise},
+    {"ObserverRefusesPollsPermanently", Plant::kObserverRefusesPollsPermanently},
+    {"AssignmentChangesWhileCreating", Plant::kAssignmentChangesWhileCreating},
+    {"RetiredDirectoryRegistersAgain", Plant::kRetiredDirectoryRegistersAgain},
+    {"OlderStartAcknowledges", Plant::kOlderStartAcknowledges},
+    {"ImagePassesByItsNonces", Plant::kImagePassesByItsNonces},
+    {"OldPlanIsFollowed", Plant::kOldPlanIsFollowed},
+    {"AdditionBeforeDeadVoterLeaves", Plant::kAdditionBeforeDeadVoterLeaves},
+    {"GenerationIsNotCompared", Plant::kGenerationIsNotCompared},
+    {"RecoveredCatalogBuries", Plant::kRecoveredCatalogBuries},
 };
 
 }  // namespace

@@ -16,6 +16,7 @@ namespace {
 
 // Field numbers of quorum.v1.VotersRecord, Voter and ReplicaKey.
 constexpr uint32_t kVotersField = 1;
+constexpr uint32_t kPlanVersionField = 2;
 constexpr uint32_t kKeyField = 1;
 constexpr uint32_t kEndpointField = 2;
 constexpr uint32_t kNodeIdField = 1;
@@ -83,14 +84,24 @@ std::string EncodeVoterSet(const VoterSet& voters) {
     if (!voter.endpoint.empty()) wire::AddBytes(kEndpointField, voter.endpoint, &encoded);
     wire::AddBytes(kVotersField, encoded, &out);
   }
+  if (voters.plan_version() > Offset(0)) {
+    wire::AddSignedVarint(kPlanVersionField, voters.plan_version().value(), &out);
+  }
   return out;
 }
 
 std::optional<VoterSet> DecodeVoterSet(absl::string_view bytes) {
   std::vector<Voter> voters;
+  std::optional<Offset> version;
   wire::Reader reader(bytes);
   wire::Field field;
   while (reader.Next(&field)) {
+    if (field.number == kPlanVersionField) {
+      const bool legal = field.type == wire::Type::kVarint &&
+                         field.value < static_cast<uint64_t>(kOffsetLimit.value());
+      if (version.has_value() || !legal) return std::nullopt;
+      version = Offset(static_cast<int64_t>(field.value));
+    }
     if (field.number != kVotersField) continue;
     if (field.type != wire::Type::kLengthDelimited) return std::nullopt;
     std::optional<Voter> voter = DecodeVoter(field.content);
@@ -98,7 +109,7 @@ std::optional<VoterSet> DecodeVoterSet(absl::string_view bytes) {
     voters.push_back(*std::move(voter));
   }
   if (!reader.ok() || voters.empty() || !VoterSet::IsValid(voters)) return std::nullopt;
-  return VoterSet(std::move(voters));
+  return VoterSet(std::move(voters)).WithPlanVersion(version.value_or(Offset(0)));
 }
 
 }  // namespace quorum

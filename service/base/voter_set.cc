@@ -83,6 +83,23 @@ bool VoterSet::HasOverlappingMajority(const VoterSet& other) const {
   return CountMissing(*this, other) + CountMissing(other, *this) <= 1;
 }
 
+std::optional<ReplicaKey> VoterSet::FindDifference(const VoterSet& other) const {
+  for (const Voter& voter : voters_) {
+    if (!other.Contains(voter.key)) return voter.key;
+  }
+  for (const Voter& voter : other) {
+    if (!Contains(voter.key)) return voter.key;
+  }
+  return std::nullopt;
+}
+
+VoterSet VoterSet::WithPlanVersion(Offset version) const {
+  CHECK_GE(version, Offset(0));
+  VoterSet set = *this;
+  set.plan_version_ = version;
+  return set;
+}
+
 std::ostream& operator<<(std::ostream& out, const VoterSet& set) {
   out << '[';
   const char* separator = "";

@@ -68,12 +68,22 @@ class VoterSet {
   // of this set has a member in common with each majority of `other`. Larger changes are refused,
   // although some of them would have the same effect. Returns false if one of the sets is empty.
   bool HasOverlappingMajority(const VoterSet& other) const;
+  // A key that only one of the two sets contains; absent if they have the same keys.
+  std::optional<ReplicaKey> FindDifference(const VoterSet& other) const;
 
-  friend bool operator==(const VoterSet& a, const VoterSet& b) { return a.voters_ == b.voters_; }
+  // The version of the plan that a leader has followed when it wrote this set; 0 for the first set
+  // of a partition. Add, Remove and Update return sets of version 0.
+  Offset plan_version() const { return plan_version_; }
+  VoterSet WithPlanVersion(Offset version) const;
+
+  friend bool operator==(const VoterSet& a, const VoterSet& b) {
+    return a.voters_ == b.voters_ && a.plan_version_ == b.plan_version_;
+  }
   friend bool operator!=(const VoterSet& a, const VoterSet& b) { return !(a == b); }
 
  private:
   std::vector<Voter> voters_;
+  Offset plan_version_;
 };
 
 std::ostream& operator<<(std::ostream& out, const VoterSet& set);

@@ -75,6 +75,10 @@ std::vector<ReplicaKey> RandomKeys(Prng* prng) {
 }
 
 ControlRecord RandomControlRecord(Prng* prng) {
+  if (prng->Chance(150'000)) {
+    return RecoveryRecord{RandomKeys(prng), RandomKeys(prng),
+                          DigestOf(std::to_string(prng->Next()))};
+  }
   if (prng->Chance(250'000)) {
     return ProducerBinding{std::string(prng->Below(kProducerNameMax) + 1, 'n'),
                            kNamedProducerIds + prng->Between(0, int64_t{1} << prng->Below(61)),
@@ -122,6 +126,14 @@ v1::ControlRecord ToProto(const ControlRecord& record) {
                           out->set_name(binding.name);
                           out->set_producer_id(binding.producer_id);
                           out->set_producer_epoch(binding.producer_epoch);
+                        },
+                        [&proto](const RecoveryRecord& recovery) {
+                          v1::RecoveryRecord* out = proto.mutable_recovery();
+                          for (const ReplicaKey& key : recovery.old_voters) {
+                            ToProto(key, out->add_old_voters());
+                          }
+                          for (const ReplicaKey& key : recovery.lost) ToProto(key, out->add_lost());
+                          out->set_plan_digest(std::string(recovery.plan.bytes()));
                         },
                         [](const LogPoint&) {
                           ADD_FAILURE() << "snapshot_formats_test compares points.";
@@ -345,8 +357,6 @@ TEST(ProtoAgreement, EveryRecordThatPassesTheCheck_IsParsedByProtobuf) {
   EXPECT_GT(refused, 1'000);
 }
 
-// A later version may also store the assignment that a voter set belongs to. This version skips
-// that field.
 TEST(ProtoAgreement, VotersRecord_WithAPlanVersion_IsRead) {
   Prng prng(5);
   const VotersRecord voters{VoterSet({Voter{RandomKey(&prng, 1), "a:1"}})};
@@ -356,7 +366,8 @@ TEST(ProtoAgreement, VotersRecord_WithAPlanVersion_IsRead) {
       kPartition, Offset(0), Epoch(1), DraftFromProto(std::vector<v1::ControlRecord>{proto}, true));
   const absl::StatusOr<std::vector<ControlRecord>> decoded = DecodeControlBatch(batch);
   ASSERT_TRUE(decoded.ok()) << decoded.status();
-  EXPECT_EQ(decoded->at(0), ControlRecord(voters));
+  const VotersRecord expected{voters.voters.WithPlanVersion(Offset(17))};
+  EXPECT_EQ(decoded->at(0), ControlRecord(expected));
 }
 
 }  // namespace
