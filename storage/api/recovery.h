@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "service/base/election_state.h"
+#include "service/base/generation.h"
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
 #include "service/base/log_point.h"
@@ -87,6 +88,8 @@ struct RecoveredStore {
   std::shared_ptr<KnownStarts> starts;
   // See PutFormatLevel.
   uint32_t format_level = 0;
+  // See PutRecoveries.
+  RecoveryReport recoveries = {};
 };
 
 }  // namespace quorum::storage

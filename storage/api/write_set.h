@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "service/base/election_state.h"
+#include "service/base/generation.h"
 #include "service/base/ids.h"
 #include "service/base/log_point.h"
 #include "service/base/log_start.h"
@@ -146,10 +147,15 @@ struct ForgetReplica {
   PartitionId partition;
 };
 
-using Write =
-    std::variant<PutElectionState, AppendBatch, PutLeaderEpoch, PutVoters, TruncateLog, PutBounds,
-                 PutProducers, BirthReplica, BuryReplica, PutCatalogPosition, PutFormatLevel,
-                 PutPoint, DeletePoint, TrimLog, ReplaceLog, PutManifest, ForgetReplica>;
+// Replaces the list of the recoveries from a lost majority that were applied to this directory.
+struct PutRecoveries {
+  RecoveryReport recoveries;
+};
+
+using Write = std::variant<PutElectionState, AppendBatch, PutLeaderEpoch, PutVoters, TruncateLog,
+                           PutBounds, PutProducers, BirthReplica, BuryReplica, PutCatalogPosition,
+                           PutFormatLevel, PutPoint, DeletePoint, TrimLog, ReplaceLog, PutManifest,
+                           ForgetReplica, PutRecoveries>;
 
 struct WriteSet {
   std::vector<Write> writes;

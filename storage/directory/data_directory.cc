@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
 #include <filesystem>
 
@@ -47,6 +48,24 @@ StoreError ErrnoError(const std::string& action, const std::string& path) {
 bool FileExists(const std::string& path) {
   struct stat info;
   return stat(path.c_str(), &info) == 0;
+}
+
+std::optional<StoreError> ReplaceFile(const std::string& directory, const std::string& name,
+                                      const std::string& content) {
+  const std::string path = absl::StrCat(directory, "/", name);
+  const std::string unfinished = path + ".new";
+  const int descriptor = open(unfinished.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  if (descriptor < 0) return ErrnoError("Cannot open", unfinished);
+  // A write to a file is short only if the disk is full.
+  errno = ENOSPC;
+  const bool written =
+      write(descriptor, content.data(), content.size()) == static_cast<ssize_t>(content.size());
+  std::optional<StoreError> error;
+  if (!written || fsync(descriptor) != 0) error = ErrnoError("Cannot write", unfinished);
+  close(descriptor);
+  if (error.has_value()) return error;
+  if (rename(unfinished.c_str(), path.c_str()) != 0) return ErrnoError("Cannot rename", unfinished);
+  return SyncDirectory(directory);
 }
 
 std::optional<StoreError> ReadDiskSpace(const std::string& path, DiskSpace* space) {

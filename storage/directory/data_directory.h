@@ -5,6 +5,7 @@
 //   db/           the database
 //   images/       image_folder.h
 //   reserve       disk_reserve.h
+//   peers         service/server/peers_file.h; peers.new while it is being replaced
 //
 // Durability rests on two operations only: the sync of a file, and the sync of a directory after a
 // file in it was created, removed or renamed.
@@ -51,6 +52,10 @@ std::optional<StoreError> SyncDirectory(const std::string& directory);
 std::optional<StoreError> SyncParentOf(const std::string& directory);
 
 bool FileExists(const std::string& path);
+
+// Gives the file `name` in `directory` this content. A crash leaves the old content or the new one.
+std::optional<StoreError> ReplaceFile(const std::string& directory, const std::string& name,
+                                      const std::string& content);
 
 // Size and free space of the file system that a path lies on, in bytes.
 struct DiskSpace {

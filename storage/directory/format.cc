@@ -22,7 +22,9 @@ std::optional<StoreError> CheckRequest(const FormatRequest& request) {
   if (request.cluster_id.empty() || request.cluster_id.size() > kClusterIdSizeMax) {
     return ConfigError(kBadRequest, "The cluster id must have 1 to 255 characters.");
   }
-  if (request.node.value() < 1) return ConfigError(kBadRequest, "The node id must be 1 or above.");
+  if (request.node.value() < (request.initial_voters.has_value() ? 1 : 0)) {
+    return ConfigError(kBadRequest, "The node id must be 1 or above.");
+  }
   if (request.directory.IsZero()) {
     return ConfigError(kBadRequest, "The directory id must not be zero.");
   }

@@ -25,6 +25,7 @@ namespace quorum::storage {
 struct FormatRequest {
   // 1 to 255 characters.
   std::string cluster_id;
+  // 0 only to join a cluster, which then generates the id.
   NodeId node;
   // Not zero. Drawn at random by the caller unless the administrator gave one.
   DirectoryId directory;

@@ -2,11 +2,13 @@
 
 #include <limits>
 #include <memory>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "service/base/control_record.h"
 #include "service/base/record_image.h"
 #include "storage/layout/field_line.h"
 #include "storage/layout/key_codec.h"
@@ -37,6 +39,27 @@ std::string VoterText(const VoterSet& voters) {
   return text;
 }
 
+std::string KeysText(const std::vector<ReplicaKey>& keys) {
+  std::string text;
+  for (const ReplicaKey& key : keys) {
+    absl::StrAppend(&text, text.empty() ? "" : ",", key.id.value(), "-", key.directory.ToString());
+  }
+  return text;
+}
+
+// Adds the audit record, if the batch has one.
+void AddRecovery(const RecordBatch& batch, FieldLine* line) {
+  const absl::StatusOr<std::vector<ControlRecord>> records = DecodeControlBatch(batch);
+  if (!records.ok()) return;
+  for (const ControlRecord& record : *records) {
+    const auto* recovery = std::get_if<RecoveryRecord>(&record);
+    if (recovery == nullptr) continue;
+    line->AddText("recovered_by_plan", recovery->plan.ToHex());
+    line->AddText("old_voters", KeysText(recovery->old_voters));
+    line->AddText("lost", KeysText(recovery->lost));
+  }
+}
+
 FieldLine BatchLine(PartitionId partition, const RecordBatch& batch, DumpFormat format) {
   FieldLine line(format);
   AddPartition(partition, &line);
@@ -47,6 +70,7 @@ FieldLine BatchLine(PartitionId partition, const RecordBatch& batch, DumpFormat 
   line.AddNumber("bytes", static_cast<int64_t>(batch.size()));
   line.AddNumber("max_timestamp_ms", batch.max_timestamp_ms());
   line.AddText("kind", batch.control() ? "control" : "data");
+  if (batch.control()) AddRecovery(batch, &line);
   if (batch.producer().has_value()) {
     line.AddNumber("producer_id", batch.producer()->id);
     line.AddNumber("producer_epoch", batch.producer()->epoch);
@@ -176,6 +200,7 @@ std::optional<StoreError> DumpQuorumState(const Image& image, std::optional<Part
       line.AddNumber("promised_epoch", election->promised_end->epoch.value());
       line.AddNumber("promised_offset", election->promised_end->offset.value());
     }
+    if (election->superseded) line.AddText("state", "superseded");
     sink(line.Finish());
   }
   if (!cursor->status().ok()) return ErrorOfStatus(cursor->status());

@@ -32,6 +32,7 @@ inline constexpr char kIncarnationKey[] = "nincarnation";
 inline constexpr char kSyncedNumberKey[] = "nsynced_number";
 inline constexpr char kCatalogPositionKey[] = "ncatalog_position";
 inline constexpr char kStartChainKey[] = "nchain";
+inline constexpr char kRecoveriesKey[] = "nrecoveries";
 // Followed by the 16 bytes of a directory id.
 inline constexpr char kDirectoryStartsPrefix[] = "nstarts";
 

@@ -17,6 +17,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "storage/layout/key_codec.h"
+#include "storage/layout/recoveries_codec.h"
 #include "storage/layout/replica_recovery.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"
@@ -196,6 +197,7 @@ std::optional<StoreError> ReadNodeRecords(const Image& image, FoundStore* result
   node.incarnation = Incarnation(static_cast<uint64_t>(incarnation));
   result->synced_number = static_cast<uint64_t>(synced_number);
   result->store.catalog_position = Offset(catalog_position);
+  if (auto error = ReadRecoveries(image, &result->store.recoveries)) return error;
   return ReadStarts(image, &result->starts);
 }
 
@@ -205,6 +207,13 @@ std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
     return IdentityError(kClusterMismatch,
                          absl::StrCat("The directory belongs to cluster '", found.cluster_id,
                                       "', not to '", expected.cluster_id, "'."));
+  }
+  if (expected.node == NodeId(0)) return std::nullopt;
+  if (found.node == NodeId(0)) {
+    return IdentityError(
+        kNodeMismatch, absl::StrCat("The directory was formatted without a node id, not for node ",
+                                    expected.node.value(),
+                                    ". Leave out --node-id, so that the cluster gives one."));
   }
   if (found.node != expected.node) {
     return IdentityError(kNodeMismatch,

@@ -35,6 +35,7 @@ struct RecoveryBudget {
 // The cluster and node that the caller expects the directory to belong to.
 struct ExpectedIdentity {
   std::string cluster_id;
+  // 0 matches every directory.
   NodeId node;
 };
 

@@ -23,6 +23,7 @@ inline constexpr int kExitDamage = 4;
 inline constexpr char kLocked[] = "LOCKED";
 inline constexpr char kNotEmpty[] = "NOT_EMPTY";
 inline constexpr char kBadRequest[] = "BAD_REQUEST";
+inline constexpr char kPlanOutdated[] = "PLAN_OUTDATED";
 // With kExitIdentity: this is not the directory that the caller expects.
 inline constexpr char kNotFormatted[] = "NOT_FORMATTED";
 inline constexpr char kHalfFormatted[] = "HALF_FORMATTED";

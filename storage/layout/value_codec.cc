@@ -71,6 +71,9 @@ std::string EncodeVoterList(const VoterSet& voters) {
     wire::AddBytes(2, voter.endpoint, &entry);
     wire::AddBytes(1, entry, &out);
   }
+  if (voters.plan_version() > Offset(0)) {
+    wire::AddSignedVarint(2, voters.plan_version().value(), &out);
+  }
   return out;
 }
 
@@ -96,14 +99,20 @@ bool DecodeVoterList(absl::string_view bytes, VoterSet* voters) {
   wire::Reader reader(bytes);
   wire::Field field;
   std::vector<Voter> list;
+  Offset version;
   while (reader.Next(&field)) {
+    if (field.number == 2 && field.type == wire::Type::kVarint) {
+      if (field.value >= static_cast<uint64_t>(kOffsetLimit.value())) return false;
+      version = Offset(static_cast<int64_t>(field.value));
+      continue;
+    }
     if (field.number != 1 || field.type != wire::Type::kLengthDelimited) return false;
     Voter voter;
     if (!DecodeVoter(field.content, &voter)) return false;
     list.push_back(std::move(voter));
   }
   if (!reader.ok() || !VoterSet::IsValid(list)) return false;
-  *voters = VoterSet(std::move(list));
+  *voters = VoterSet(std::move(list)).WithPlanVersion(version);
   return true;
 }
 
@@ -115,6 +124,8 @@ bool DecodeElectionField(const wire::Field& field, ElectionState* election,
       election->epoch = epoch;
     } else if (field.number == 4) {
       *voted_epoch = epoch;
+    } else if (field.number == 7 && field.value == 1) {
+      election->superseded = true;
     } else {
       return false;
     }
@@ -270,6 +281,7 @@ std::string EncodeElection(ValuePlace place, const ElectionState& election) {
     wire::AddSignedVarint(5, election.promised_end->epoch.value(), &payload);
     wire::AddSignedVarint(6, election.promised_end->offset.value(), &payload);
   }
+  if (election.superseded) wire::AddVarint(7, 1, &payload);
   return SealValue(place, payload);
 }
 

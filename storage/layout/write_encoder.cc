@@ -6,6 +6,7 @@
 #include "service/base/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
+#include "storage/layout/recoveries_codec.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"
 
@@ -167,6 +168,10 @@ void Encode(const PutManifest& write, OperationSink* sink) {
   }
 }
 
+void Encode(const PutRecoveries& write, OperationSink* sink) {
+  EncodeRecoveries(write.recoveries, sink);
+}
+
 void Encode(const ForgetReplica& write, OperationSink* sink) {
   sink->Delete(ColumnFamily::kDefault, ReplicaKeyOf(write.partition, ReplicaField::kBirth));
   sink->Delete(ColumnFamily::kQuorumState, PartitionKey(write.partition));
@@ -187,6 +192,13 @@ void EncodeSyncedNumber(uint64_t number, OperationSink* sink) {
 void EncodeIncarnation(Incarnation incarnation, OperationSink* sink) {
   PutNumber(ColumnFamily::kDefault, kIncarnationKey, static_cast<int64_t>(incarnation.value()),
             sink);
+}
+
+void EncodeNodeIdentity(const NodeIdentity& node, OperationSink* sink) {
+  for (const ValuePlace place : {ValuePlace{ColumnFamily::kDefault, kIdentityKey},
+                                 ValuePlace{ColumnFamily::kDefault, kFormattedKey}}) {
+    sink->Put(place.family, place.key, EncodeIdentity(place, node));
+  }
 }
 
 void EncodeFormat(const FormatPlan& plan, OperationSink* sink) {

@@ -32,6 +32,10 @@ void EncodeSyncedNumber(uint64_t number, OperationSink* sink);
 
 void EncodeIncarnation(Incarnation incarnation, OperationSink* sink);
 
+// Both copies of the identity. Only for a directory that no server has written to, because the
+// second copy gives way to the format level later.
+void EncodeNodeIdentity(const NodeIdentity& node, OperationSink* sink);
+
 // All records of a formatted directory, for one atomic write. It is the synced write number 1.
 void EncodeFormat(const FormatPlan& plan, OperationSink* sink);
 

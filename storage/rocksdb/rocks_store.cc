@@ -13,13 +13,26 @@
 namespace quorum::storage {
 namespace {
 
-// Writes and syncs the new start of the directory, and raises the floor to that write.
+std::optional<StoreError> ObtainNodeId(const StoreOptions& options, NodeIdentity* node) {
+  if (options.obtain_node_id == nullptr) {
+    return IdentityError(kNodeMismatch, "The directory has no node id yet. Start a server on it.");
+  }
+  if (auto error = options.obtain_node_id(node)) return error;
+  CHECK_GE(node->node, NodeId(1));
+  return std::nullopt;
+}
+
+// Writes and syncs the new start of the directory, and raises the floor to that write. The first
+// start also writes the node id, which the cluster may have generated a moment ago.
 std::optional<StoreError> WriteStart(uint64_t nonce, FoundStore* recovered, RocksDatabase* database,
                                      AckedFloor* floor) {
   NodeIdentity& node = recovered->store.node;
   node.incarnation = Incarnation(node.incarnation.value() + 1);
   BeginOwnStart(node.incarnation, nonce, recovered->synced_number, &recovered->starts);
   RocksSink sink(database);
+  if (node.incarnation == Incarnation(1) && recovered->store.format_level == 0) {
+    EncodeNodeIdentity(node, &sink);
+  }
   EncodeIncarnation(node.incarnation, &sink);
   EncodeOwnStarts(OwnStarts{recovered->starts.own, false}, &sink);
   EncodeSyncedNumber(++recovered->synced_number, &sink);
@@ -47,6 +60,9 @@ std::optional<StoreError> RocksStore::Open(const StoreOptions& options,
   if (auto error = ReadOnlyStore::Open(options.directory, engine, &found)) return error;
   FoundStore recovered;
   if (auto error = found->Recover(options.expected, options.recovery, &recovered)) return error;
+  if (recovered.store.node.node == NodeId(0)) {
+    if (auto error = ObtainNodeId(options, &recovered.store.node)) return error;
+  }
 
   std::unique_ptr<RocksStore> opened(new RocksStore());
   std::unique_ptr<AckedFloor> floor;

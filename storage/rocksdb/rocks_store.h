@@ -17,6 +17,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -54,6 +55,10 @@ struct StoreOptions {
   GarbageCollector::Options collector;
   int reader_threads = 2;
   ImageOptions images;
+  // Called only for a directory that was formatted without a node id, while it is locked and before
+  // anything is written. It sets `node->node`, and may block. If it is null, such a directory is
+  // refused with NODE_MISMATCH.
+  std::function<std::optional<StoreError>(NodeIdentity* node)> obtain_node_id;
 };
 
 class RocksStore {

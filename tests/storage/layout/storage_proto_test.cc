@@ -5,9 +5,12 @@
 #include <string>
 
 #include "quorum/storage/v1/storage.pb.h"
+#include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
+#include "storage/layout/recoveries_codec.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"
+#include "storage/memory/memory_image.h"
 #include "tests/storage/start_fixtures.h"
 #include "tests/storage/store_fixtures.h"
 
@@ -225,6 +228,36 @@ TEST(StorageProto, PromisedEnd) {
   EXPECT_TRUE(absl::IsDataLoss(DecodeElection(kPlace, Sealed(message)).status()));
   message.clear_promised_offset();
   EXPECT_TRUE(absl::IsDataLoss(DecodeElection(kPlace, Sealed(message)).status()));
+}
+
+TEST(StorageProto, Superseded) {
+  const ElectionState election{Epoch(7), std::nullopt, std::nullopt, std::nullopt, true};
+  const auto message = ReadOurs<v1::QuorumState>(EncodeElection(kPlace, election));
+  EXPECT_TRUE(message.superseded());
+  EXPECT_EQ(*DecodeElection(kPlace, Sealed(message)), election);
+}
+
+TEST(StorageProto, Recoveries) {
+  constexpr ValuePlace kRecoveries{ColumnFamily::kDefault, kRecoveriesKey};
+  const ReplicaKey key{NodeId(3), kDirectory};
+  const RecoveryReport report{{key}, {{PartitionId{TopicId(5), 2}, Epoch(9), {key}}}};
+  MemoryImage image;
+  EncodeRecoveries(report, &image);
+  std::string value;
+  ASSERT_TRUE(image.Get(kRecoveries.family, kRecoveries.key, &value).ok());
+  const auto message = ReadOurs<v1::Recoveries>(SealValue(kPlace, *OpenValue(kRecoveries, value)));
+  EXPECT_EQ(message.lost(0).node_id(), 3);
+  EXPECT_EQ(message.partitions(0).topic_id(), 5u);
+  EXPECT_EQ(message.partitions(0).index(), 2u);
+  EXPECT_EQ(message.partitions(0).epoch(), 9);
+  EXPECT_EQ(message.partitions(0).old_voters(0).directory_id(), kDirectory.ToBytes());
+  const std::string payload = message.SerializeAsString();
+  image.Put(kRecoveries.family, kRecoveries.key, SealValue(kRecoveries, payload));
+  RecoveryReport read;
+  EXPECT_FALSE(ReadRecoveries(image, &read).has_value());
+  EXPECT_EQ(read, report);
+  image.Put(kRecoveries.family, kRecoveries.key, SealValue(kRecoveries, payload + "x"));
+  EXPECT_EQ(ReadRecoveries(image, &read).value().reason, kCorrupt);
 }
 
 TEST(StorageProto, ReplicaStart) {

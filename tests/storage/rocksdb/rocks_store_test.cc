@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "service/base/mutex.h"
 #include "storage/layout/dump.h"
 #include "storage/memory/memory_image.h"
+#include "storage/rocksdb/rocks_engine.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
@@ -45,6 +47,38 @@ class RocksStoreTest : public ::testing::Test {
   const std::string directory_;
   StoreOptions options_;
 };
+
+TEST(UnnamedDirectoryTest, StoresItsNodeIdWithItsFirstStart) {
+  const std::string directory = FreshPath("unnamed");
+  FormatRequest request = MakeRequest(/*join=*/true);
+  request.node = NodeId(0);
+  FormatResult formatted;
+  ASSERT_FALSE(Format(directory, request, RocksEngine(), &formatted).has_value());
+  StoreOptions options = MakeOptions(directory);
+  options.obtain_node_id = [](NodeIdentity*) { return ConfigError("NO_ANSWER", ""); };
+  const std::string blank = Snapshot(directory);
+  EXPECT_EQ(ReasonOfOpen(options), kNodeMismatch) << "the cluster may have given it another id";
+  options.expected.node = NodeId(0);
+  EXPECT_EQ(ReasonOfOpen(options), "NO_ANSWER");
+  EXPECT_EQ(Snapshot(directory), blank);
+
+  int asked = 0;
+  options.obtain_node_id = [&asked](NodeIdentity* node) {
+    node->node = NodeId(7 + asked++);
+    return std::optional<StoreError>();
+  };
+  const std::string killed = FreshPath("killed");
+  {
+    const auto store = OpenOrDie(options);
+    EXPECT_EQ(store->recovered().node.node, NodeId(7));
+    CopyKilled(directory, killed);
+  }
+  options.directory = killed;
+  EXPECT_EQ(OpenOrDie(options)->recovered().node.node, NodeId(7));
+  EXPECT_EQ(asked, 1);
+  options.expected.node = NodeId(8);
+  EXPECT_EQ(ReasonOfOpen(options), kNodeMismatch);
+}
 
 TEST_F(RocksStoreTest, KeepsWhatWasWritten) {
   std::string before;

@@ -1,0 +1,21 @@
+// The node record `recoveries`: the message Recoveries of storage.proto, as a value of
+// value_codec.h.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <optional>
+
+#include "service/base/generation.h"
+#include "storage/layout/image.h"
+#include "storage/layout/store_error.h"
+
+namespace quorum::storage {
+
+void EncodeRecoveries(const RecoveryReport& recoveries, OperationSink* sink);
+
+// Leaves `recoveries` alone if the store has no such record.
+std::optional<StoreError> ReadRecoveries(const Image& image, RecoveryReport* recoveries);
+
+}  // namespace quorum::storage
