@@ -13,6 +13,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
+#include "service/base/voter_set.h"
 #include "service/raft/messages.h"
 
 namespace quorum::raft {
@@ -128,6 +129,19 @@ struct ResignRequested {
   bool stand_back = false;
 };
 
+// Append this voter set. Ignored unless this replica leads and the change is safe
+// (on_voter_change.cc).
+struct VoterChangeRequested {
+  VoterSet voters;
+};
+
+// Refuse appends until `successor` holds the whole log, and then resign in its favour. If that
+// takes longer than half a fetch timeout, the leader goes on. Ignored unless this replica leads and
+// `successor` is another voter.
+struct HandOverRequested {
+  ReplicaKey successor;
+};
+
 // The process is going to stop. A leader resigns. The replica goes on voting, and refuses requests
 // that only a leader can serve.
 struct ShutdownRequested {};
@@ -156,11 +170,17 @@ struct RefillWanted {
   bool demanded = false;
 };
 
+// The catalog says that the partition was recovered from a lost majority, beginning with `epoch`.
+struct RecoveryKnown {
+  Epoch epoch;
+};
+
 using Event =
     std::variant<VoteRequested, BeginQuorumEpochRequested, EndQuorumEpochRequested, FetchRequested,
                  VoteResponded, BeginQuorumEpochResponded, EndQuorumEpochResponded, FetchResponded,
                  PeerFailed, AppendRequested, WriteDurable, TimerFired, FetchWaitOver,
                  FetchCancelled, DiscoveryPeers, LeaderHint, ResignRequested, ShutdownRequested,
-                 Damaged, StartMoved, SnapshotLoaded, RefillWanted>;
+                 Damaged, StartMoved, SnapshotLoaded, RefillWanted, RecoveryKnown,
+                 VoterChangeRequested, HandOverRequested>;
 
 }  // namespace quorum::raft

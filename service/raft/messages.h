@@ -89,16 +89,22 @@ struct PointDigest {
   }
 };
 
-// The facts of a follower that its leader needs to move the start of the log. The core only keeps
-// them for the shard.
+// The facts of a follower that its leader needs to move the start of the log, or to change the
+// voters.
 struct ReplicaReport {
   // At the newest committed point; absent if there is none.
   std::optional<PointDigest> log;
   // The image that the follower holds for the open offer.
   std::optional<ImageId> image;
+  // Only while the follower waits to become a voter: the voters that have lately connected to its
+  // address, rising.
+  std::vector<NodeId> reached_by = {};
+  // The log of the follower rests on a restored image, which it holds.
+  bool restored = false;
 
   friend bool operator==(const ReplicaReport& a, const ReplicaReport& b) {
-    return std::tie(a.log, a.image) == std::tie(b.log, b.image);
+    return std::tie(a.log, a.image, a.reached_by, a.restored) ==
+           std::tie(b.log, b.image, b.reached_by, b.restored);
   }
   friend bool operator!=(const ReplicaReport& a, const ReplicaReport& b) { return !(a == b); }
 };

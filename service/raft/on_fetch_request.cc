@@ -73,6 +73,18 @@ RaftError Judge(const State& state, const FetchRequest& request) {
   return RaftError::kNone;
 }
 
+// A replica outside the voter set may be in a higher epoch than the leader: it has campaigned, or
+// voted, before it read its removal. It cannot go back, so the leader could never serve it. A voter
+// in that position answers BeginQuorumEpoch with its epoch, but this replica gets no such message.
+// So its Fetch ends the leadership, and the next leader has a higher epoch.
+void CatchUpWithObserver(State& state, const FetchRequest& request, StepContext& context) {
+  if (!std::holds_alternative<Leader>(state.role) || !request.replica.has_value()) return;
+  if (Judge(state, request) != RaftError::kUnknownLeaderEpoch) return;
+  if (state.voters.Latest().Contains(*request.replica) || !IsKnown(state, *request.replica)) return;
+  BecomeUnattached(state, request.current_leader_epoch, "an observer is in a higher epoch",
+                   context);
+}
+
 // Returns where the fetcher must cut its log; empty if its log agrees with this one up to
 // fetch_offset. An offset and an epoch together name one record. So the logs agree if this log has
 // the fetcher's last epoch and the epoch reaches at least as far here.
@@ -122,8 +134,8 @@ void NoteProgress(State& state, const FetchRequest& request, StepContext& contex
     progress.last_fetch = context.now;
     return;
   }
-  if (!progress.OnFetch(request.fetch_offset, request.replica_incarnation, state.log.end(),
-                        context.now)) {
+  if (!progress.OnFetch(request.fetch_offset, request.replica_incarnation,
+                        state.ServedEnd(request.replica), context.now)) {
     return;
   }
   progress.report = request.report;
@@ -161,10 +173,11 @@ bool Serve(const State& state, Leader& leader, const ParkedFetch& fetch, StepCon
     OfferSnapshot(state, fetch, context);
     return true;
   }
-  if (fetch.fetch_offset < state.log.end()) {
+  const Offset end = state.ServedEnd(fetch.replica);
+  if (fetch.fetch_offset < end) {
     const std::optional<Offset> high_watermark = state.HighWatermark();
     context.Emit(ReplyFetch{fetch.token, state.Header(RaftError::kNone), high_watermark,
-                            state.log.start(), ServeRecords{fetch.fetch_offset, state.log.end()},
+                            state.log.start(), ServeRecords{fetch.fetch_offset, end},
                             high_watermark.has_value() ? std::nullopt : state.committed,
                             EndFor(state, fetch)});
     return true;
@@ -221,6 +234,7 @@ void OnFetchRequest(State& state, const FetchRequested& event, StepContext& cont
     OnRefillRequest(state, event, context);
     return;
   }
+  CatchUpWithObserver(state, request, context);
   const RaftError error = Judge(state, request);
   if (error != RaftError::kNone) {
     ReplyEmpty(state, event.token, error, context);

@@ -51,7 +51,7 @@ bool AllowsRefill(const State& state, const Leader& leader, const FetchRequest& 
 // elect a leader while one of them is quarantined.
 bool MayRefillWithoutLeader(const State& state, const FetchResponse& response) {
   return state.fetch.demands_refill && response.header.error == RaftError::kNotLeaderOrFollower &&
-         state.voters.Latest().size() == 2 &&
+         state.voters.Latest().size() == 2 && !state.election.superseded &&
          state.voters.Latest().Contains(state.fetch.destination) &&
          response.leader_end.has_value() && response.leader_end->offset < kOffsetLimit &&
          response.leader_end->epoch >= Epoch(0) &&
@@ -71,6 +71,7 @@ OffsetAndEpoch DefendedEnd(const State& state) {
 
 ElectionState WithPromise(const State& state, const std::optional<OffsetAndEpoch>& leader_end) {
   ElectionState election = state.election;
+  election.superseded = false;
   if (state.end_unknown && Planted(Plant::kDamagedLogPromisesNothing)) return election;
   OffsetAndEpoch end =
       state.end_unknown ? OffsetAndEpoch{kOffsetLimit, election.epoch} : state.log.EndPoint();
@@ -102,8 +103,11 @@ void AskForRefill(State& state, const RefillWanted& event, StepContext& context)
   const std::vector<ReplicaKey> peers = Acquaintances(state, std::nullopt);
   if (state.fetch.outstanding != 0 || peers.empty()) return;
   // At most every second request follows a hint, because old hints may lead in a circle.
-  const bool hinted = !state.fetch.ask_others &&
-                      std::find(peers.begin(), peers.end(), state.refill_hint) != peers.end();
+  // The leader of a recovered partition may be in no list that a superseded replica has.
+  const bool known = state.election.superseded
+                         ? state.refill_hint.has_value() && state.refill_hint != state.self
+                         : std::find(peers.begin(), peers.end(), state.refill_hint) != peers.end();
+  const bool hinted = !state.fetch.ask_others && known;
   state.fetch.ask_others = hinted;
   state.fetch.destination = hinted ? *state.refill_hint : peers[context.prng.Below(peers.size())];
   state.fetch.demands_refill = event.demanded;

@@ -43,7 +43,9 @@ std::optional<size_t> PositionOf(const ReplicaKey& key, const std::vector<Replic
 // grants the polls of other voters.
 void TakeTurn(State& state, const EndQuorumEpochRequest& request, StepContext& context) {
   Follower* follower = std::get_if<Follower>(&state.role);
-  if (follower == nullptr || state.election.leader != request.leader || !state.IsVoter()) return;
+  if (follower == nullptr || state.election.leader != request.leader) return;
+  // A leader names all its voters. So a replica that it names has not read its addition yet.
+  if (!state.IsVoter() && !PositionOf(state.self, request.preferred_successors).has_value()) return;
   // A leader that shuts down repeats this message. The repetition must not move the turn that it
   // has given.
   if (follower->leader_resigned) return;

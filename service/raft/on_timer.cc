@@ -19,6 +19,7 @@
 
 #include "service/base/plant.h"
 #include "service/raft/on_fetch.h"
+#include "service/raft/on_generation.h"
 #include "service/raft/on_vote.h"
 #include "service/raft/transitions.h"
 
@@ -55,7 +56,7 @@ MonoTime MajoritySeen(const State& state, const Leader& leader, size_t needed) {
 void Note(State& state, const PeerSeen& seen) {
   if (auto* leader = std::get_if<Leader>(&state.role)) {
     const auto found = leader->progress.find(seen.peer);
-    if (found != leader->progress.end()) found->second.OnSeen(seen.at, state.log.end());
+    if (found != leader->progress.end()) found->second.OnSeen(seen.at, state.ServedEnd(seen.peer));
     return;
   }
   auto* follower = std::get_if<Follower>(&state.role);
@@ -83,16 +84,18 @@ bool WaitsInstead(State& state, MonoTime* deadline, StepContext& context) {
   const bool promised =
       state.election.promised_end.has_value() && !Planted(Plant::kRefilledCampaigns);
   const bool stands_back = state.stand_back > 0;
-  if (state.IsVoter() && !promised && !stands_back) return false;
+  const bool may_campaign = state.IsVoter() && MayCampaignInGeneration(state, context.now);
+  if (may_campaign && !promised && !stands_back) return false;
   if (stands_back) --*state.stand_back;
   *deadline =
       std::max(DrawElectionDeadline(state, context), context.now + state.config.retry_backoff);
   return true;
 }
 
-// A replica that loads or refills may be a voter and not know it yet. It must notice a silent
-// leader too, because it refuses all polls until then.
+// Any replica may be a voter and not know it yet, because it has not read its addition. So each one
+// must notice a silent leader, because it refuses all polls until then.
 bool WatchesLeader(const State& state, const Follower& role) {
+  if (!Planted(Plant::kObserverRefusesPollsPermanently)) return true;
   return state.IsVoter() || role.loading.has_value() || state.election.promised_end.has_value();
 }
 
@@ -182,7 +185,8 @@ MonoTime RoleDeadline(const State& state, const Leader& role) {
   const bool alone = state.voters.Latest().size() <= 1 && state.IsVoter();
   if (alone) return WatermarkDeadline(role);
   const MonoTime check = FetchersNeeded(state) == 0 ? kNever : role.check_quorum_deadline;
-  return std::min({role.begin_due, check, WatermarkDeadline(role)});
+  const MonoTime hand_over = role.hand_over.has_value() ? role.hand_over->deadline : kNever;
+  return std::min({role.begin_due, check, WatermarkDeadline(role), hand_over});
 }
 
 MonoTime RoleDeadline(const State& state, const Follower& role) {
@@ -240,6 +244,7 @@ bool MayRestAs(const State& state, const Follower& role, const TimerFired& event
 // A leader needs no timer while it has no BeginQuorumEpoch and no watermark to send.
 bool MayRestAs(const State& state, const Leader& role, const TimerFired& event, MonoTime now) {
   if (!role.ready || role.keeps_watermark_back || state.shutting_down) return false;
+  if (role.hand_over.has_value()) return false;
   // A healthy process is heard from at least once in each fetch_max_wait, which is below half of
   // the fetch timeout.
   const MonoTime since = now - state.config.fetch_timeout * 3 / 4;

@@ -25,11 +25,13 @@
 #include "service/raft/on_append.h"
 #include "service/raft/on_begin_quorum_epoch.h"
 #include "service/raft/on_fetch.h"
+#include "service/raft/on_generation.h"
 #include "service/raft/on_refill.h"
 #include "service/raft/on_resign.h"
 #include "service/raft/on_snapshot.h"
 #include "service/raft/on_timer.h"
 #include "service/raft/on_vote.h"
+#include "service/raft/on_voter_change.h"
 #include "service/raft/response.h"
 #include "service/raft/transitions.h"
 #include "service/raft/watermark.h"
@@ -39,7 +41,7 @@ namespace {
 
 bool IsSoleVoter(const State& state) {
   return state.voters.Latest().size() == 1 && state.IsVoter() &&
-         !state.election.promised_end.has_value();
+         !state.election.promised_end.has_value() && MayCampaignInGeneration(state, kNever);
 }
 
 void RefuseFetch(const State& state, Token token, StepContext& context) {
@@ -84,6 +86,9 @@ void Refuse(State& state, const Event& event, StepContext& context) {
           [](const Damaged&) {},
           [](const StartMoved&) {},
           [](const SnapshotLoaded&) {},
+          [](const RecoveryKnown&) {},
+          [](const VoterChangeRequested&) {},
+          [](const HandOverRequested&) {},
           [&](const RefillWanted& e) { AskForRefill(state, e, context); },
       },
       event);
@@ -226,8 +231,8 @@ void Replica::Start(StepContext& context) {
   // Written even if it has not changed. The quorum gate then holds back every message until this
   // process has synced a write of its own.
   WriteElection(state_, context);
-  if (damage_ != nullptr) {
-    Quarantine(state_, damage_, context);
+  if (state_.election.superseded || damage_ != nullptr) {
+    Quarantine(state_, state_.election.superseded ? kSupersededReason : damage_, context);
     return;
   }
   state_.fetch.send_at = context.now;
@@ -240,12 +245,13 @@ void Replica::Start(StepContext& context) {
 }
 
 void Replica::Step(const Event& event, StepContext& context) {
+  const std::optional<Event> instead = CompareGenerations(state_, event, context);
   if (state_.quarantine.has_value()) {
     Refuse(state_, event, context);
     return;
   }
   const Progression before = Remember(state_);
-  Dispatch(event, context);
+  Dispatch(instead.has_value() ? *instead : event, context);
   Finish(context);
   const char* wrong = CheckBasic(state_);
   if (wrong == nullptr && !Planted(Plant::kTruncationBelowWatermark))
@@ -298,6 +304,9 @@ void Replica::Dispatch(const Event& event, StepContext& context) {
                  },
                  [&](const SnapshotLoaded& e) { OnSnapshotLoaded(state, e, context); },
                  [](const RefillWanted&) {},
+                 [](const RecoveryKnown&) {},
+                 [&](const VoterChangeRequested& e) { OnVoterChange(state, e, context); },
+                 [&](const HandOverRequested& e) { OnHandOver(state, e, context); },
              },
              event);
 }
@@ -305,6 +314,7 @@ void Replica::Dispatch(const Event& event, StepContext& context) {
 void Replica::Finish(StepContext& context) {
   if (state_.quarantine.has_value()) return;
   EndKeptPromise(state_, context);
+  ContinueHandOver(state_, context);
   // The replica may have won an election that was in progress when the shutdown began.
   if (state_.shutting_down && role() == RoleKind::kLeader) {
     BecomeResigned(state_, std::nullopt, "shutting down", context);
@@ -337,6 +347,11 @@ bool Replica::is_ready_leader() const {
   return leader != nullptr && leader->ready && !state_.quarantine.has_value();
 }
 
+bool Replica::hands_over() const {
+  const Leader* leader = std::get_if<Leader>(&state_.role);
+  return leader != nullptr && leader->hand_over.has_value();
+}
+
 bool Replica::HearsLeader() const {
   if (state_.quarantine.has_value()) return false;
   if (role() == RoleKind::kLeader) return true;
@@ -350,7 +365,10 @@ std::optional<OffsetAndEpoch> Replica::loading() const {
   return follower->loading;
 }
 
-ElectionState Replica::ElectionWithPromise() const { return WithPromise(state_, std::nullopt); }
+ElectionState Replica::ElectionWithPromise() const {
+  if (Planted(Plant::kReturningReplicaForgetsPromise)) return state_.election;
+  return WithPromise(state_, std::nullopt);
+}
 
 bool Replica::ShutdownFinished() const {
   // A quarantined replica does not handle ShutdownRequested, and leads nothing that it could hand

@@ -119,6 +119,8 @@ class Replica {
   bool StandsBy(uint64_t given_in, std::optional<Epoch> vote) const;
   // True if this replica leads and has committed a record of its epoch.
   bool is_ready_leader() const;
+  // True if this replica leads, and refuses appends because of HandOverRequested.
+  bool hands_over() const;
   // True if this replica leads, or if its leader has answered it and no Fetch has failed since.
   bool HearsLeader() const;
   // The start whose snapshot the present leader has offered, while this follower needs it.

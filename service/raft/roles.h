@@ -67,6 +67,12 @@ struct PendingAppend {
   Offset next_offset;
 };
 
+// See HandOverRequested.
+struct HandOver {
+  ReplicaKey successor;
+  MonoTime deadline;
+};
+
 struct Leader {
   // The offset of the LeaderChange record of this epoch.
   Offset epoch_start;
@@ -87,6 +93,7 @@ struct Leader {
   MonoTime check_quorum_deadline;
   // When this leadership began.
   MonoTime since;
+  std::optional<HandOver> hand_over;
 };
 
 struct Follower {

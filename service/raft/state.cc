@@ -17,6 +17,12 @@ std::optional<Offset> State::HighWatermark() const {
   return committed;
 }
 
+Offset State::ServedEnd(const std::optional<ReplicaKey>& fetcher) const {
+  const bool observer = fetcher.has_value() && !voters.Latest().Contains(*fetcher);
+  if (!observer || Planted(Plant::kObserverGetsUncommittedRecords)) return log.end();
+  return committed.value_or(Offset(0));
+}
+
 ResponseHeader State::Header(RaftError error) const {
   return ResponseHeader{error, election.epoch, election.leader};
 }

@@ -67,6 +67,15 @@ struct FetchState {
   bool demands_refill = false;
 };
 
+// A request has named a later generation, and its sender is asked whether that is true
+// (on_generation.h).
+struct GenerationDoubt {
+  // The number of the question.
+  uint64_t question = 0;
+  // Without an answer, the doubt ends at this time.
+  MonoTime until = MonoTime::min();
+};
+
 // See State::stand_back.
 inline constexpr int kStandBackTimeouts = 10;
 
@@ -120,9 +129,18 @@ struct State {
   // How many election timeouts in a row this replica lets pass before it campaigns
   // (ResignRequested::stand_back). Absent if it does not stand back.
   std::optional<int> stand_back;
+  GenerationDoubt doubt;
   MonoTime armed = kNever;
 
   bool IsVoter() const { return voters.Latest().Contains(self); }
+  // Whether the log holds a voter set, and the latest one is known to be committed.
+  bool IsLatestSetCommitted() const {
+    return voters.LatestOffset().has_value() && voters.LatestOffset() < committed;
+  }
+  // The end of the records that a leader serves to `fetcher`. A replica outside the voter set gets
+  // only committed ones. Otherwise a removed voter could hold the longest log, refuse its vote to
+  // all others, and be unable to campaign itself.
+  Offset ServedEnd(const std::optional<ReplicaKey>& fetcher) const;
 
   // The watermark that this replica names to others. A leader names none before it has committed a
   // record of its own epoch.

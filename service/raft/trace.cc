@@ -38,6 +38,8 @@ const char* Name(TraceKind kind) {
       return "claim_refused";
     case TraceKind::kAnswerRefused:
       return "answer_refused";
+    case TraceKind::kVoterChange:
+      return "voter_change";
   }
   return "invalid";
 }

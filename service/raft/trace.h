@@ -35,6 +35,9 @@ enum class TraceKind {
   kClaimRefused,
   // The replica could not use an answer of `peer`.
   kAnswerRefused,
+  // The leader has appended a voter set at `offset`. The reason is "added" or "removed" with that
+  // replica as `peer`, or "plan confirmed" without one.
+  kVoterChange,
 };
 
 const char* Name(TraceKind kind);

@@ -126,6 +126,17 @@ void TransitionTo(State& state, Role role, const ElectionState& next, const char
   if (leader_changed) context.Emit(LeadershipChanged{next.epoch, next.leader, false});
 }
 
+// All voters that this replica knows may have been replaced while it was away. Then its polls never
+// get a majority of answers, and only a Fetch to another replica finds the leader. A replica does
+// not fetch while it polls, so it must pause between two polls.
+bool MustSearch(const State& state, const Prospective& role, MonoTime now) {
+  const auto is_no_voter = [&state](const ReplicaKey& key) {
+    return !state.voters.Latest().Contains(key);
+  };
+  return role.election_deadline <= now &&
+         std::any_of(state.discovery_peers.begin(), state.discovery_peers.end(), is_no_voter);
+}
+
 // The election deadline for a replica that becomes Unattached. The old timer goes on where there is
 // one. With a new timer for each epoch, a candidate that raises the epoch again and again would
 // keep this replica from ever campaigning.
@@ -135,7 +146,9 @@ MonoTime InheritedElectionDeadline(const State& state, StepContext& context) {
     if (unattached->election_deadline != kNever) return unattached->election_deadline;
   }
   if (const auto* prospective = std::get_if<Prospective>(&state.role)) {
-    if (!prospective->election.IsLost()) return prospective->election_deadline;
+    const bool pauses =
+        prospective->election.IsLost() || MustSearch(state, *prospective, context.now);
+    if (!pauses) return prospective->election_deadline;
   }
   if (const auto* candidate = std::get_if<Candidate>(&state.role)) {
     return candidate->election_deadline;
@@ -260,7 +273,13 @@ void RecordVote(State& state, const ReplicaKey& candidate, StepContext& context)
   Persist(state, next, context);
   if (auto* unattached = std::get_if<Unattached>(&state.role)) {
     // A new timer, so that the candidate has time to win and to announce itself.
-    if (state.IsVoter()) unattached->election_deadline = DrawElectionDeadline(state, context);
+    // A much longer wait, such as that after a hand-over, is not shortened.
+    if (!state.IsVoter()) return;
+    MonoTime& deadline = unattached->election_deadline;
+    const MonoTime usual = DrawElectionDeadline(state, context);
+    const bool longer =
+        deadline != kNever && deadline > context.now + 2 * state.config.election_timeout;
+    deadline = longer ? std::max(deadline, usual) : usual;
   } else {
     std::get<Prospective>(state.role).election_deadline = DrawElectionDeadline(state, context);
   }

@@ -42,6 +42,9 @@ std::vector<std::optional<Offset>> DurableEnds(const State& state, const Leader&
     const auto found = leader.progress.find(voter.key);
     ends.push_back(found == leader.progress.end() ? std::nullopt : found->second.Counted());
   }
+  if (Planted(Plant::kLeaderRemovesItself) && !state.IsVoter()) {
+    ends.back() = std::max<std::optional<Offset>>(ends.back(), state.log.durable_end());
+  }
   return ends;
 }
 

@@ -99,6 +99,9 @@ class Cluster {
 
   void Append(int32_t id, int64_t records, std::optional<Epoch> leader_epoch);
   void Resign(int32_t id, std::optional<int32_t> preferred);
+  // Asks `id` to add or remove `voter`. Returns false if its voter set does not allow that.
+  bool ChangeVoters(int32_t id, int32_t voter, bool add);
+  void HandOver(int32_t id, int32_t successor);
   void ShutDown(int32_t id);
   void Hint(int32_t id, int32_t leader, Epoch epoch);
 

@@ -133,6 +133,22 @@ void Cluster::Resign(int32_t id, std::optional<int32_t> preferred) {
   Step(id, &event, "is asked to resign");
 }
 
+bool Cluster::ChangeVoters(int32_t id, int32_t voter, bool add) {
+  if (!Has(voter)) return false;
+  const VoterSet& voters = nodes_.at(id).replica->voters().Latest();
+  const std::optional<VoterSet> next =
+      add ? voters.Add(Voter{Key(voter), ""}) : voters.Remove(Key(voter));
+  if (!next.has_value()) return false;
+  const raft::Event event = raft::VoterChangeRequested{*next};
+  Step(id, &event, (add ? "is asked to add " : "is asked to remove ") + std::to_string(voter));
+  return true;
+}
+
+void Cluster::HandOver(int32_t id, int32_t successor) {
+  const raft::Event event = raft::HandOverRequested{Key(successor)};
+  Step(id, &event, "is asked to hand over to " + std::to_string(successor));
+}
+
 void Cluster::ShutDown(int32_t id) {
   const raft::Event event = raft::ShutdownRequested{};
   Step(id, &event, "shuts down");

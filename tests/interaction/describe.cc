@@ -97,6 +97,7 @@ std::string Text(const raft::FetchResponse& response) {
 std::string Text(const ControlRecord& record) {
   return std::visit(Overloaded{
                         [](const LogPoint&) { return std::string("LogPoint"); },
+                        [](const RecoveryRecord&) { return std::string("Recovery"); },
                         [](const LeaderChange& change) {
                           return "LeaderChange leader=" + Text(std::optional(change.leader)) +
                                  " voters=" + Text(change.voters) +

@@ -249,6 +249,13 @@ std::string Interpreter::OnNode(const Command& command) {
     const auto preferred = option("preferred");
     cluster_->Resign(
         id, preferred.has_value() ? std::optional(static_cast<int32_t>(*preferred)) : std::nullopt);
+  } else if (command.name == "change") {
+    const auto added = option("add");
+    const auto voter = added.has_value() ? added : option("remove");
+    const auto other = static_cast<int32_t>(voter.value_or(0));
+    if (!cluster_->ChangeVoters(id, other, added.has_value())) return "no such change";
+  } else if (command.name == "handover") {
+    cluster_->HandOver(id, static_cast<int32_t>(option("to").value_or(0)));
   } else if (command.name == "shutdown") {
     cluster_->ShutDown(id);
   } else if (command.name == "hint") {

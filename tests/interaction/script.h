@@ -7,8 +7,8 @@
 //   ... the output of the commands of this paragraph, up to the next empty line.
 //
 // README.md explains the commands: cluster, tick, run, campaign, deliver, stabilize, cut, isolate,
-// heal, append, resign, shutdown, hint, crash, restart, hold, sync, status, log, pending, quiet,
-// loud. After `quiet` the output has only the results of status, log and pending.
+// heal, append, resign, change, handover, shutdown, hint, crash, restart, hold, sync, status, log,
+// pending, quiet, loud. After `quiet` the output has only the results of status, log and pending.
 //
 // Thread: the test's.
 
