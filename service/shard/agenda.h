@@ -1,4 +1,5 @@
-// Agenda: the partitions whose start may have to move, and the alarms of those whose start cannot.
+// Agenda: the partitions whose start may have to move or whose voters must change, and the alarms
+// of those whose start cannot move.
 //
 // The parts that move starts keep few states. Each looks at a replica, and does the next thing that
 // is missing. The router lets them look at the end of a round, and only at the partitions on this

@@ -20,7 +20,7 @@ namespace quorum::shard {
 namespace {
 
 const raft::ReplicaReport& ReportOf(const HostedReplica& hosted, const ReplicaKey& key) {
-  static constexpr raft::ReplicaReport kNone{};
+  static const raft::ReplicaReport kNone{};
   const auto& progress = std::get<raft::Leader>(hosted.replica.state().role).progress;
   const auto found = progress.find(key);
   return found == progress.end() ? kNone : found->second.report;

@@ -23,6 +23,7 @@
 #include "service/base/voter_set.h"
 #include "service/raft/errors.h"
 #include "service/raft/replica.h"
+#include "service/raft/voter_plan.h"
 #include "service/shard/disk_room.h"
 #include "service/shard/peer_messages.h"
 
@@ -271,6 +272,14 @@ struct UploadCall {
 
 // --- Describe
 
+// A change of the voters that is in the log and not known to be committed.
+struct PendingVoterChange {
+  ReplicaKey replica;
+  // False if the replica is removed.
+  bool added = false;
+  Offset offset;
+};
+
 struct PartitionDescription {
   raft::RaftError error = raft::RaftError::kNone;
   PartitionId partition;
@@ -299,6 +308,21 @@ struct PartitionDescription {
   std::optional<OffsetAndEpoch> promised_end = std::nullopt;
   // Why the start cannot move, for people. Empty if nothing is wrong.
   std::string alarm = {};
+
+  // The latest voter set below the watermark; absent if this replica knows none.
+  std::optional<VoterSet> committed_voters = std::nullopt;
+  std::optional<PendingVoterChange> pending_change = std::nullopt;
+  // The version in the last PlanCall; absent before the first one. The fields below speak of that
+  // plan.
+  std::optional<Offset> plan_version = std::nullopt;
+  // Only from the leader: the committed voters are those of the plan, with its version.
+  bool plan_done = false;
+  // Only from the leader: why it changes no voter now, and the same for people.
+  std::optional<raft::PlanWait> plan_wait = std::nullopt;
+  std::string plan_wait_text = {};
+  // The plan does not assign this replica, and a committed set of at least that version lacks it.
+  // So only a newer plan can make it a voter, and it may be deleted.
+  bool released = false;
 };
 
 // Describes the replica of this node.
@@ -320,6 +344,9 @@ struct ResignCall {
   PartitionId partition;
   std::optional<ReplicaKey> preferred;
   std::function<void(raft::RaftError, LeaderHint)> done;
+  // With `preferred`: the leader resigns only when that voter holds the whole log, so that no
+  // append gets an unknown outcome (raft::HandOverRequested). `done` runs when the attempt begins.
+  bool gently = false;
 };
 
 // --- Replicas of this node
@@ -372,6 +399,17 @@ struct PolicyCall {
   Offset fold_below = {};
 };
 
+// Tells a replica which voters its partition should have. A leader follows the plan. The call must
+// come only from format level kLevelOfVoterChanges on, and only after the partition was created.
+// The plan is not stored, so each start of the process must tell it again. A plan of a lower
+// version than the last one is ignored.
+//
+// The replicas of the plan replace those of the last DiscoveryCall. For `__metadata` both count.
+struct PlanCall {
+  PartitionId partition;
+  raft::VoterPlan plan;
+};
+
 // Tells a shard how new this node's catalog is. Each shard needs the call, after the PolicyCalls of
 // that catalog. Lower values than earlier ones are ignored.
 struct CatalogViewCall {
@@ -401,6 +439,13 @@ struct RefillCall {
   std::function<void(RefillVerdict)> done;
 };
 
+// Tells a replica that its partition was recovered from a lost majority, beginning with `epoch`. A
+// replica of an earlier generation is superseded. Ignored if the replica is not open.
+struct RecoveryCall {
+  PartitionId partition;
+  Epoch epoch;
+};
+
 // Tells a replica which other replicas may know its leader.
 struct DiscoveryCall {
   PartitionId partition;
@@ -424,9 +469,10 @@ struct DiskRoomCall {
   DiskRoom room = DiskRoom::kPlenty;
 };
 
-using ShardCall = std::variant<AppendCall, BindProducerCall, ReadCall, DescribeCall, ResignCall,
-                               BirthCall, BuryCall, CatalogPositionCall, DiscoveryCall,
-                               ShutdownCall, ResignAllCall, DiskRoomCall, ReadImageCall, TrimCall,
-                               UploadCall, ForgetCall, PolicyCall, CatalogViewCall, RefillCall>;
+using ShardCall =
+    std::variant<AppendCall, BindProducerCall, ReadCall, DescribeCall, ResignCall, BirthCall,
+                 BuryCall, CatalogPositionCall, DiscoveryCall, ShutdownCall, ResignAllCall,
+                 DiskRoomCall, ReadImageCall, TrimCall, UploadCall, ForgetCall, PolicyCall,
+                 CatalogViewCall, RefillCall, RecoveryCall, PlanCall>;
 
 }  // namespace quorum::shard

@@ -14,6 +14,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/cleanup_policy.h"
@@ -21,6 +22,7 @@
 #include "service/base/prng.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
+#include "service/raft/voter_plan.h"
 #include "service/shard/client_calls.h"
 #include "service/shard/derived_state.h"
 #include "service/shard/log_points.h"
@@ -89,6 +91,10 @@ struct HostedReplica {
   // From the last PolicyCall.
   CleanupPolicy policy;
   Offset fold_below;
+  // From the last PlanCall.
+  std::optional<raft::VoterPlan> plan;
+  // Only for `__metadata`: from the last DiscoveryCall.
+  std::vector<ReplicaKey> found_peers;
   // Goes into each Fetch of the replica.
   raft::ReplicaReport report;
   // Readers see all that was committed at `confirmed_at`. `unreached` is a newer watermark that

@@ -181,9 +181,7 @@ void Router::OnCall(ShardCall call) {
           [&](BirthCall& c) { OnBirth(std::move(c)); },
           [&](BuryCall& c) { OnBury(std::move(c)); },
           [&](CatalogPositionCall& c) { writer_.Add(storage::PutCatalogPosition{c.position}); },
-          [&](DiscoveryCall& c) {
-            steps_.Add({c.partition, raft::DiscoveryPeers{std::move(c.peers)}});
-          },
+          [&](DiscoveryCall& c) { OnDiscovery(std::move(c)); },
           [&](ShutdownCall& c) { OnShutdown(std::move(c)); },
           [&](ResignAllCall&) { OnResignAll(); },
           [&](DiskRoomCall& c) { OnDiskRoom(c); },
@@ -195,8 +193,12 @@ void Router::OnCall(ShardCall call) {
             writer_.Add(storage::ForgetReplica{c.partition});
           },
           [&](PolicyCall& c) { OnPolicy(c); },
+          [&](PlanCall& c) { OnPlan(std::move(c)); },
           [&](CatalogViewCall& c) { OnCatalogView(c); },
           [&](RefillCall& c) { refills_.OnCall(c); },
+          [&](RecoveryCall& c) {
+            steps_.Add({c.partition, raft::RecoveryKnown{c.epoch}});
+          },
       },
       call);
 }
@@ -256,6 +258,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   }
   description.promised_end = replica.election().promised_end;
   description.alarm = agenda_.Alarms(hosted.id);
+  plans_.Describe(hosted, &description);
   description.replicas = replica.Describe(context_.now);
   for (raft::ReplicaDescription& row : description.replicas) {
     leader_sessions_.Complete(hosted, &row);
@@ -280,7 +283,11 @@ void Router::OnResign(const ResignCall& call) {
   const bool leads = hosted->replica.role() == raft::RoleKind::kLeader;
   const raft::RaftError error =
       leads ? raft::RaftError::kNone : raft::RaftError::kNotLeaderOrFollower;
-  if (leads) Step(*hosted, raft::ResignRequested{hint.epoch, call.preferred});
+  if (leads && call.gently && call.preferred.has_value()) {
+    Step(*hosted, raft::HandOverRequested{*call.preferred});
+  } else if (leads) {
+    Step(*hosted, raft::ResignRequested{hint.epoch, call.preferred});
+  }
   AfterWrite(hosted->election_write, call.partition,
              [done = call.done, error, hint] { done(error, hint); });
 }

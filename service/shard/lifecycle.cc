@@ -1,7 +1,9 @@
 // Opens the replicas that the disk holds, creates and deletes replicas, and shuts them down.
 
 #include <algorithm>
+#include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
@@ -117,6 +119,7 @@ void Router::Close(HostedReplica& hosted) {
   trimmer_.Forget(id);
   downloads_.Forget(id);
   refills_.Forget(id);
+  plans_.Forget(id);
   agenda_.EndAlarms(id);
   timers_.Arm(hosted, kNever);
   log_.Forget(hosted);
@@ -130,6 +133,8 @@ void Router::Refill(HostedReplica& old) {
   const PartitionId id = old.id;
   const CleanupPolicy policy = old.policy;
   const Offset fold_below = old.fold_below;
+  std::optional<raft::VoterPlan> plan = std::move(old.plan);
+  std::vector<ReplicaKey> found_peers = std::move(old.found_peers);
   // The blank replica has no voter set, so it must be told whom it can believe.
   const raft::DiscoveryPeers peers{raft::Acquaintances(old.replica.state(), std::nullopt)};
   raft::RecoveredState state;
@@ -138,6 +143,8 @@ void Router::Refill(HostedReplica& old) {
   HostedReplica& hosted = Open(id, std::move(state), DerivedState(context_.config.producers));
   hosted.policy = policy;
   hosted.fold_below = fold_below;
+  hosted.plan = std::move(plan);
+  hosted.found_peers = std::move(found_peers);
   // Start adds the promised end to the same write.
   log_.Replace(hosted, LogStart{});
   AnnounceStart(hosted, StartChange::kRefillBegun);

@@ -36,6 +36,11 @@ class PeerTransport {
   // Sends `request` to the node that its envelope names. If there is no answer after `timeout`, the
   // request fails.
   virtual void Send(LaneRequest request, Duration timeout, PeerDone done) = 0;
+
+  // Asks `voter` to open a new connection to the address that this node announces. `done` gets true
+  // only if the voter has answered within `timeout` that it has found this directory there.
+  virtual void DialBack(const ReplicaKey& voter, Duration timeout,
+                        std::function<void(bool)> done) = 0;
 };
 
 }  // namespace quorum::shard

@@ -26,6 +26,7 @@ bool PointWriter::MayAppend(const HostedReplica& hosted) const {
   const raft::Replica& replica = hosted.replica;
   if (!LevelAllowsPoints() || !replica.is_ready_leader()) return false;
   // The core would refuse the record.
+  if (replica.hands_over()) return false;
   const size_t pending = std::get<raft::Leader>(replica.state().role).pending_appends.size();
   if (pending >= context_.config.raft.appends_in_flight_max) return false;
   if (replica.log().end() + 1 >= kOffsetLimit) return false;

@@ -51,8 +51,9 @@ bool Proofs::IsOver(Waiting* waiting, std::vector<DescribeCall>* proven) {
     Refuse(call, raft::RaftError::kNotLeaderOrFollower);
     return true;
   }
-  // Only session requests prove anything.
-  if (waiting->looked_at == sessions_.requests()) return false;
+  // Only session requests prove anything. But a leader that has become the only voter needs none.
+  const bool same_voters = waiting->round.voters == hosted->replica.voters().LatestOffset();
+  if (same_voters && waiting->looked_at == sessions_.requests()) return false;
   waiting->looked_at = sessions_.requests();
   FollowVoterChange(sessions_, *hosted, &waiting->round);
   if (IsProven(sessions_, context_.config.self, *hosted, waiting->round)) {

@@ -7,7 +7,7 @@ namespace {
 
 // The last answer of the session from before the round; 0 for none.
 uint64_t LastBefore(const ReadRound& round, const LeaderSession& session) {
-  const auto found = round.marks.find(session.follower().key.id);
+  const auto found = round.marks.find(session.follower().key);
   if (found == round.marks.end()) return 0;
   const ReadRound::Mark& mark = found->second;
   const bool same =
@@ -35,8 +35,8 @@ ReadRound BeginReadRound(const LeaderSessions& sessions, const HostedReplica& ho
         !hosted.replica.voters().Latest().Contains(session.follower().key)) {
       continue;
     }
-    round.marks[key.node] = ReadRound::Mark{session.follower().incarnation, session.session_id(),
-                                            session.last_answer()};
+    round.marks[key.follower] = ReadRound::Mark{session.follower().incarnation,
+                                                session.session_id(), session.last_answer()};
   }
   return round;
 }

@@ -37,7 +37,7 @@ struct ReadRound {
   std::optional<Offset> voters;
   // The sessions that were open. A session that is opened later sends all its answers after the
   // question, so it needs no mark.
-  std::map<NodeId, Mark> marks;
+  std::map<ReplicaKey, Mark> marks;
 };
 
 ReadRound BeginReadRound(const LeaderSessions& sessions, const HostedReplica& hosted);

@@ -27,7 +27,9 @@ void Refills::OnCall(const RefillCall& call) {
 void Refills::Look(const HostedReplica& hosted, Steps& steps) {
   if (context_.shutting_down || Judge(&hosted) != RefillVerdict::kBegun) return;
   Asking& asking = asking_[hosted.id];
-  if (hosted.damage.empty() && !asking.demanded) return;
+  // A superseded log may hold the last copy of acknowledged records, even if it is damaged.
+  const bool by_itself = !hosted.damage.empty() && !hosted.replica.election().superseded;
+  if (!by_itself && !asking.demanded) return;
   if (asking.next <= context_.now) {
     asking.next =
         RoundUp(context_.now + context_.config.snapshots.retry, context_.config.raft.timer_grid);

@@ -38,7 +38,7 @@ bool ReplicaTimers::Rest(HostedReplica& hosted, const raft::TimerFired& fired) {
     // An observer may be silent for long, and no timer depends on it.
     for (const raft::PeerSeen& seen : fired.seen) {
       if (!replica.voters().Latest().Contains(seen.peer)) continue;
-      RelyOn(SessionKey{seen.peer.id, hosted.lane}, &relied_on_followers_);
+      RelyOn(SessionKey{seen.peer, hosted.lane}, &relied_on_followers_);
     }
   }
   hosted.resting = true;

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "service/base/check.h"
+#include "service/base/format_level.h"
 #include "service/base/overloaded.h"
 #include "service/base/plant.h"
 
@@ -59,7 +60,8 @@ Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<Mailb
       downloads_(context_, replicas_, &shelf_, &agenda_),
       pieces_(context_, replicas_, &shelf_),
       refills_(context_, replicas_, writer_, &agenda_),
-      scrubber_(context_, replicas_, &shelf_) {}
+      scrubber_(context_, replicas_, &shelf_),
+      plans_(context_, leader_sessions_, &agenda_) {}
 
 void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInput& input) {
   timers_.Wake(hosted);
@@ -140,6 +142,7 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const S
           [&](const raft::PersistElection& e) {
             // A new quorum state would hide the damage, and a restart would refill the replica.
             if (hosted.election_damaged) return;
+            if (e.election.superseded) writer_.RaiseFormatLevel(kLevelOfVoterChanges);
             writer_.AddExact(storage::PutElectionState{hosted.id, e.election});
             writer_.TouchElection(hosted.id);
             if (!Planted(Plant::kVoteLeavesBeforeSync)) hosted.election_write = writer_.number();

@@ -8,7 +8,7 @@
 //   router.cc     a step and its effects, the end of a write
 //   intake.cc     the items of the mailbox
 //   lifecycle.cc  replicas are opened, created, deleted, and shut down
-//   upkeep.cc     the starts of logs: policies, trims, installations, refills
+//   upkeep.cc     the starts of logs, refills, and the plans of voters
 //   round.cc      timers, and the end of a round
 //
 // The router decides nothing about the protocol.
@@ -22,9 +22,8 @@
 //      waited for the sync may leave. A message is dropped if its replica has changed its role by
 //      then;
 //   5. a round ends in this order: deadlines of clients, proofs, upkeep, answers to Fetches,
-//   requests to
-//      peers, the write. Answers may step replicas, and their steps may send requests and add
-//      writes, so requests and the write come last.
+//      requests to peers, the write. Answers may step replicas, and their steps may send requests
+//      and add writes, so requests and the write come last.
 //
 // Thread: the shard thread.
 
@@ -67,6 +66,7 @@
 #include "service/shard/start_calls.h"
 #include "service/shard/steps.h"
 #include "service/shard/trimmer.h"
+#include "service/shard/voter_plans.h"
 #include "storage/api/recovery.h"
 
 namespace quorum::shard {
@@ -89,6 +89,7 @@ class Router {
   // For checks and debug pages; Shard describes them.
   const ReplicaTable& replicas() const { return replicas_; }
   const LeaderSessions& leader_sessions() const { return leader_sessions_; }
+  const VoterPlans& plans() const { return plans_; }
   const RoundWriter& writer() const { return writer_; }
   const LogKeeper& log() const { return log_; }
   const ReplicaTimers& timers() const { return timers_; }
@@ -152,8 +153,10 @@ class Router {
 
   // --- upkeep.cc
   void OnPolicy(const PolicyCall& call);
+  void OnPlan(PlanCall call);
+  void OnDiscovery(DiscoveryCall call);
   void OnCatalogView(const CatalogViewCall& call);
-  // Puts the replica on the agenda, unless it has nothing to do with starts.
+  // Puts the replica on the agenda, unless it has nothing to do with starts or plans.
   void PlanUpkeep(const HostedReplica& hosted);
   void Upkeep();
   void Look(HostedReplica& hosted);
@@ -197,6 +200,7 @@ class Router {
   SnapshotPieces pieces_;
   Refills refills_;
   Scrubber scrubber_;
+  VoterPlans plans_;
 
   // The effects of the step that runs. They are a member, so that its memory is used again.
   std::vector<raft::Effect> effects_;

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
+#include "service/raft/claims.h"
 #include "service/shard/fetch_entries.h"
 #include "service/shard/fetches.h"
 #include "service/shard/liveness.h"
@@ -23,6 +25,20 @@ bool IsForThisStart(const ShardConfig& config, const Envelope& envelope) {
   return envelope.to.incarnation.value_or(config.incarnation) == config.incarnation;
 }
 
+// A leader makes way for an observer in a higher epoch only if it knows that observer, because a
+// stranger must not end a leadership. The plan forgets a replica that was removed, and never names
+// most observers of `__metadata`. So a directory that has registered is made known here.
+void VouchForSender(const ShardContext& context, const HostedReplica& hosted,
+                    const PeerIdentity& from, const FetchEntry& entry, Steps& steps) {
+  const raft::Replica& replica = hosted.replica;
+  if (!Leads(replica) || entry.current_leader_epoch <= replica.election().epoch) return;
+  if (raft::IsKnown(replica.state(), from.key)) return;
+  if (!context.seams.starts.Find(from.key.directory).registered.has_value()) return;
+  raft::DiscoveryPeers known{replica.state().discovery_peers};
+  known.peers.push_back(from.key);
+  steps.Add({hosted.id, std::move(known)});
+}
+
 }  // namespace
 
 std::optional<Fetches::SessionRequest> Fetches::Admit(const Envelope& envelope, FetchBatch batch,
@@ -37,8 +53,8 @@ std::optional<Fetches::SessionRequest> Fetches::Admit(const Envelope& envelope, 
                     context_.now + context_.config.raft.fetch_max_wait);
       return std::nullopt;
     case LeaderSession::Admission::kRefuse:
-      EndSession(SessionKey{envelope.from.key.id, envelope.lane},
-                 SessionError::kInvalidSessionEpoch, steps);
+      EndSession(SessionKey{envelope.from.key, envelope.lane}, SessionError::kInvalidSessionEpoch,
+                 steps);
       RefuseSession(place, reply, SessionError::kInvalidSessionEpoch);
       return std::nullopt;
     case LeaderSession::Admission::kExecute:
@@ -84,8 +100,9 @@ bool Fetches::ExecuteEntry(const SessionRequest& request, const FetchEntry& entr
     session.Answer(id, token, Ready{ErrorEntry(id, error), std::nullopt});
     return false;
   }
-  const SessionKey key{request.envelope.from.key.id, request.envelope.lane};
+  const SessionKey key{request.envelope.from.key, request.envelope.lane};
   waiting_.emplace(token, Waiting{id, InSession{key, session.session_id()}});
+  VouchForSender(context_, *replicas_.Find(id), request.envelope.from, entry, steps);
   steps.Add(
       {id, raft::FetchRequested{token, MakeFetchRequest(request.envelope, entry, false, true)}});
   return true;
@@ -116,7 +133,7 @@ void Fetches::RefuseSession(const SessionRequestPlace& place, const PeerReply& r
 LeaderSession* Fetches::FindSession(const Envelope& envelope, const SessionRequestPlace& place,
                                     const PeerReply& reply, Steps& steps) {
   const PeerIdentity& follower = envelope.from;
-  const SessionKey key{follower.key.id, envelope.lane};
+  const SessionKey key{follower.key, envelope.lane};
   if (!follower.incarnation.has_value() || place.session_id == 0 ||
       !IsForThisStart(context_.config, envelope)) {
     RefuseSession(place, reply, SessionError::kInvalidRequest);
@@ -151,7 +168,6 @@ SessionError Fetches::JudgeOpening(const Envelope& envelope, const SessionReques
     return HasRoomFor(key) ? SessionError::kNone : SessionError::kSessionIdNotFound;
   }
   const PeerIdentity& known = newest->second.follower;
-  if (known.key != envelope.from.key) return SessionError::kNone;
   // A request that was delayed on its way must not replace a newer session.
   if (*envelope.from.incarnation < *known.incarnation) return SessionError::kSessionIdNotFound;
   if (*envelope.from.incarnation == *known.incarnation &&

@@ -18,17 +18,15 @@ const LeaderSession* LeaderSessions::Find(const SessionKey& key) const {
 }
 
 LeaderSession* LeaderSessions::FindFollower(const ReplicaKey& follower, Lane lane) {
-  LeaderSession* session = Find(SessionKey{follower.id, lane});
-  return session != nullptr && session->follower().key == follower ? session : nullptr;
+  return Find(SessionKey{follower, lane});
 }
 
 const LeaderSession* LeaderSessions::FindFollower(const ReplicaKey& follower, Lane lane) const {
-  const LeaderSession* session = Find(SessionKey{follower.id, lane});
-  return session != nullptr && session->follower().key == follower ? session : nullptr;
+  return Find(SessionKey{follower, lane});
 }
 
 LeaderSession& LeaderSessions::Open(const PeerIdentity& follower, Lane lane, uint64_t session_id) {
-  const SessionKey key{follower.key.id, lane};
+  const SessionKey key{follower.key, lane};
   return sessions_.emplace(key, LeaderSession(follower, session_id)).first->second;
 }
 
@@ -132,8 +130,11 @@ std::optional<Duration> FollowerSessions::AsOf(const HostedReplica& hosted) cons
   const FollowerSession* session =
       leader.has_value() ? Find(LinkKey{*leader, hosted.lane}) : nullptr;
   // A leader may keep a new watermark back. So its silence confirms only a log that is exposed to
-  // its end.
-  if (session != nullptr && !IsLoading(hosted) && replica.exposed() == replica.log().end()) {
+  // its end. That end must be of the leader's epoch: a leader that has committed nothing yet is
+  // silent towards an observer, although an earlier leader may have committed more than it knows.
+  const bool current = replica.exposed() == replica.log().end() &&
+                       replica.log().EndPoint().epoch == replica.election().epoch;
+  if (session != nullptr && !IsLoading(hosted) && current) {
     at = std::max(at, session->ConfirmedAt(hosted.id, replica.incarnation()));
   }
   if (!at.has_value()) return std::nullopt;

@@ -24,13 +24,14 @@
 
 namespace quorum::shard {
 
-// The follower's node and the lane of a leader's session. If a follower comes back with another
-// data directory, its session replaces the earlier one.
+// The follower and the lane of a leader's session. Two data directories of one node id may run at
+// the same time, by mistake or because a replaced one has returned. Each has its own session, so
+// that neither ends that of the other.
 struct SessionKey {
-  NodeId node;
+  ReplicaKey follower;
   Lane lane;
   friend bool operator<(const SessionKey& a, const SessionKey& b) {
-    return a.node != b.node ? a.node < b.node : a.lane < b.lane;
+    return a.follower != b.follower ? a.follower < b.follower : a.lane < b.lane;
   }
 };
 

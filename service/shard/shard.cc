@@ -123,6 +123,18 @@ std::vector<std::pair<NodeId, bool>> Shard::HeardVoters(PartitionId partition) c
                           : impl_->router.leader_sessions().HeardVoters(*found);
 }
 
+const raft::VoterPlan* Shard::FindPlan(PartitionId partition) const {
+  const HostedReplica* found = impl_->router.replicas().Find(partition);
+  return found == nullptr || !found->plan.has_value() ? nullptr : &*found->plan;
+}
+
+PartitionDescription Shard::DescribePlan(PartitionId partition) const {
+  PartitionDescription description;
+  const HostedReplica* found = impl_->router.replicas().Find(partition);
+  if (found != nullptr) impl_->router.plans().Describe(*found, &description);
+  return description;
+}
+
 size_t Shard::waiter_count() const { return impl_->router.waiting(); }
 
 size_t Shard::gated_count() const { return impl_->router.writer().gated(); }

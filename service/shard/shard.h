@@ -65,6 +65,10 @@ class Shard : public ShardApi {
   // The voters of a partition that is led here, and whether the leader hears from each of them. The
   // leader counts as heard. Empty if the partition is not led here.
   std::vector<std::pair<NodeId, bool>> HeardVoters(PartitionId partition) const;
+  // The plan of the last PlanCall; null if there was none, or if the partition is not open here.
+  const raft::VoterPlan* FindPlan(PartitionId partition) const;
+  // Only the fields of a description that are about changes of the voters.
+  PartitionDescription DescribePlan(PartitionId partition) const;
   // How many requests wait for an answer of a replica, and how many messages and answers wait for a
   // sync. The simulator checks that both numbers stay bounded.
   size_t waiter_count() const;

@@ -1,9 +1,11 @@
 #include "service/shard/starts.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "service/base/plant.h"
 
@@ -36,6 +38,14 @@ KnownStarts::Verdict JudgeStart(const ShardContext& context, const PeerIdentity&
                                           : KnownStarts::Verdict::kFenced;
   }
   const StartId start{peer.incarnation.value_or(Incarnation(0)), peer.nonce};
+  if (Planted(Plant::kOlderStartAcknowledges) && !HasNewestNumber(context, peer)) {
+    return KnownStarts::Verdict::kCounts;
+  }
+  if (Planted(Plant::kImagePassesByItsNonces)) {
+    std::vector<PastStart> past = peer.past;
+    for (PastStart& before : past) before.last_write = UINT64_MAX;
+    return context.seams.starts.Hear(peer.key.directory, start, past, peer.write);
+  }
   return context.seams.starts.Hear(peer.key.directory, start, peer.past, peer.write);
 }
 

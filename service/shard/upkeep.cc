@@ -1,11 +1,53 @@
-// Lets the parts that move the starts of logs look at the replicas on the agenda (agenda.h).
+// Lets the parts that move the starts of logs, or change voters, look at the replicas on the agenda
+// (agenda.h).
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
+#include <vector>
 
 #include "service/shard/router.h"
 
 namespace quorum::shard {
+
+namespace {
+
+// The replicas that this one may ask for its leader, and believes.
+raft::DiscoveryPeers KnownPeers(const HostedReplica& hosted, const ReplicaKey& self) {
+  std::vector<ReplicaKey> peers = hosted.found_peers;
+  if (!hosted.plan.has_value()) return raft::DiscoveryPeers{std::move(peers)};
+  for (const auto* list : {&hosted.plan->assignment, &hosted.plan->leaving}) {
+    std::copy_if(list->begin(), list->end(), std::back_inserter(peers),
+                 [&self](const ReplicaKey& key) { return key != self; });
+  }
+  return raft::DiscoveryPeers{std::move(peers)};
+}
+
+}  // namespace
+
+void Router::OnPlan(PlanCall call) {
+  HostedReplica* hosted = replicas_.Find(call.partition);
+  if (hosted == nullptr || hosted->plan == call.plan) return;
+  const Offset known = hosted->plan.has_value() ? hosted->plan->version : Offset(0);
+  if (call.plan.version < known) return;
+  if (call.plan.version > known) plans_.Forget(hosted->id);
+  hosted->plan = std::move(call.plan);
+  Step(*hosted, KnownPeers(*hosted, context_.config.self));
+}
+
+void Router::OnDiscovery(DiscoveryCall call) {
+  HostedReplica* hosted = replicas_.Find(call.partition);
+  if (hosted == nullptr) return;
+  // The plan of `__metadata` comes from its own log. After a long absence it may name none of the
+  // present voters, so the nodes that the search has found must stay.
+  if (hosted->id == kMetadataPartition) {
+    hosted->found_peers = std::move(call.peers);
+  } else if (!hosted->plan.has_value()) {
+    Step(*hosted, raft::DiscoveryPeers{std::move(call.peers)});
+    return;
+  }
+  Step(*hosted, KnownPeers(*hosted, context_.config.self));
+}
 
 void Router::OnPolicy(const PolicyCall& call) {
   HostedReplica* hosted = replicas_.Find(call.partition);
@@ -25,7 +67,8 @@ void Router::OnCatalogView(const CatalogViewCall& call) {
 
 void Router::PlanUpkeep(const HostedReplica& hosted) {
   if (hosted.policy.kind != CleanupPolicy::Kind::kNone || hosted.points().Newest() != nullptr ||
-      hosted.replica.loading().has_value() || hosted.replica.quarantine().has_value()) {
+      hosted.replica.loading().has_value() || hosted.replica.quarantine().has_value() ||
+      plans_.NeedsLook(hosted)) {
     agenda_.LookNow(hosted.id);
   }
 }
@@ -55,6 +98,7 @@ void Router::Look(HostedReplica& hosted) {
   // A leader has one uncommitted point at a time, and a client that waits comes first.
   look(start_calls_);
   look(cleaner_);
+  look(plans_);
   if (hosted.replica.quarantine().has_value()) return;
 
   // After a crash the replica may have its old start again, and then needs the old image.
@@ -65,6 +109,10 @@ void Router::Look(HostedReplica& hosted) {
     report.log = raft::PointDigest{point->offset(), point->summary.digest.value_or(0)};
   }
   report.image = shelf_.HeldFor(hosted.id, hosted.points().Newest());
+  report.reached_by = plans_.ReachedBy(hosted);
+  const ImageId& image = hosted.points().start().image;
+  report.restored =
+      image.kind == ImageKind::kRestored && shelf_.Holds(hosted.id, image) && image.IsStored();
   if (std::exchange(hosted.report, report) != report) links_.Report(hosted);
 }
 

@@ -174,7 +174,8 @@ TEST(ConformanceStartUp, C013_ObserverFindsTheLeaderAndReplicates) {
   observer.AnswerFetch(BatchesFrom(0, {{4, 2}, {4, 1}}), 3);
   EXPECT_EQ(observer.log_end(), Offset(3));
   EXPECT_EQ(observer.high_watermark(), Offset(3));
-  EXPECT_EQ(observer.deadline(), kNever);
+  observer.Advance(Ms(20'000));
+  EXPECT_TRUE(observer.Sent<raft::VoteRequest>().empty());
   EXPECT_EQ(observer.voted(), std::nullopt);
 }
 

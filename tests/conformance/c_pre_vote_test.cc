@@ -203,6 +203,18 @@ TEST(ConformancePreVote, C039_LostPollWithoutLeaderEndsUnattached) {
   }
 }
 
+// The voters that the replica knows were replaced while it was away, so no poll is answered.
+TEST(ConformancePreVote, C039_UnansweredPollLeavesTimeToAskOtherReplicas) {
+  for (const bool knows_others : {false, true}) {
+    ReplicaHarness replica = VoterWithLog();
+    replica.BecomeProspective();
+    replica.Step(raft::DiscoveryPeers{{Key(knows_others ? 9 : 2)}});
+    replica.AdvanceUntil(RoleKind::kUnattached, Ms(2'000));
+    replica.Advance(replica.config().election_timeout / 2);
+    EXPECT_EQ(replica.role(), knows_others ? RoleKind::kUnattached : RoleKind::kProspective);
+  }
+}
+
 TEST(ConformancePreVote, C040_AnswerThatNamesALeaderIsFollowed) {
   ReplicaHarness same = VoterWithLog();
   same.BecomeProspective();

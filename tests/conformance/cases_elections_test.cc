@@ -306,7 +306,9 @@ TEST(ElectionCases, Bug033_OneMessageCannotUseUpTheEpochs) {
 
 TEST(ElectionCases, Bug033_LastEpochIsNotPassed) {
   const Epoch last(kEpochLimit.value() - 1);
+  // A replica whose log is far below its epoch would wait for the leader of a recovery.
   ReplicaHarness replica = VoterInEpoch(last.value());
+  replica.RecoverLog({{last.value(), 1}});
   replica.BecomeProspective();
   replica.GrantAll();
   EXPECT_EQ(replica.epoch(), last);
@@ -320,6 +322,7 @@ TEST(ElectionCases, Bug033_LastEpochIsNotPassed) {
   EXPECT_TRUE(resigned.quarantined());
 
   ReplicaHarness sole = VoterInEpoch(last.value(), 1);
+  sole.RecoverLog({{last.value(), 1}});
   sole.Start();
   EXPECT_EQ(sole.epoch(), last);
   EXPECT_TRUE(sole.quarantined());

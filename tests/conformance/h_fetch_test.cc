@@ -255,7 +255,8 @@ TEST(ConformanceFetch, C085_AnAnonymousReaderIsServedAndNeverTracked) {
   EXPECT_EQ(replica.replica().Describe(replica.now()).size(), 3u);
 }
 
-// A parked Fetch is always at the log end, so an append has records for all of them.
+// A parked Fetch is always at the log end, so an append has records for all of them. An observer
+// gets them when they are committed.
 TEST(ConformanceFetch, C086_AnAppendAndARoleChangeWakeEverybody) {
   for (const bool append : {true, false}) {
     ReplicaHarness replica;
@@ -266,6 +267,8 @@ TEST(ConformanceFetch, C086_AnAppendAndARoleChangeWakeEverybody) {
     ASSERT_TRUE(nine.parked);
     if (append) {
       replica.Append(1);
+      ASSERT_TRUE(replica.ResultOf(two.token).HasRecords());
+      replica.Fetch(3, 8, 5);
     } else {
       replica.Step(raft::ResignRequested{Epoch(5), std::nullopt});
     }

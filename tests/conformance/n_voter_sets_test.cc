@@ -1,9 +1,14 @@
-// Group N of the conformance list, except the points that need voter changes: how the first voter
-// set of a partition gets into its log (docs/protocol.md 1.12, 3.2).
+// Group N of the conformance list: how voter sets get into a log, and when they are in force
+// (docs/protocol.md 1.12, 3.2; docs/voters.md). The points of other groups that need a change of
+// the voters are here too.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstdint>
+#include <vector>
+
+#include "service/base/control_record.h"
 #include "service/base/ids.h"
 #include "service/base/voter_set.h"
 #include "service/raft/effect.h"
@@ -15,6 +20,8 @@ namespace quorum::conformance {
 namespace {
 
 using raft::RoleKind;
+using testing::ElementsAre;
+using testing::IsEmpty;
 using testing::SizeIs;
 
 TEST(ConformanceVoterSets, C127_FirstLeaderWritesTheSetWithItsLeaderChange) {
@@ -78,6 +85,216 @@ TEST(ConformanceVoterSets, C135_LatestSetInTheLogIsInForceCommittedOrNot) {
   EXPECT_TRUE(blank.replica().is_voter());
   blank.AdvanceUntil(RoleKind::kProspective, Ms(2'600));
   EXPECT_THAT(blank.Sent<raft::VoteRequest>(), SizeIs(2));
+}
+
+TEST(ConformanceVoterSets, C059_AddedVoterIsToldTheLeaderAndRemovedOneIsNot) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(4)));
+  EXPECT_THAT(replica.SentTo<raft::BeginQuorumEpochRequest>(), ElementsAre(Key(4)));
+  replica.Fetch(2, 8, 5);
+  replica.Fetch(3, 8, 5);
+  ASSERT_TRUE(replica.ChangeVoters(SetOf({1, 2, 4})));
+  replica.Forget();
+  replica.Advance(Ms(1'010));
+  EXPECT_THAT(replica.SentTo<raft::BeginQuorumEpochRequest>(), ElementsAre(Key(2), Key(4)));
+}
+
+// Lets the voters fetch for five seconds, and returns the role of the leader afterwards.
+RoleKind RoleAfterFetchesOf(ReplicaHarness& replica, const std::vector<int32_t>& ids) {
+  for (int round = 0; round < 10; ++round) {
+    for (const int32_t id : ids) replica.Fetch(id, 7, 5);
+    replica.Advance(Ms(500));
+    if (replica.role() != RoleKind::kLeader) break;
+  }
+  return replica.role();
+}
+
+TEST(ConformanceVoterSets, C073_LeaderThatBecomesTheOnlyVoterNeverResigns) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica, 2);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(1)));
+  EXPECT_EQ(replica.high_watermark(), Offset(8));
+  EXPECT_EQ(RoleAfterFetchesOf(replica, {}), RoleKind::kLeader);
+}
+
+TEST(ConformanceVoterSets, C074_AddedVoterRaisesTheNumberThatMustFetch) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica);
+  ASSERT_EQ(RoleAfterFetchesOf(replica, {2}), RoleKind::kLeader);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(4)));
+  ASSERT_EQ(RoleAfterFetchesOf(replica, {2, 4}), RoleKind::kLeader);
+  EXPECT_EQ(RoleAfterFetchesOf(replica, {2}), RoleKind::kResigned);
+}
+
+TEST(ConformanceVoterSets, C074_RemovedVoterNoLongerKeepsItsLeader) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(2)));
+  EXPECT_EQ(RoleAfterFetchesOf(replica, {3}), RoleKind::kResigned);
+}
+
+// The timer of check-quorum has not run while the leader was alone.
+TEST(ConformanceVoterSets, C074_SoleVoterKeepsLeadingWhenItAddsAnother) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica, 1);
+  replica.Advance(Ms(60'000));
+  replica.Fetch(2, 7, 5);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(2)));
+  replica.Advance(Ms(2'900));
+  EXPECT_EQ(replica.role(), RoleKind::kLeader);
+  replica.Advance(Ms(200));
+  EXPECT_EQ(replica.role(), RoleKind::kResigned);
+}
+
+TEST(ConformanceVoterSets, C091_AdditionStopsTheWatermarkAndNeverLowersIt) {
+  ReplicaHarness replica;
+  Lead(replica);
+  replica.Fetch(2, 7, 5);
+  const raft::Token append = replica.Append(2);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(4)));
+  replica.Fetch(4, 0, 0);
+  replica.Fetch(2, 10, 5);
+  EXPECT_EQ(replica.high_watermark(), Offset(7));
+  EXPECT_EQ(replica.OutcomeOf(append), AppendOutcome::kPending);
+  replica.Fetch(4, 9, 5);
+  EXPECT_EQ(replica.OutcomeOf(append), AppendOutcome::kCommitted);
+}
+
+TEST(ConformanceVoterSets, C091_RemovalOfASlowVoterRaisesTheWatermarkAtOnce) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica, 4);
+  const raft::Token append = replica.Append(2);
+  replica.Fetch(2, 9, 5);
+  ASSERT_EQ(replica.high_watermark(), Offset(7));
+  replica.HoldWrites();
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(3)));
+  EXPECT_EQ(replica.high_watermark(), Offset(9));
+  EXPECT_EQ(replica.OutcomeOf(append), AppendOutcome::kCommitted);
+}
+
+TEST(ConformanceVoterSets, C128_AdditionIsCommittedByAMajorityOfTheNewSet) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica);
+  const VoterSet next = VoterSetOf(4).WithPlanVersion(Offset(12));
+  ASSERT_TRUE(replica.ChangeVoters(next));
+  const auto batches = replica.Effects<raft::AppendControlBatch>();
+  ASSERT_THAT(batches, SizeIs(1));
+  EXPECT_TRUE(batches[0].records == std::vector<ControlRecord>{VotersRecord{next}});
+  replica.Fetch(2, 8, 5);
+  EXPECT_EQ(replica.high_watermark(), Offset(7)) << "two are a majority of the old set only";
+  replica.Fetch(4, 8, 5);
+  EXPECT_EQ(replica.high_watermark(), Offset(8));
+}
+
+TEST(ConformanceVoterSets, C129_ReplicaThatDoesNotLeadChangesNothing) {
+  ReplicaHarness follower;
+  Follow(follower);
+  EXPECT_FALSE(follower.ChangeVoters(VoterSetOf(4)));
+  ReplicaHarness damaged;
+  LeadAndCommit(damaged);
+  damaged.Step(raft::Damaged{"a read has failed"});
+  EXPECT_FALSE(damaged.ChangeVoters(VoterSetOf(4)));
+}
+
+TEST(ConformanceVoterSets, C130_SlowChangeStaysInTheLogAndBlocksTheNextOne) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(4)));
+  ASSERT_EQ(RoleAfterFetchesOf(replica, {2, 3}), RoleKind::kLeader);
+  EXPECT_EQ(replica.voters(), VoterSetOf(4));
+  EXPECT_FALSE(replica.ChangeVoters(VoterSetOf(3)));
+  replica.Fetch(2, 8, 5);
+  replica.Fetch(3, 8, 5);
+  EXPECT_TRUE(replica.ChangeVoters(VoterSetOf(3)));
+}
+
+TEST(ConformanceVoterSets, C131_RemovedFollowerNoLongerCountsForTheWatermark) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica);
+  replica.Append(2);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(2)));
+  replica.Fetch(3, 9, 5);
+  EXPECT_EQ(replica.high_watermark(), Offset(7));
+  replica.Fetch(2, 10, 5);
+  EXPECT_EQ(replica.high_watermark(), Offset(10));
+}
+
+TEST(ConformanceVoterSets, C131_RemovedVoterNeverCampaignsAndIsNotAsked) {
+  ReplicaHarness removed;
+  Follow(removed);
+  removed.AnswerFetch(VotersAt(6, 5, SetOf({2, 3})), 7);
+  removed.Advance(Ms(20'000));
+  removed.Restart();
+  removed.Advance(Ms(20'000));
+  EXPECT_THAT(removed.Sent<raft::VoteRequest>(), IsEmpty());
+
+  ReplicaHarness staying;
+  Follow(staying);
+  staying.AnswerFetch(VotersAt(6, 5, VoterSetOf(2)));
+  staying.BecomeProspective();
+  EXPECT_THAT(staying.SentTo<raft::VoteRequest>(), ElementsAre(Key(2)));
+}
+
+TEST(ConformanceVoterSets, C132_NextLeaderCommitsTheChangeThatItsLogHolds) {
+  ReplicaHarness replica;
+  Follow(replica);
+  replica.AnswerFetch(VotersAt(6, 5, VoterSetOf(4)), 6);
+  replica.BecomeCandidate();
+  replica.Grant(3);
+  EXPECT_EQ(replica.role(), RoleKind::kCandidate) << "the new set needs three votes";
+  replica.Grant(4);
+  ASSERT_EQ(replica.role(), RoleKind::kLeader);
+  replica.Fetch(3, 8, 6);
+  EXPECT_FALSE(replica.ChangeVoters(SetOf({1, 3, 4})));
+  replica.Fetch(4, 8, 6);
+  EXPECT_TRUE(replica.ChangeVoters(SetOf({1, 3, 4})));
+}
+
+TEST(ConformanceVoterSets, C135_TruncationBringsTheEarlierSetBack) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(4).WithPlanVersion(Offset(12))));
+  replica.Restart();
+  EXPECT_THAT(replica.voters(), SizeIs(4));
+  replica.Follow(2, Epoch(6));
+  replica.AnswerFetch(raft::FetchedDivergence{End(7, 5)});
+  EXPECT_EQ(replica.voters(), VoterSetOf(3));
+  replica.Forget();
+  replica.BecomeProspective();
+  EXPECT_THAT(replica.SentTo<raft::VoteRequest>(), ElementsAre(Key(2), Key(3)));
+}
+
+TEST(ConformanceVoterSets, C135_ReplicaWhoseAdditionIsTruncatedNoLongerCampaigns) {
+  ReplicaHarness replica(1, Key(4));
+  Follow(replica);
+  replica.AnswerFetch(VotersAt(6, 5, VoterSetOf(4)));
+  ASSERT_TRUE(replica.replica().is_voter());
+  replica.Follow(3, Epoch(6));
+  replica.AnswerFetch(raft::FetchedDivergence{End(6, 3)});
+  replica.Advance(Ms(20'000));
+  EXPECT_FALSE(replica.replica().is_voter());
+  EXPECT_THAT(replica.Sent<raft::VoteRequest>(), IsEmpty());
+}
+
+TEST(ConformanceVoterSets, C136_RemovedVoterReadsItsRemovalOnceItIsCommitted) {
+  ReplicaHarness replica;
+  LeadAndCommit(replica);
+  ASSERT_TRUE(replica.ChangeVoters(VoterSetOf(2)));
+  const raft::Token fetch = replica.Fetch(3, 7, 5).token;
+  EXPECT_TRUE(replica.ResultOf(fetch).parked);
+  replica.Fetch(2, 8, 5);
+  EXPECT_TRUE(replica.ResultOf(fetch).HasRecords());
+}
+
+TEST(ConformanceVoterSets, C136_AddedVoterVotesBeforeItHasReadItsAddition) {
+  ReplicaHarness replica(1, Key(4));
+  Follow(replica);
+  EXPECT_TRUE(replica.RequestVote(3, Epoch(6), End(7, 5)).granted);
+  replica.Restart();
+  EXPECT_FALSE(replica.RequestVote(2, Epoch(6), End(7, 5)).granted);
+  replica.Follow(3, Epoch(6));
+  EXPECT_EQ(replica.Sent<raft::FetchRequest>().back().to, Key(3));
 }
 
 }  // namespace

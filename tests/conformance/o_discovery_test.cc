@@ -197,6 +197,8 @@ TEST(ConformanceDiscovery, C141_AFailureReportedTwiceBacksOffOnce) {
 
 TEST(ConformanceDiscovery, C142_TheBackOffIsTheConfiguredTime_DoublingToItsBound) {
   ReplicaHarness replica(1, Key(9));
+  // The fetch timer must not come before a retry.
+  replica.config().fetch_timeout = Ms(20'000);
   replica.Voters(3);
   replica.FollowAndFetch(2, Epoch(5));
   FailFetch(replica);
@@ -288,7 +290,7 @@ TEST(ConformanceDiscovery, C144_AReplicaThatExpectsNothingArmsNoTimer) {
   observer.Start();
   EXPECT_EQ(observer.deadline(), kNever) << "its Fetch has no answer yet";
   observer.FollowAndFetch(2, Epoch(5));
-  EXPECT_EQ(observer.deadline(), kNever);
+  EXPECT_GE(observer.Until(observer.deadline()), Ms(2'000)) << "it watches its leader (C-195)";
 }
 
 TEST(ConformanceDiscovery, C144_AFollowerWithItsFetchOutWaitsForTheFetchTimeout) {

@@ -118,7 +118,7 @@ TEST(ConformanceDescribe, C148_AnObserverIsShownFromItsFirstFetch_ForFiveMinutes
 TEST(ConformanceDescribe, C148_ObserversThatHaveVanishedMakeRoomForOthers) {
   ReplicaHarness replica;
   replica.config().observers_max = 2;
-  Lead(replica);
+  LeadAndCommit(replica);
   replica.Fetch(7, 0, 0);
   replica.Fetch(8, 0, 0);
   EXPECT_TRUE(replica.Fetch(9, 0, 0).HasRecords()) << "it is still served";

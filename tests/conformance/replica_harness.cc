@@ -20,6 +20,12 @@ VoterSet VoterSetOf(int count) {
   return VoterSet(voters);
 }
 
+VoterSet SetOf(const std::vector<int32_t>& ids) {
+  std::vector<Voter> voters;
+  for (const int32_t id : ids) voters.push_back(Voter{Key(id), ""});
+  return VoterSet(voters);
+}
+
 OffsetAndEpoch End(int64_t offset, int64_t epoch) {
   return OffsetAndEpoch{Offset(offset), Epoch(epoch)};
 }
@@ -113,6 +119,20 @@ void ReplicaHarness::Refill() {
   high_watermark_bound_ = Offset(0);
   Restart();
   Step(peers);
+}
+
+void ReplicaHarness::BuryAndReturn(std::vector<ReplicaKey> assigned) {
+  synced_ = Disk{};
+  synced_.election = replica_->ElectionWithPromise();
+  high_watermark_bound_ = Offset(0);
+  Restart();
+  Step(raft::DiscoveryPeers{std::move(assigned)});
+}
+
+bool ReplicaHarness::ChangeVoters(const VoterSet& voters) {
+  const Offset end = log_end();
+  Step(raft::VoterChangeRequested{voters});
+  return log_end() > end;
 }
 
 void ReplicaHarness::Start() {
@@ -359,6 +379,19 @@ void Lead(ReplicaHarness& replica, int voters) {
   RecoverTwoEpochs(replica, voters);
   replica.BecomeLeader(Epoch(5));
   replica.Forget();
+}
+
+void LeadAndCommit(ReplicaHarness& replica, int voters) {
+  Lead(replica, voters);
+  for (int32_t id = 2; id <= voters; ++id) replica.Fetch(id, 7, 5);
+  CHECK(replica.high_watermark() == Offset(7));
+  replica.Forget();
+}
+
+raft::FetchedBatches VotersAt(int64_t offset, int64_t epoch, const VoterSet& voters) {
+  raft::FetchedBatches fetched = BatchesFrom(offset, {{epoch, 1}});
+  fetched.batches[0].voters = voters;
+  return fetched;
 }
 
 void Follow(ReplicaHarness& replica, int64_t epoch,

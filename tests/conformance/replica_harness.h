@@ -48,6 +48,8 @@ ReplicaKey Key(int32_t id);
 ReplicaKey OtherDirectory(int32_t id);
 // The voters 1..count.
 VoterSet VoterSetOf(int count);
+// The voters with these node ids.
+VoterSet SetOf(const std::vector<int32_t>& ids);
 // A log that ends at `offset` (exclusive) with a record of `epoch`.
 OffsetAndEpoch End(int64_t offset, int64_t epoch);
 Duration Ms(int64_t milliseconds);
@@ -110,6 +112,11 @@ class ReplicaHarness {
   void MoveStart(int64_t start);
   // Replaces the replica by a blank one, as the shard does after BeginRefill.
   void Refill();
+  // Deletes the replica and opens it again, as the shard does if the catalog takes the partition
+  // from this node and assigns it again. `assigned` are the replicas that the catalog names.
+  void BuryAndReturn(std::vector<ReplicaKey> assigned);
+  // Asks the replica to append this voter set. Returns whether it has.
+  bool ChangeVoters(const VoterSet& voters);
 
   // Requests of peers. Each returns the answer, even if the answer still waits at its gate.
   raft::VoteResponse RequestVote(int32_t from, Epoch epoch, OffsetAndEpoch log_end,
@@ -232,6 +239,7 @@ class ReplicaHarness {
   std::optional<Offset> high_watermark() const { return replica_->high_watermark(); }
   Offset log_end() const { return replica_->log().end(); }
   OffsetAndEpoch end_point() const { return replica_->log().EndPoint(); }
+  const VoterSet& voters() const { return replica_->voters().Latest(); }
   bool quarantined() const { return replica_->quarantine().has_value(); }
 
  private:
@@ -360,6 +368,10 @@ ReplicaHarness VoterWithLog();
 void RecoverTwoEpochs(ReplicaHarness& replica, int voters = 3);
 // The leader of epoch 5 with that log. Its own first record is at 6. Its election is forgotten.
 void Lead(ReplicaHarness& replica, int voters = 3);
+// The same leader after all voters have fetched its log, so that the watermark is 7.
+void LeadAndCommit(ReplicaHarness& replica, int voters = 3);
+// One batch of `epoch` with a voter set at `offset`.
+raft::FetchedBatches VotersAt(int64_t offset, int64_t epoch, const VoterSet& voters);
 // A follower of 2 in `epoch`, with that log.
 void Follow(ReplicaHarness& replica, int64_t epoch = 5,
             std::initializer_list<std::pair<int64_t, int64_t>> log = {{1, 3}, {3, 3}});

@@ -43,18 +43,18 @@ StartFixture::StartFixture() {
 
 void StartFixture::TearDown() {
   if (damages_) return;
-  for (int32_t node = 1; node <= kObserver; ++node) EXPECT_EQ(Seen(node).quarantines, 0) << node;
+  for (int32_t node = 1; node <= nodes_; ++node) EXPECT_EQ(Seen(node).quarantines, 0) << node;
 }
 
 void StartFixture::Begin(Kind kind) {
   policy_.kind = kind;
-  cluster_.emplace(kObserver, config_);
+  cluster_.emplace(nodes_, config_);
   // Small images get files too, and downloads are synced often.
   storage::ImageOptions options;
   options.inline_bytes_max = 64;
   options.block_bytes = 128;
   options.sync_bytes = 256;
-  for (int32_t node = 1; node <= kObserver; ++node) Images(node).SetOptions(options);
+  for (int32_t node = 1; node <= nodes_; ++node) Images(node).SetOptions(options);
   TellSettings();
   for (int32_t node = 1; node <= voters_; ++node) Create(node);
   EXPECT_EQ(Leader(), 1);
@@ -78,7 +78,7 @@ void StartFixture::Create(int32_t node, const ElectionState& election) {
 }
 
 void StartFixture::TellSettings() {
-  for (int32_t node = 1; node <= kObserver; ++node) {
+  for (int32_t node = 1; node <= nodes_; ++node) {
     if (!cluster_->Runs(node)) continue;
     CHECK(cluster_->shard(node).Post(PolicyCall{kLog, policy_}));
     CHECK(cluster_->shard(node).Post(view_));

@@ -63,6 +63,7 @@ raft::ResponseHeader Liars::AnyHeader(PartitionId id) {
         prng_.Below(static_cast<uint64_t>(raft::RaftError::kRequestTimedOut) + 1));
   }
   header.epoch = Epoch(Near(EpochOf(id)));
+  answered_.emplace(id, header.epoch);
   const raft::Replica* replica = Find(id);
   if (replica != nullptr && Odds(70)) header.leader = replica->election().leader;
   if (Wrong()) header.leader = AnyKey();

@@ -10,7 +10,9 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "service/base/log_point.h"
@@ -33,6 +35,9 @@ class Liars {
 
   // From now on the messages also speak of points, snapshots and refills.
   void MoveStarts() { moves_starts_ = true; }
+
+  // Whether some answer has named this epoch. Requests do not count.
+  bool HasAnswered(PartitionId id, Epoch epoch) const { return answered_.count({id, epoch}) > 0; }
 
  private:
   bool Odds(uint64_t percent) { return prng_.Chance(percent * 10'000); }
@@ -84,6 +89,7 @@ class Liars {
   std::array<uint64_t, 5> requests_{};
   // The last answer of each session of this shard.
   std::map<uint64_t, uint64_t> answers_;
+  std::set<std::pair<PartitionId, Epoch>> answered_;
 };
 
 }  // namespace quorum::shard

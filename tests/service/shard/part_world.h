@@ -63,6 +63,9 @@ class PartWorld : public storage::LogWriter,
   void Read(const storage::ReadRequest& request,
             std::function<void(storage::ReadResult)> done) override;
   void Send(LaneRequest request, Duration timeout, PeerDone done) override;
+  void DialBack(const ReplicaKey&, Duration, std::function<void(bool)> done) override {
+    done(false);
+  }
 
   struct Sent {
     LaneRequest request;

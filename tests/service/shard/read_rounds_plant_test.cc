@@ -1,6 +1,6 @@
-// C-184: the voters change while a read round is open. No leader can change its voters yet, so the
-// tests show the same round to two replicas with different voter sets. Each test runs with the
-// planted bug ReadRoundCreditsNewVoter and without it.
+// C-184: the voters change while a read round is open. The tests show the same round to two
+// replicas with different voter sets. Each test runs with the planted bug ReadRoundCreditsNewVoter
+// and without it.
 
 #include <cstdint>
 #include <map>

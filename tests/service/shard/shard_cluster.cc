@@ -56,6 +56,11 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
     cluster.Send(id, std::move(request), timeout, std::move(done));
   }
 
+  void DialBack(const ReplicaKey& voter, Duration timeout,
+                std::function<void(bool)> done) override {
+    cluster.DialBack(id, voter.id.value(), timeout, std::move(done));
+  }
+
   MonoTime Now() const override { return cluster.now(); }
   int64_t WallTimeMs() const override {
     return cluster.clock_.WallTimeMs() + (Now() - At(0) + clock_error) / Ms(1);
@@ -163,8 +168,21 @@ void ShardCluster::Send(int32_t from, LaneRequest request, Duration timeout, Pee
   });
 }
 
+void ShardCluster::DialBack(int32_t from, int32_t voter, Duration timeout,
+                            std::function<void(bool)> done) {
+  const bool reached =
+      Runs(voter) && cuts_.count({from, voter}) == 0 && cuts_.count({voter, from}) == 0;
+  // It is a call, so that it ends with the process that has asked.
+  const uint64_t call = ++last_call_;
+  calls_.emplace(
+      call, Call{from, 0, [reached, done = std::move(done)](const PeerResult&) { done(reached); }});
+  net_.emplace(clock_.Now() + (reached ? 4 * kLatency : timeout),
+               [this, call] { End(call, raft::PeerFailure::kUnknown); });
+}
+
 void ShardCluster::Arrive(uint64_t call, LaneRequest request) {
   const int32_t to = request.envelope.to.key.id.value();
+  if (cuts_.count({request.envelope.from.key.id.value(), to}) > 0) return;
   if (refusing_.count(to) > 0) return EndSoon(call, raft::PeerFailure::kRefused);
   if (Find(to) == nullptr) return;
   PeerReply reply = [this, call, request](LaneResponse response) {

@@ -19,6 +19,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "service/base/ids.h"
@@ -103,6 +104,10 @@ class ShardCluster {
 
   // Breaks the connections from one node to another. The next request makes new ones.
   void Reset(int32_t from, int32_t to);
+  // From now on the requests of one node to another are lost, as if it had a wrong address. It
+  // still answers the requests of that node.
+  void Cut(int32_t from, int32_t to) { cuts_.emplace(from, to); }
+  void Heal() { cuts_.clear(); }
 
   // The node that is a ready leader by its own state; 0 if there is none.
   int32_t LeaderOf(PartitionId partition) const;
@@ -129,6 +134,7 @@ class ShardCluster {
   };
 
   void Send(int32_t from, LaneRequest request, Duration timeout, PeerDone done);
+  void DialBack(int32_t from, int32_t voter, Duration timeout, std::function<void(bool)> done);
   void Arrive(uint64_t call, LaneRequest request);
   // Ends the call after one latency, unless it has ended by then.
   void EndSoon(uint64_t call, PeerResult result);
@@ -147,6 +153,7 @@ class ShardCluster {
   std::map<uint64_t, Call> calls_;
   uint64_t last_call_ = 0;
   std::set<int32_t> refusing_;
+  std::set<std::pair<int32_t, int32_t>> cuts_;
   Traffic traffic_;
 };
 

@@ -77,6 +77,10 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
 
   // --- the shard's own requests
   void Send(LaneRequest request, Duration timeout, PeerDone done) override;
+  // No voter reaches this node.
+  void DialBack(const ReplicaKey&, Duration, std::function<void(bool)> done) override {
+    done(false);
+  }
   // The requests that were sent since the last call of Forget, the oldest first.
   std::vector<SentRequest>& sent() { return sent_; }
   template <typename Body>

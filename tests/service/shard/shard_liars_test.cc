@@ -1,6 +1,6 @@
 // Peers and clients send a shard random messages, with any values that the codecs accept. They must
-// neither end the process nor make it quarantine a replica. The one exception is a leader whose log
-// proves that records are lost.
+// neither end the process nor make it quarantine a replica. There are two exceptions, and both are
+// answers: a leader's log proves that records are lost, or a peer is in a later generation.
 
 #include <gtest/gtest.h>
 
@@ -38,7 +38,9 @@ TEST(ShardLiarsTest, NoMessageStopsAReplica) {
       const raft::Replica* replica = shard.shard().Find(Id(10 + i));
       if (replica == nullptr) continue;
       const std::string reason = replica->quarantine().value_or("");
-      EXPECT_TRUE(reason.empty() || IsProofOfLoss(reason)) << reason;
+      const ElectionState& election = replica->election();
+      const bool told = election.superseded && liars.HasAnswered(Id(10 + i), election.epoch);
+      EXPECT_TRUE(reason.empty() || IsProofOfLoss(reason) || told) << reason;
       if (replica->role() == raft::RoleKind::kLeader) ++led;
       records += replica->log().end().value();
     }

@@ -114,6 +114,18 @@ TEST_F(ShardSessionsTest, ARestartedFollowerTakesOverAndItsOldProcessIsRefused) 
   EXPECT_FALSE(new_life->has_value());
 }
 
+// C-203
+TEST_F(ShardSessionsTest, AnotherDirectoryOfTheNodeDoesNotEndItsSession) {
+  const auto voter = Send(1, 1);
+  Envelope other = shard_.From(2);
+  other.from.key.directory.low ^= 0x100;
+  const auto stranger = Send(other, 1, 1);
+  EXPECT_FALSE(voter->has_value());
+  EXPECT_FALSE(stranger->has_value());
+  EXPECT_FALSE(Send(1, 2)->has_value());
+  EXPECT_EQ(ErrorOf(voter), SessionError::kNone);
+}
+
 TEST_F(ShardSessionsTest, AnEarlyRequestIsHeld) {
   EXPECT_FALSE(Send(1, 1)->has_value());
   const auto third = Send(1, 3);
