@@ -8,10 +8,13 @@
 #include <string>
 #include <variant>
 
+#include "service/base/format_level.h"
+
 namespace quorum::controller {
 namespace {
 
-void ErasePartitions(TopicId topic, std::map<PartitionId, PartitionPlan>* plans) {
+template <typename ByPartition>
+void ErasePartitions(TopicId topic, ByPartition* plans) {
   plans->erase(plans->lower_bound(PartitionId{topic, 0}),
                plans->upper_bound(PartitionId{topic, std::numeric_limits<uint32_t>::max()}));
 }
@@ -34,11 +37,20 @@ bool Catalog::ApplyRecord(Offset, const Directory& directory) {
   return true;
 }
 
+bool Catalog::ApplyRecord(Offset, const NodeIdFloor& floor) {
+  node_id_floor_ = std::max(node_id_floor(), floor.node);
+  return true;
+}
+
 bool Catalog::ApplyRecord(Offset, const Topic& topic) {
   // Either id and name are both new, or the record changes the settings of their topic.
   const Topic* known = FindTopic(topic.id);
   if (known != FindTopic(topic.name) || kept_deletions_.count(topic.id) > 0) return false;
-  if (known != nullptr && known->partition_count != topic.partition_count) return false;
+  // The partitions of a found topic become known one by one.
+  if (known != nullptr && known->partition_count != topic.partition_count &&
+      (!WasFound(topic.id) || topic.partition_count < known->partition_count)) {
+    return false;
+  }
   topics_.insert_or_assign(topic.id, topic);
   names_.emplace(topic.name, topic.id);
   next_.topic = std::max(next_.topic, TopicId(topic.id.value() + 1));
@@ -55,13 +67,39 @@ bool Catalog::ApplyRecord(Offset, const Topic& topic) {
 
 bool Catalog::ApplyRecord(Offset offset, const PartitionPlan& plan) {
   if (kept_deletions_.count(plan.id.topic) > 0) return false;
+  if (plan.id.topic == kMetadataPartition.topic) {
+    if (plan.id != kMetadataPartition || plan.life != PartitionLife::kCreated) return false;
+    metadata_plan_ = plan;
+    NoteMove(plan);
+    return true;
+  }
   PartitionPlan& stored = (topics_.count(plan.id.topic) > 0 ? partitions_ : early_)[plan.id];
   // A created partition never becomes "creating" again, because all later replicas must start
   // without voters.
   if (stored.life == PartitionLife::kCreated && plan.life == PartitionLife::kCreating) return false;
   stored = plan;
-  if (plan.created_at == Offset(0)) stored.created_at = offset;
-  stored.version = offset;
+  if (plan.created_at == Offset(0)) stored.created_at = PositionOf(offset);
+  NoteMove(plan);
+  return true;
+}
+
+void Catalog::NoteMove(const PartitionPlan& plan) {
+  if (plan.recovered_in > Epoch(0)) recovered_.insert(plan.id);
+  if (plan.moving()) {
+    moving_.insert(plan.id);
+  } else {
+    moving_.erase(plan.id);
+  }
+}
+
+bool Catalog::ApplyRecord(Offset, const NodeDrain& drain) {
+  drains_.erase(drain.node);
+  if (drain.draining) drains_.emplace(drain.node, drain);
+  return true;
+}
+
+bool Catalog::ApplyRecord(Offset, const NodeRemoval& removal) {
+  brokers_.erase(removal.node);
   return true;
 }
 
@@ -72,6 +110,8 @@ bool Catalog::ApplyRecord(Offset, const TopicDeletion& deletion) {
   retaining_.erase(deletion.id);
   ErasePartitions(deletion.id, &partitions_);
   ErasePartitions(deletion.id, &early_);
+  ErasePartitions(deletion.id, &moving_);
+  ErasePartitions(deletion.id, &recovered_);
   kept_deletions_.erase(deletion.id);
   if (!deletion.name.empty()) kept_deletions_.insert(deletion.id);
   return true;
@@ -90,13 +130,49 @@ bool Catalog::ApplyRecord(Offset, const NextIds& next) {
   return true;
 }
 
+bool Catalog::ApplyRecord(Offset, const CatalogRecovery& recovery) {
+  if (recovery.generation <= generation()) return false;
+  recoveries_.emplace(recovery.generation, recovery);
+  return true;
+}
+
+bool Catalog::ApplyRecord(Offset, const FoundTopic& found) {
+  found_.insert(found.id);
+  return true;
+}
+
 bool Catalog::IsDeleted(TopicId id) const {
-  return id != kMetadataPartition.topic && id < next_.topic && topics_.count(id) == 0;
+  return id != kMetadataPartition.topic && id < next_.topic && topics_.count(id) == 0 &&
+         !MayBeLost(id);
+}
+
+bool Catalog::MayBeLost(TopicId id) const {
+  return !WasFound(id) &&
+         std::any_of(recoveries_.begin(), recoveries_.end(), [id](const auto& entry) {
+           return id >= entry.second.unknown_begin && id < entry.second.unknown_end;
+         });
+}
+
+// The record of a recovery never changes, so a fold keeps it before all later records.
+Offset Catalog::PositionOf(Offset offset) const {
+  constexpr int64_t kPositionsPerGeneration = int64_t{1} << 40;
+  return offset + generation() * kPositionsPerGeneration;
 }
 
 size_t Catalog::CountLiveRecords() const {
-  return brokers_.size() + directories_.size() + topics_.size() + partitions_.size() +
-         early_.size() + kept_deletions_.size() + (has_next_ ? 1 : 0) + (format_level_ > 0 ? 1 : 0);
+  return brokers_.size() + directories_.size() + recoveries_.size() + found_.size() +
+         topics_.size() + partitions_.size() + drains_.size() +
+         (metadata_plan_.has_value() ? 1 : 0) + early_.size() + kept_deletions_.size() +
+         (has_next_ ? 1 : 0) + (node_id_floor_.has_value() ? 1 : 0) + (format_level_ > 0 ? 1 : 0);
+}
+
+Offset Catalog::NextPlanVersion() const { return PositionOf(position_); }
+
+bool Catalog::IsLost(const ReplicaKey& key) const {
+  const Broker* broker = FindBroker(key.id);
+  if (broker != nullptr && broker->key != key) return true;
+  const Directory* directory = FindDirectory(key.directory);
+  return directory != nullptr && IsRetired(*directory);
 }
 
 const Topic* Catalog::FindTopic(const std::string& name) const {
@@ -114,9 +190,26 @@ const PartitionPlan* Catalog::FindPartition(PartitionId id) const {
   return found == partitions_.end() ? nullptr : &found->second;
 }
 
+const PartitionPlan* Catalog::FindPlan(PartitionId id) const {
+  return id == kMetadataPartition && metadata_plan_.has_value() ? &*metadata_plan_
+                                                                : FindPartition(id);
+}
+
+const NodeDrain* Catalog::FindDrain(NodeId id) const {
+  const auto found = drains_.find(id);
+  return found == drains_.end() ? nullptr : &found->second;
+}
+
 const Directory* Catalog::FindDirectory(const DirectoryId& id) const {
   const auto found = directories_.find(id);
   return found == directories_.end() ? nullptr : &found->second;
+}
+
+bool Catalog::IsRetired(const Directory& directory) const {
+  if (directory.retired.has_value()) return true;
+  if (format_level_ < kLevelOfVoterChanges || !directory.has_registered()) return false;
+  const Broker* broker = FindBroker(directory.node);
+  return broker != nullptr && broker->key.directory != directory.id;
 }
 
 const Broker* Catalog::FindBroker(NodeId id) const {

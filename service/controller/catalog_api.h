@@ -16,9 +16,11 @@
 #include <vector>
 
 #include "service/base/cleanup_policy.h"
+#include "service/base/generation.h"
 #include "service/base/ids.h"
 #include "service/base/process_start.h"
 #include "service/base/time.h"
+#include "service/controller/move_reason.h"
 #include "service/controller/topic_config.h"
 #include "service/shard/client_calls.h"
 
@@ -31,10 +33,16 @@ struct PartitionView {
   std::vector<ReplicaKey> assignment;
   // False while the first voter set is not committed in the partition's own log.
   bool created = false;
-  // The catalog offset of the assignment.
+  // 0 for the first assignment. Rises with each change of the assignment.
   Offset plan_version;
   // Only for a restored partition: the start that its replicas are born with.
   std::optional<OffsetAndEpoch> origin = std::nullopt;
+  // Replicas of earlier assignments that may still be voters. Empty unless the partition moves.
+  std::vector<ReplicaKey> leaving = {};
+  // kNone once the leader has reported that the committed voters equal the assignment.
+  MoveReason reason = MoveReason::kNone;
+
+  bool moving() const { return reason != MoveReason::kNone; }
 };
 
 // Immutable once handed out.
@@ -67,12 +75,28 @@ struct NodeView {
   std::optional<bool> live;
   // The highest format level that the process supports.
   uint32_t format_level = 0;
+  // The failure domain; empty if the node names none.
+  std::string rack = {};
+  // The node gets no new replicas, and its replicas move away.
+  bool draining = false;
+  // The partitions that are assigned to the node, and those that it is leaving and may still vote
+  // in. Both count `__metadata`, and all directories of the node.
+  uint32_t replicas = 0;
+  uint32_t leaving_replicas = 0;
+  // For people: why replicas stay on this node although it is draining or silent. Only the
+  // controller knows that, so it is empty on every other node.
+  std::string hold = {};
+
+  // The node votes nowhere and may stop permanently.
+  bool drained() const { return draining && replicas == 0 && leaving_replicas == 0; }
 };
 
 struct CatalogCounts {
   // Without the topics of the system.
   uint32_t topics = 0;
   uint32_t partitions = 0;
+  // The partitions that move, with `__metadata`.
+  uint32_t moving = 0;
 };
 
 class CatalogView {
@@ -127,11 +151,12 @@ enum class ControllerError {
   // leadership.
   kOutcomeUnknown,
   // Registration only. The process must end, because a newer start of its directory has registered.
-  // With `directory_refused`, the directory itself has forgotten something and must never be
-  // started again.
+  // With `directory_refused`, the directory itself has forgotten something or is retired, and must
+  // never be started again.
   kFencedIncarnation,
-  // Registration only. Another directory of this node id is alive, or earlier starts of this
-  // directory are known that the request does not name. Either may change, so the node asks again.
+  // Registration only. Another directory of this node id was heard recently, or earlier starts of
+  // this directory are known that the request does not name. Either may change, so the node asks
+  // again.
   kDuplicateRegistration,
   kInconsistentLaneCount,
   // The change needs a higher format level than the cluster has. Nothing was done.
@@ -140,6 +165,28 @@ enum class ControllerError {
   kUpgradeBlocked,
   // Registration only. The process must end, because it does not support the level of the cluster.
   kUnsupportedLevel,
+  // AlterQuorum: the first voters of the partition are not committed yet. Ask again soon.
+  kPartitionCreating,
+  // AlterQuorum: the plan has another version than the expected one.
+  kPlanChanged,
+  // AlterQuorum: the node to add is assigned already, or the node to remove is not.
+  kDuplicateVoter,
+  kVoterNotFound,
+  kUnknownNode,
+  // AlterQuorum: the node is draining, or the directory is not its current one.
+  kNodeUnfit,
+  // RemoveNode: the node is alive and was called lost, or it still has replicas.
+  kNodeInUse,
+};
+
+// The plan of a partition after AlterQuorum.
+struct AlteredPlan {
+  PartitionId partition;
+  std::vector<ReplicaKey> assignment;
+  // With `validate_only`, the present version.
+  Offset version;
+  // False if the partition had this assignment already.
+  bool changed = false;
 };
 
 struct ControllerResult {
@@ -167,6 +214,14 @@ struct ControllerResult {
   uint32_t format_level = 0;
   // kUpgradeBlocked, rising.
   std::vector<NodeId> blocking_nodes = {};
+  // RegisterBroker with `wants_node_id`: the node id of the directory.
+  NodeId node = {};
+  // AlterQuorum: one for each entry, in their order. Empty after an error.
+  std::vector<AlteredPlan> plans = {};
+  // AlterQuorum: the index of the entry that the error is about.
+  std::optional<size_t> refused_entry = std::nullopt;
+  // DrainNode, RemoveNode: the partitions in which the node is assigned or may still vote.
+  uint32_t replicas_left = 0;
 };
 
 using ControllerDone = std::function<void(ControllerResult)>;
@@ -224,6 +279,12 @@ struct TopicRemoval {
 inline constexpr size_t kEndpointsMax = 16;
 inline constexpr size_t kEndpointTextMax = 255;
 inline constexpr size_t kSoftwareVersionMax = 255;
+inline constexpr size_t kRackMax = 255;
+
+// Why the controller refuses a directory whose starts do not continue those that it knows.
+inline constexpr char kForgetfulDirectory[] =
+    "this data directory has forgotten votes or records that it had acknowledged, because it was "
+    "copied, restored from an older image, or founded a second time";
 
 struct BrokerRegistration {
   ReplicaKey key;
@@ -240,7 +301,18 @@ struct BrokerRegistration {
   MonoTime deadline = kNever;
   // The highest format level that the process supports.
   uint32_t format_level = 0;
+  // True: the directory was formatted without a node id, and asks for one. Nothing is registered,
+  // and only `key.directory`, `lane_count`, `format_level` and `deadline` count. The same directory
+  // always gets the same id.
+  bool wants_node_id = false;
+  // At most kRackMax bytes.
+  std::string rack = {};
+  // If it is not empty, the process must have registered already, and only the report is written.
+  // Each of its lists has at most kReportedMax entries.
+  RecoveryReport recovery = {};
 };
+
+inline constexpr size_t kReportedMax = 1'000;
 
 // A request for a block of producer ids. If the process that gets the block ends, the unused ids
 // are lost.
@@ -251,6 +323,79 @@ struct ProducerIdAllocation {
 };
 
 inline constexpr uint32_t kProducerIdsMax = 1'000'000;
+
+// A new assignment for one partition, which may be `__metadata`.
+struct PlanChange {
+  enum class Kind {
+    // `replicas` is the whole assignment, the preferred leader first.
+    kAssign,
+    // `replicas` has one entry, which is added to the end of the assignment, or removed from it.
+    kAdd,
+    kRemove,
+  };
+  PartitionId partition;
+  Kind kind = Kind::kAssign;
+  // A zero directory stands for the node's current directory, or with kRemove for the assigned one.
+  std::vector<ReplicaKey> replicas;
+  // If present, the plan must have this version.
+  std::optional<Offset> expected_version = std::nullopt;
+};
+
+inline constexpr size_t kPlanChangesMax = 10'000;
+// The most replicas that AlterQuorum gives a partition.
+inline constexpr size_t kAssignedMax = 15;
+
+// Changes all the assignments, or none. A new plan replaces a running one; a plan that names the
+// present voters cancels it. The call is answered when the plans are committed, before any voter
+// has changed.
+struct QuorumAlteration {
+  // 1 to kPlanChangesMax; no partition twice.
+  std::vector<PlanChange> entries;
+  bool validate_only = false;
+  MonoTime deadline = kNever;
+};
+
+// Marks a node as draining, or takes the mark away. A repeated call succeeds. kNotEnoughNodes if
+// the other nodes cannot hold the replicas of this one.
+struct DrainRequest {
+  enum class Kind {
+    kMove,
+    // A voter set shrinks if no other node can take the replica.
+    kMoveOrReduce,
+    // Moves that have begun go on.
+    kCancel,
+  };
+  NodeId node;
+  Kind kind = Kind::kMove;
+  MonoTime deadline = kNever;
+};
+
+// Forgets a node and retires its directory, which can never be started again.
+struct RemovalRequest {
+  NodeId node;
+  // The disk is gone, so the node may still have replicas. They are replaced like those of any lost
+  // disk. The node must not be alive.
+  bool lost = false;
+  MonoTime deadline = kNever;
+};
+
+// The committed voters of `partition` equal its plan of this version.
+struct FinishedPlan {
+  PartitionId partition;
+  Offset version;
+};
+
+inline constexpr size_t kFinishedPlansMax = 1'000;
+
+// A message between the controllers of two nodes. It has no answer, because the sender repeats it
+// until it sees the effect.
+struct PlanReport {
+  ReplicaKey from;
+  // From a leader of partitions to the leader of `__metadata`. At most kFinishedPlansMax.
+  std::vector<FinishedPlan> finished = {};
+  // To the leader of this partition: the sender is its preferred leader, and is ready to lead.
+  std::optional<PartitionId> wanted_lead = std::nullopt;
+};
 
 class ControllerApi {
  public:
@@ -265,6 +410,13 @@ class ControllerApi {
   virtual void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) = 0;
   virtual void AlterTopic(TopicAlteration alteration, ControllerDone done) = 0;
   virtual void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) = 0;
+  // These three need kLevelOfVoterChanges.
+  virtual void AlterQuorum(QuorumAlteration alteration, ControllerDone done) = 0;
+  virtual void DrainNode(DrainRequest request, ControllerDone done) = 0;
+  virtual void RemoveNode(RemovalRequest request, ControllerDone done) = 0;
+
+  // Any node takes a report. Parts that do not fit its catalog or its role are ignored.
+  virtual void TakeReport(PlanReport report) = 0;
 };
 
 }  // namespace quorum::controller

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "quorum/storage/v1/storage.pb.h"
+#include "service/base/generation.h"
 #include "service/base/overloaded.h"
 
 namespace quorum::controller {
@@ -20,6 +21,8 @@ namespace wire = ::quorum::storage::v1;
 
 constexpr uint32_t kVersion = 1;
 constexpr char kTopicPrefix[] = "topic/";
+constexpr char kBrokerPrefix[] = "broker/";
+constexpr char kDrainPrefix[] = "drain/";
 
 constexpr std::pair<CleanupPolicy::Kind, wire::TopicSettings::Policy> kPolicies[] = {
     {CleanupPolicy::Kind::kNone, wire::TopicSettings::POLICY_UNSPECIFIED},
@@ -51,7 +54,20 @@ std::string Fill(const Broker& broker, wire::CatalogRecord* record) {
   }
   message->set_software_version(broker.software_version);
   message->set_format_level(broker.format_level);
-  return absl::StrCat("broker/", broker.key.id.value());
+  message->set_rack(broker.rack);
+  return absl::StrCat(kBrokerPrefix, broker.key.id.value());
+}
+
+std::string Fill(const NodeRemoval& removal, wire::CatalogRecord*) {
+  return absl::StrCat(kBrokerPrefix, removal.node.value());
+}
+
+std::string Fill(const NodeDrain& drain, wire::CatalogRecord* record) {
+  if (drain.draining) {
+    record->mutable_drain()->set_node_id(drain.node.value());
+    record->mutable_drain()->set_reduce(drain.reduce);
+  }
+  return absl::StrCat(kDrainPrefix, drain.node.value());
 }
 
 void Fill(const PastStart& start, wire::StoredStart* message) {
@@ -65,9 +81,22 @@ std::string Fill(const Directory& directory, wire::CatalogRecord* record) {
   message->set_directory_id(directory.id.ToBytes());
   message->set_node_id(directory.node.value());
   for (const PastStart& start : directory.accepted.past) Fill(start, message->add_starts());
-  Fill(PastStart{directory.accepted.present}, message->add_starts());
+  if (directory.has_registered()) {
+    Fill(PastStart{directory.accepted.present}, message->add_starts());
+  }
   for (const StartId& start : directory.refused) Fill(PastStart{start}, message->add_refused());
+  if (const std::optional<Retirement>& retired = directory.retired; retired.has_value()) {
+    message->mutable_retired()->set_time_ms(retired->time_ms);
+    if (retired->successor.has_value()) {
+      message->mutable_retired()->set_successor_directory_id(retired->successor->ToBytes());
+    }
+  }
   return absl::StrCat("directory/", directory.id.ToString());
+}
+
+std::string Fill(const NodeIdFloor& floor, wire::CatalogRecord* record) {
+  record->mutable_node_id_floor()->set_node_id(floor.node.value());
+  return "node-id-floor";
 }
 
 void Fill(const CleanupPolicy& policy, wire::TopicSettings* message) {
@@ -102,6 +131,11 @@ std::string Fill(const PartitionPlan& plan, wire::CatalogRecord* record) {
     message->set_origin_offset(plan.origin->offset.value());
     message->set_origin_epoch(plan.origin->epoch.value());
   }
+  message->set_plan_version(plan.version.value());
+  for (const ReplicaKey& key : plan.leaving) Fill(key, message->add_leaving());
+  message->set_move(static_cast<wire::PartitionRecord::Move>(plan.reason));
+  message->set_pinned(plan.pinned);
+  message->set_recovered_epoch(plan.recovered_in.value());
   return PartitionKey(plan.id);
 }
 
@@ -124,6 +158,19 @@ std::string Fill(const ClusterLevel& level, wire::CatalogRecord* record) {
   return "format-level";
 }
 
+std::string Fill(const CatalogRecovery& recovery, wire::CatalogRecord* record) {
+  wire::CatalogRecovery* message = record->mutable_recovery();
+  message->set_generation(recovery.generation);
+  message->set_unknown_topic_begin(recovery.unknown_begin.value());
+  message->set_unknown_topic_end(recovery.unknown_end.value());
+  return absl::StrCat("recovery/", recovery.generation);
+}
+
+std::string Fill(const FoundTopic& found, wire::CatalogRecord* record) {
+  record->mutable_found_topic()->set_topic_id(found.id.value());
+  return absl::StrCat("found-topic/", found.id.value());
+}
+
 absl::StatusOr<ReplicaKey> ReadKey(int32_t node, const std::string& directory) {
   const std::optional<DirectoryId> read = DirectoryId::FromBytes(directory);
   if (node < 1 || !read.has_value()) {
@@ -143,6 +190,7 @@ absl::StatusOr<CatalogRecord> Read(const wire::BrokerRegistration& message) {
   }
   broker.software_version = message.software_version();
   broker.format_level = message.format_level();
+  broker.rack = message.rack();
   return CatalogRecord(std::move(broker));
 }
 
@@ -153,15 +201,19 @@ PastStart Read(const wire::StoredStart& message) {
 absl::StatusOr<CatalogRecord> Read(const wire::DirectoryRecord& message) {
   absl::StatusOr<ReplicaKey> key = ReadKey(message.node_id(), message.directory_id());
   if (!key.ok()) return key.status();
-  if (message.starts().empty()) {
-    return absl::DataLossError("it describes a data directory without any start");
-  }
   Directory directory{key->directory, key->id, {}, {}};
   for (const wire::StoredStart& start : message.starts()) {
     directory.accepted.past.push_back(Read(start));
   }
-  directory.accepted.present = directory.accepted.past.back().id;
-  directory.accepted.past.pop_back();
+  if (!directory.accepted.past.empty()) {
+    directory.accepted.present = directory.accepted.past.back().id;
+    directory.accepted.past.pop_back();
+  }
+  if (message.has_retired()) {
+    directory.retired =
+        Retirement{message.retired().time_ms(),
+                   DirectoryId::FromBytes(message.retired().successor_directory_id())};
+  }
   for (const wire::StoredStart& start : message.refused()) {
     directory.refused.push_back(Read(start).id);
   }
@@ -198,6 +250,28 @@ absl::StatusOr<CatalogRecord> Read(const wire::TopicRecord& message) {
   return CatalogRecord(std::move(topic));
 }
 
+absl::StatusOr<CatalogRecord> Read(const wire::DrainRecord& message) {
+  if (message.node_id() < 1) return absl::DataLossError("it drains a node with an invalid id");
+  return CatalogRecord(NodeDrain{NodeId(message.node_id()), true, message.reduce()});
+}
+
+absl::Status ReadMove(const wire::PartitionRecord& message, PartitionPlan* plan) {
+  static_assert(static_cast<int>(MoveReason::kRecovery) == wire::PartitionRecord::Move_MAX);
+  if (!wire::PartitionRecord::Move_IsValid(message.move())) {
+    return absl::UnimplementedError("it has a reason for a move of a newer version");
+  }
+  if (message.plan_version() < 0) return absl::DataLossError("it has a negative plan version");
+  for (const ::quorum::v1::ReplicaKey& leaving : message.leaving()) {
+    absl::StatusOr<ReplicaKey> key = ReadKey(leaving.node_id(), leaving.directory_id());
+    if (!key.ok()) return key.status();
+    plan->leaving.push_back(*key);
+  }
+  plan->version = Offset(message.plan_version());
+  plan->reason = static_cast<MoveReason>(message.move());
+  plan->pinned = message.pinned();
+  return absl::OkStatus();
+}
+
 absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
   PartitionPlan plan;
   plan.id = PartitionId{TopicId(message.topic_id()), message.index()};
@@ -219,7 +293,12 @@ absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
   if (plan.assignment.empty()) {
     return absl::DataLossError("it describes a partition without replicas");
   }
+  if (absl::Status move = ReadMove(message, &plan); !move.ok()) return move;
   plan.created_at = Offset(message.created_at());
+  plan.recovered_in = Epoch(message.recovered_epoch());
+  if (plan.recovered_in < Epoch(0) || plan.recovered_in >= kEpochLimit) {
+    return absl::DataLossError("it recovers a partition in an invalid epoch");
+  }
   if (message.origin_offset() != 0) {
     plan.origin = OffsetAndEpoch{Offset(message.origin_offset()), Epoch(message.origin_epoch())};
     if (!IsLegalOrigin(*plan.origin)) {
@@ -229,16 +308,28 @@ absl::StatusOr<CatalogRecord> Read(const wire::PartitionRecord& message) {
   return CatalogRecord(std::move(plan));
 }
 
+absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecovery& message) {
+  if (message.generation() < 1 || message.generation() > GenerationOf(kEpochLimit)) {
+    return absl::DataLossError("it recovers the catalog in an invalid generation");
+  }
+  return CatalogRecord(CatalogRecovery{message.generation(), TopicId(message.unknown_topic_begin()),
+                                       TopicId(message.unknown_topic_end())});
+}
+
 absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
   switch (message.record_case()) {
     case wire::CatalogRecord::kBrokerRegistration:
       return Read(message.broker_registration());
     case wire::CatalogRecord::kDirectory:
       return Read(message.directory());
+    case wire::CatalogRecord::kNodeIdFloor:
+      return CatalogRecord(NodeIdFloor{NodeId(message.node_id_floor().node_id())});
     case wire::CatalogRecord::kTopic:
       return Read(message.topic());
     case wire::CatalogRecord::kPartition:
       return Read(message.partition());
+    case wire::CatalogRecord::kDrain:
+      return Read(message.drain());
     case wire::CatalogRecord::kTopicDeletion:
       return CatalogRecord(TopicDeletion{TopicId(message.topic_deletion().topic_id()),
                                          message.topic_deletion().name()});
@@ -247,6 +338,10 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
           NextIds{TopicId(message.next_id().topic_id()), message.next_id().producer_id()});
     case wire::CatalogRecord::kFormatLevel:
       return CatalogRecord(ClusterLevel{message.format_level().level()});
+    case wire::CatalogRecord::kRecovery:
+      return Read(message.recovery());
+    case wire::CatalogRecord::kFoundTopic:
+      return CatalogRecord(FoundTopic{TopicId(message.found_topic().topic_id())});
     case wire::CatalogRecord::RECORD_NOT_SET:
       break;
   }
@@ -254,6 +349,13 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
 }
 
 std::optional<CatalogRecord> ReadTombstone(absl::string_view key) {
+  int32_t node = 0;
+  if (absl::ConsumePrefix(&key, kBrokerPrefix) && absl::SimpleAtoi(key, &node)) {
+    return NodeRemoval{NodeId(node)};
+  }
+  if (absl::ConsumePrefix(&key, kDrainPrefix) && absl::SimpleAtoi(key, &node)) {
+    return NodeDrain{NodeId(node), false};
+  }
   uint64_t id = 0;
   if (!absl::ConsumePrefix(&key, kTopicPrefix) || !absl::SimpleAtoi(key, &id)) return std::nullopt;
   return TopicDeletion{TopicId(id), ""};

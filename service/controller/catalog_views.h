@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
@@ -28,11 +29,13 @@ class CatalogViews : public CatalogView {
   CatalogViews();
 
   // Update copies the topics `changed` and all nodes from the catalog. SetMetadataReplicas sets the
-  // voters of `__metadata`, which are in its own log and not in the catalog. SetLive sets the nodes
-  // that are alive, or null if this node does not lead `__metadata`.
+  // voters of `__metadata`, which are shown until the catalog has a plan for it. SetLive sets the
+  // nodes that are alive, or null if this node does not lead `__metadata`.
   void Update(const Catalog& catalog, const std::set<TopicId>& changed);
   void SetMetadataReplicas(const std::vector<ReplicaKey>& voters);
   void SetLive(const std::set<NodeId>* live);
+  // See NodeView::hold.
+  void SetHolds(std::map<NodeId, std::string> holds);
   void SetMetadataPolicy(const CleanupPolicy& policy);
   void SetCaughtUp(bool caught_up) { caught_up_.store(caught_up); }
 
@@ -49,6 +52,14 @@ class CatalogViews : public CatalogView {
  private:
   void Remove(TopicId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Add(std::shared_ptr<const TopicView> view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ShowMetadata(PartitionView partition) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // `step` is 1 for a topic that is added, and -1 for one that is removed.
+  void CountReplicas(const TopicView& topic, int step) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  struct Replicas {
+    int64_t assigned = 0;
+    int64_t leaving = 0;
+  };
 
   std::atomic<bool> caught_up_{false};
   std::atomic<uint32_t> format_level_{0};
@@ -56,6 +67,9 @@ class CatalogViews : public CatalogView {
   std::map<TopicId, std::shared_ptr<const TopicView>> topics_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, TopicId> names_ ABSL_GUARDED_BY(mutex_);
   std::map<NodeId, NodeView> nodes_ ABSL_GUARDED_BY(mutex_);
+  std::map<NodeId, Replicas> replicas_ ABSL_GUARDED_BY(mutex_);
+  std::map<NodeId, std::string> holds_ ABSL_GUARDED_BY(mutex_);
+  bool has_metadata_plan_ ABSL_GUARDED_BY(mutex_) = false;
   CatalogCounts counts_ ABSL_GUARDED_BY(mutex_);
   Offset position_ ABSL_GUARDED_BY(mutex_);
 };

@@ -157,6 +157,22 @@ void Expire(ControllerState& state) {
   }
 }
 
+// A repair goes before all other changes, which could give out an id a second time.
+void RepairIfDue(ControllerState& state) {
+  RecoveryState& recovery = state.recovery;
+  if (!state.leads || state.under_way.has_value() || state.now < recovery.repair_at) return;
+  if (!MustSkipIds(state)) {
+    if (recovery.repaired_at == state.catalog.position()) return;
+    if (!HasOldPlans(state.catalog)) {
+      recovery.repaired_at = state.catalog.position();
+      return;
+    }
+  }
+  recovery.repair_at = state.now + state.config.retry;
+  state.changes.push_front(Change{CatalogRepair(), kNever, nullptr});
+  Begin(state);
+}
+
 void SweepIfIdle(ControllerState& state) {
   if (!state.leads || state.under_way.has_value() || !state.changes.empty()) return;
   if (state.catalog.format_level() < kLevelOfPoints || state.catalog.kept_deletions().empty())
@@ -212,6 +228,8 @@ void AddChange(ControllerState& state, Change change) {
 void RunChanges(ControllerState& state) {
   Conclude(state);
   Expire(state);
+  RepairIfDue(state);
+  if (state.leads && MustSkipIds(state)) return;
   SweepIfIdle(state);
   while (state.leads && !state.under_way.has_value() && !state.changes.empty()) Begin(state);
 }
@@ -219,12 +237,15 @@ void RunChanges(ControllerState& state) {
 void StopLeading(ControllerState& state) {
   state.leads = false;
   state.views.SetLive(nullptr);
+  state.heard_at.clear();
   while (!state.changes.empty()) {
     Answer(state.changes.front(), Refusal(state, ControllerError::kNotController));
     state.changes.pop_front();
   }
   state.creations.clear();
   state.creations_listed_at.reset();
+  state.planning = Planning();
+  state.views.SetHolds({});
 }
 
 MonoTime NextChangeDeadline(const ControllerState& state) {

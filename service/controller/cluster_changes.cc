@@ -26,11 +26,16 @@ Broker MakeBroker(const BrokerRegistration& registration) {
     broker.endpoints.push_back(ListenerEndpoint{endpoint.listener, endpoint.address});
   }
   broker.software_version = registration.software_version;
+  broker.rack = registration.rack;
   return broker;
 }
 
 // The fault of a registration; empty if it is complete and within the limits.
 std::string FindFault(const BrokerRegistration& registration) {
+  if (registration.wants_node_id) {
+    return registration.key.directory.IsZero() ? "a request for a node id must name a directory"
+                                               : "";
+  }
   if (registration.endpoints.empty() || registration.key.id < NodeId(1) ||
       registration.key.directory.IsZero() || registration.incarnation < Incarnation(1)) {
     return "a registration must name a node, a directory, an incarnation and an endpoint";
@@ -49,6 +54,9 @@ std::string FindFault(const BrokerRegistration& registration) {
   if (registration.software_version.size() > kSoftwareVersionMax) {
     return absl::StrCat("the software version is longer than ", kSoftwareVersionMax, " bytes");
   }
+  if (registration.rack.size() > kRackMax) {
+    return absl::StrCat("the rack is longer than ", kRackMax, " bytes");
+  }
   return "";
 }
 
@@ -63,10 +71,7 @@ Judgement RefuseStart(const ControllerState& state, const BrokerRegistration& re
         state, ControllerError::kDuplicateRegistration,
         "the cluster knows earlier starts of this data directory that this process does not name");
   }
-  Judgement judgement =
-      Refuse(state, ControllerError::kFencedIncarnation,
-             "this data directory has lost votes or records that it had acknowledged, because it "
-             "was copied, restored from an older image, or formatted again");
+  Judgement judgement = Refuse(state, ControllerError::kFencedIncarnation, kForgetfulDirectory);
   judgement.result.directory_refused = true;
   if (const auto directory = RecordVerdict(state, registration, false)) {
     judgement.records.push_back(EncodeCatalogRecord(*directory));
@@ -148,6 +153,7 @@ std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported) {
 }
 
 Judgement Judge(const ControllerState& state, const BrokerRegistration& registration) {
+  if (!registration.recovery.empty()) return JudgeRecoveryReport(state, registration);
   std::string fault = FindFault(registration);
   if (!fault.empty()) return Refuse(state, ControllerError::kInvalidRequest, std::move(fault));
   if (registration.lane_count != state.config.lane_count) {
@@ -161,16 +167,15 @@ Judgement Judge(const ControllerState& state, const BrokerRegistration& registra
     return Refuse(state, ControllerError::kUnsupportedLevel,
                   ExplainUnsupportedLevel(cluster, registration.format_level));
   }
+  if (auto refusal = RefuseRetired(state, registration.key.directory)) return *std::move(refusal);
+  if (registration.wants_node_id) return GiveNodeId(state, registration.key.directory);
   const StartVerdict verdict = JudgeStart(state, registration);
   if (verdict != StartVerdict::kAccepted) return RefuseStart(state, registration, verdict);
   Broker broker = MakeBroker(registration);
   broker.format_level = std::min(registration.format_level, state.config.format_level_max);
   const Broker* known = state.catalog.FindBroker(registration.key.id);
-  if (known != nullptr && known->key != broker.key && state.live.count(registration.key.id) > 0) {
-    return Refuse(state, ControllerError::kDuplicateRegistration,
-                  "another data directory of this node id is alive");
-  }
-  Judgement judgement;
+  Judgement judgement = JudgeSuccession(state, registration.key);
+  if (judgement.result.error != ControllerError::kNone) return judgement;
   if (const auto directory = RecordVerdict(state, registration, true)) {
     judgement.records.push_back(EncodeCatalogRecord(*directory));
   }

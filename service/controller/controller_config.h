@@ -38,6 +38,9 @@ struct ControllerConfig {
   Duration retry = std::chrono::milliseconds(200);
   // How long a registration may take before it is tried again.
   Duration request_timeout = std::chrono::milliseconds(2000);
+  // A new directory takes over a node id only after the directory of that node has been silent for
+  // so long. The silence counts from the start of this node's leadership at the earliest.
+  Duration replace_after = std::chrono::seconds(60);
   // The most changes of the catalog that may wait. Further ones are refused.
   size_t changes_max = 1'000;
   size_t mailbox_max = 100'000;
@@ -58,6 +61,30 @@ struct ControllerConfig {
   Duration fold_quiet = std::chrono::seconds(1);
   // An image of the catalog is read in pieces of this size. At least 1.
   size_t image_piece_bytes = 1 << 20;
+
+  // --- Plans (docs/voters.md). A duration of zero switches its automatism off.
+  // The failure domain of this node; at most kRackMax bytes.
+  std::string rack;
+  // `__metadata` gets more voters while it has fewer than this. At least 1.
+  uint32_t metadata_voters = 3;
+  // The replicas of a node move when it has been silent for so long.
+  Duration move_after = std::chrono::minutes(30);
+  // Replicas move to nodes that have too few when all nodes have been alive for so long.
+  Duration balance_after = std::chrono::seconds(60);
+  // This node asks for the partitions whose preferred leader it is so long after all its replicas
+  // have caught up, and then for one partition in each `leader_return_pause`.
+  Duration leader_return_after = std::chrono::seconds(60);
+  Duration leader_return_pause = std::chrono::milliseconds(100);
+  // The controller begins no move of its own while so many partitions move. Both are at least 1.
+  // Balancing has the lower limit, because it is never urgent.
+  size_t moves_max = 500;
+  size_t balance_moves_max = 20;
+  // A move that takes longer no longer counts against these limits, so that partitions without a
+  // majority do not keep the others waiting. After the same time, a replica without a leader no
+  // longer delays the return of leaderships.
+  Duration move_patience = std::chrono::minutes(5);
+  // The most replicas that this node asks about their plans in each `retry`. At least 1.
+  size_t plans_asked_max = 1'000;
 };
 
 struct ControllerSeams {

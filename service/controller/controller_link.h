@@ -32,8 +32,15 @@ class ControllerLink {
   virtual void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
                               std::function<void(std::optional<Offset>)> done) = 0;
 
+  // Hands `report` to ControllerApi::TakeReport of `to`, which is another node. The report may be
+  // lost, and is given up after `timeout`.
+  virtual void Report(const ReplicaKey& to, const PlanReport& report, Duration timeout) = 0;
+
   // A node has registered, with these addresses.
   virtual void OnNode(const NodeView& node) = 0;
+
+  // The catalog has retired this directory, so its addresses are of no use. May be repeated.
+  virtual void OnRetired(const ReplicaKey& /*key*/) {}
 
   // The controller refuses to register this node. The node keeps asking, because the reason may
   // pass; for example, another directory of its node id may end. Called once for each new reason.

@@ -6,14 +6,18 @@
 //   loading.cc              builds a new catalog from an image, if the next records are gone
 //   settings.cc             tells the shards the format level and the settings of topics
 //   replicas.cc             creates and deletes this node's replicas
+//   local_plans.cc          tells this node's replicas their plans, and finds moves that have ended
+//   leader_return.cc        asks for the leaderships that this node should have
 //   registration.cc         registers this process in the catalog
 //   starts.cc               decides which starts of data directories count
+//   recoveries.cc           reports recoveries from a lost majority, and tells replicas of them
 //   handing_over.cc         gives up the leadership while this node cannot act on the catalog
 //
 // On the leader of `__metadata` only:
 //
 //   changes.cc              commits the changes that judgement.h allows, one at a time
 //   creations.cc            marks partitions as created once their first voters are committed
+//   planning.cc             changes assignments to replace, drain and balance replicas
 //   liveness.cc             finds the nodes that are alive
 //
 // Thread: the controller's thread.
@@ -36,6 +40,7 @@
 #include "absl/status/status.h"
 #include "service/base/digest.h"
 #include "service/base/election_state.h"
+#include "service/base/generation.h"
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
 #include "service/base/log_point.h"
@@ -48,6 +53,7 @@
 #include "service/controller/catalog_views.h"
 #include "service/controller/controller_config.h"
 #include "service/controller/controller_link.h"
+#include "service/controller/plan_state.h"
 #include "service/shard/client_calls.h"
 #include "service/shard/peer_transport.h"
 #include "service/shard/shard_api.h"
@@ -60,9 +66,13 @@ using Task = std::function<void(ControllerState&)>;
 // Replaces deletion records of level 0 by tombstones, so that a fold can remove them.
 struct DeletionSweep {};
 
+// The next step that a recovered catalog needs (recovery_changes.cc).
+struct CatalogRepair {};
+
 using ChangeRequest =
     std::variant<TopicCreation, TopicRemoval, BrokerRegistration, ProducerIdAllocation,
-                 TopicAlteration, ClusterUpgrade, DeletionSweep>;
+                 TopicAlteration, ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration,
+                 DrainRequest, RemovalRequest, Rearrangement, Settlement>;
 
 // A change of the catalog that a caller waits for.
 struct Change {
@@ -153,6 +163,24 @@ struct Confirmation {
   MonoTime until = MonoTime::min();
 };
 
+struct RecoveryState {
+  // The recoveries that were applied to this directory.
+  RecoveryReport applied;
+  // An epoch of `__metadata` of the generation from which the catalog was read.
+  Epoch read_in;
+  // The voters of this node's replicas that the catalog has forgotten.
+  std::map<PartitionId, std::vector<ReplicaKey>> voters;
+  // The last RecoveryCall of each open replica.
+  std::map<PartitionId, Epoch> told;
+  // The catalog position at which nothing was left to report or to tell.
+  std::optional<Offset> settled_at;
+  bool reporting = false;
+  MonoTime look_at;
+  // On the controller: when to look for a CatalogRepair, and the position that needs none.
+  MonoTime repair_at;
+  std::optional<Offset> repaired_at;
+};
+
 struct ControllerState {
   ControllerState(const ControllerConfig& controller_config, const ControllerSeams& own_seams,
                   Mailbox<Task>* own_mailbox, CatalogViews* own_views)
@@ -229,6 +257,11 @@ struct ControllerState {
   // Replicas from the disk that have not been told yet which nodes they may ask for their leader.
   std::set<PartitionId> to_introduce;
 
+  // --- local_plans.cc, leader_return.cc, planning.cc ---
+  LocalPlans plans;
+  LeaderReturn leader_return;
+  Planning planning;
+
   // --- registration.cc ---
   bool registering = false;
   // From this time on, the node registers even if it has not caught up with the catalog.
@@ -241,6 +274,9 @@ struct ControllerState {
   // The epoch of the controller that has accepted the registration last.
   std::optional<Epoch> accepted_in;
 
+  // --- recoveries.cc ---
+  RecoveryState recovery;
+
   // --- changes.cc ---
   std::deque<Change> changes;
   std::optional<ChangeUnderWay> under_way;
@@ -250,6 +286,10 @@ struct ControllerState {
   std::set<NodeId> live;
   // The voters of `__metadata` when `live` was made.
   VoterSet metadata_voters;
+  // When `live` was made, and when each registered directory had been heard last by then. A
+  // directory counts as heard when this leadership first finds it in the catalog.
+  MonoTime live_at;
+  std::map<ReplicaKey, MonoTime> heard_at;
   bool looking = false;
   MonoTime look_at;
 
@@ -309,11 +349,51 @@ void HandOver(ControllerState& state);
 // Creates this node's replica of `__metadata` if it is missing.
 void OpenMetadataReplica(ControllerState& state);
 void ActOnCatalog(ControllerState& state);
+// Deletes an open replica, and keeps its tombstone.
+void Bury(ControllerState& state, PartitionId id);
+
+// --- local_plans.cc ---
+bool IsOpen(const ControllerState& state, PartitionId id);
+// The record was applied, and may have changed the plans of local replicas.
+void NotePlans(ControllerState& state, const CatalogRecord& record);
+// The replica was created or deleted, so it knows no plan.
+void ResetPlan(ControllerState& state, PartitionId id);
+void FollowPlans(ControllerState& state);
+// Describes the next replicas of a poll if that is due. `take` gets each answer in a later round.
+void PollReplicas(ControllerState& state, ReplicaPoll& (*poll_of)(ControllerState&),
+                  void (*take)(ControllerState&, const shard::PartitionDescription&));
+
+// --- leader_return.cc ---
+// This node will ask for the leadership if it is the preferred leader of the partition.
+void WishToLead(ControllerState& state, PartitionId id);
+// Returns the time of the next request, or kNever.
+MonoTime ReturnLeaders(ControllerState& state);
+// Hands over to `asker` if this node leads the partition and `asker` is its preferred leader.
+void GrantLead(ControllerState& state, PartitionId id, const ReplicaKey& asker);
+
+// --- planning.cc ---
+// Notes since when each node is alive or silent. Call it after each change of `live`.
+void NotePresence(ControllerState& state);
+// False while this leadership is so young that a live node may not have been heard yet.
+bool KnowsWhoIsAlive(const ControllerState& state);
+void NoteFinished(ControllerState& state, const std::vector<FinishedPlan>& finished);
+void RunPlanning(ControllerState& state);
 
 // --- registration.cc ---
 void RegisterSelf(ControllerState& state);
+BrokerRegistration OwnRegistration(const ControllerState& state);
+// Sends it to the leader in `state.hint`. `done` runs on any thread, without a result if none came.
+void SendRegistration(ControllerState& state, BrokerRegistration registration,
+                      std::function<void(std::optional<ControllerResult>)> done);
 // Whether the catalog, as far as it was read, contains exactly this process.
 bool IsRegistered(const ControllerState& state);
+
+// --- recoveries.cc ---
+void ReportRecoveries(ControllerState& state);
+// Call this with the epoch of each answer about `__metadata`. If it returns false, the records of
+// the answer must not be applied: they are of an earlier generation than the catalog, or of a later
+// one, for which the catalog was emptied.
+bool FitsGeneration(ControllerState& state, Epoch epoch);
 
 // --- starts.cc ---
 enum class StartVerdict {
@@ -329,7 +409,7 @@ StartVerdict JudgeStart(const ControllerState& state, const BrokerRegistration& 
 // The new record of the directory. Absent if the catalog holds that verdict already.
 std::optional<Directory> RecordVerdict(const ControllerState& state,
                                        const BrokerRegistration& registration, bool accepted);
-// Passes the directory records that were read on to `seams.starts`.
+// Passes the directory records that were read on to `seams.starts` and `seams.link`.
 void LearnStarts(ControllerState& state);
 
 // --- changes.cc ---
@@ -342,6 +422,9 @@ MonoTime NextChangeDeadline(const ControllerState& state);
 // Finds the live nodes in a description of `__metadata`. False if the description is not from the
 // current leadership of this node.
 bool CountLive(ControllerState& state, const shard::PartitionDescription& metadata);
+// How long a registered directory had been silent when `live` was made. The silence counts from the
+// start of this leadership at the earliest, because a new controller has heard nobody yet.
+Duration SilenceOf(const ControllerState& state, const ReplicaKey& key);
 void WatchLive(ControllerState& state);
 
 // --- creations.cc ---

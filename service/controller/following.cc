@@ -64,6 +64,7 @@ absl::Status ApplyRecords(ControllerState& state, const RecordBatch& batch,
     // Every node skips the same contradictory records.
     (void)state.catalog.Apply(record.offset, **decoded);
     changed->insert(TopicOf(**decoded));
+    NotePlans(state, **decoded);
     if (const auto* topic = std::get_if<Topic>(&**decoded)) NoteSettings(state, topic->id);
     if (const auto* directory = std::get_if<Directory>(&**decoded)) {
       state.unlearned.insert(directory->id);
@@ -112,6 +113,10 @@ void TakeHint(ControllerState& state, const shard::ReadResult& result) {
 
 void OnRead(ControllerState& state, const shard::ReadResult& result) {
   state.reading = false;
+  if (!FitsGeneration(state, result.hint.epoch) && result.error == raft::RaftError::kNone) {
+    state.read_at = state.now + state.config.retry;
+    return;
+  }
   if (result.error == raft::RaftError::kNone && result.below_log_start) {
     BeginLoad(state, result.image, std::nullopt);
     state.hint = result.hint;
@@ -163,6 +168,7 @@ void ReplaceCatalog(ControllerState& state, Catalog catalog) {
   }
   for (const auto& [id, directory] : state.catalog.directories()) state.unlearned.insert(id);
   state.dead = DeadRecords();
+  state.plans.all_untold = true;
   Publish(state, changed);
 }
 

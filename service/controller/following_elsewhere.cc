@@ -132,6 +132,7 @@ void OnAnswer(ControllerState& state, const ReplicaKey& asked,
     return;
   }
   const shard::FetchAnswerEntry& entry = answer->entries.front();
+  if (entry.has_epoch && !FitsGeneration(state, entry.header.epoch)) return;
   const std::optional<shard::ReadResult> read = Take(state, entry);
   if (entry.snapshot.has_value()) FetchHead(state, asked, *entry.snapshot, "");
   if (!read.has_value()) return;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,32 @@ Judgement Judge(const ControllerState& state, const TopicCreation& creation);
 Judgement Judge(const ControllerState& state, const TopicAlteration& alteration);
 Judgement Judge(const ControllerState& state, const TopicRemoval& removal);
 Judgement Judge(const ControllerState& state, const DeletionSweep& sweep);
+
+// --- directories.cc ---
+// The refusal of a retired directory; absent for any other.
+std::optional<Judgement> RefuseRetired(const ControllerState& state, const DirectoryId& id);
+// Decides whether the directory of `key` may have its node id. If it replaces another directory,
+// the records retire that one.
+Judgement JudgeSuccession(const ControllerState& state, const ReplicaKey& key);
+// Answers a directory that asks for a node id.
+Judgement GiveNodeId(const ControllerState& state, const DirectoryId& id);
+
+// --- plan_changes.cc, node_changes.cc, planning.cc ---
+// The refusal for a cluster whose format level allows no change of voters.
+std::optional<Judgement> RefuseVoterChanges(const ControllerState& state);
+Judgement Judge(const ControllerState& state, const QuorumAlteration& alteration);
+Judgement Judge(const ControllerState& state, const DrainRequest& request);
+Judgement Judge(const ControllerState& state, const RemovalRequest& request);
+Judgement Judge(const ControllerState& state, const Rearrangement& rearrangement);
+Judgement Judge(const ControllerState& state, const Settlement& settlement);
+
+// --- recovery_changes.cc ---
+// True while a recovered catalog must make no other change than a CatalogRepair.
+bool MustSkipIds(const ControllerState& state);
+// True if a CatalogRepair would give plans a new version.
+bool HasOldPlans(const Catalog& catalog);
+Judgement Judge(const ControllerState& state, const CatalogRepair& repair);
+Judgement JudgeRecoveryReport(const ControllerState& state, const BrokerRegistration& registration);
 
 // --- cluster_changes.cc ---
 Judgement Judge(const ControllerState& state, const BrokerRegistration& registration);

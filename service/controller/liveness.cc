@@ -2,6 +2,7 @@
 // node was heard of last. The list is made again for each change of the catalog, and at intervals
 // for the view.
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -25,16 +26,27 @@ bool IsOfThisLeadership(const ControllerState& state, const shard::PartitionDesc
 bool CountLive(ControllerState& state, const shard::PartitionDescription& metadata) {
   if (!IsOfThisLeadership(state, metadata)) return false;
   std::set<NodeId> live;
+  for (const auto& [id, broker] : state.catalog.brokers()) {
+    state.heard_at.try_emplace(broker.key, metadata.now);
+  }
+  state.live_at = metadata.now;
   for (const raft::ReplicaDescription& row : metadata.replicas) {
     const Broker* broker = state.catalog.FindBroker(row.key.id);
     if (broker == nullptr || broker->key != row.key || !row.last_fetch.has_value()) continue;
+    state.heard_at[row.key] = std::max(state.heard_at[row.key], *row.last_fetch);
     const Duration silent = metadata.now - *row.last_fetch;
     if (silent <= state.config.fetch_timeout * 3 / 2) live.insert(row.key.id);
   }
   state.live = std::move(live);
   state.metadata_voters = metadata.voters;
   state.views.SetLive(&state.live);
+  NotePresence(state);
   return true;
+}
+
+Duration SilenceOf(const ControllerState& state, const ReplicaKey& key) {
+  const auto heard = state.heard_at.find(key);
+  return heard == state.heard_at.end() ? Duration::zero() : state.live_at - heard->second;
 }
 
 void WatchLive(ControllerState& state) {

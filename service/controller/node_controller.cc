@@ -66,6 +66,8 @@ void NodeController::Open(const LocalReplicas& replicas) {
   state.stored_position = replicas.catalog_position;
   state.noted_position = replicas.catalog_position;
   state.tombstones = replicas.tombstones;
+  state.recovery.applied = replicas.recoveries;
+  for (const PartitionId& id : replicas.open) state.leader_return.wishes[id] = {};
   for (const PartitionId& id : replicas.open) state.local[id] = LocalLife::kOpen;
   state.to_introduce.insert(replicas.open.begin(), replicas.open.end());
 }
@@ -84,12 +86,17 @@ MonoTime NodeController::RunOnce() {
   TellShards(state);
   RegisterSelf(state);
   ActOnCatalog(state);
+  ReportRecoveries(state);
+  FollowPlans(state);
+  const MonoTime return_at = ReturnLeaders(state);
+  RunPlanning(state);
   RunChanges(state);
   WatchLive(state);
   WatchCreations(state);
   if (impl_->mailbox.size() > 0 || impl_->registrations.size() > 0) return state.now;
   // Registration, and calls that a full mailbox has refused, are tried again after `retry`.
   MonoTime next = std::min(NextChangeDeadline(state), state.now + state.config.retry);
+  next = std::min(next, return_at);
   if (state.renew_at > state.now) next = std::min(next, state.renew_at);
   if (!state.reading && !state.failed) next = std::min(next, std::max(state.read_at, state.now));
   if (state.failed && !state.handing_over) next = std::min(next, state.hand_over_at);
@@ -126,6 +133,27 @@ void NodeController::AlterTopic(TopicAlteration alteration, ControllerDone done)
 void NodeController::UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) {
   const MonoTime deadline = upgrade.deadline;
   impl_->Post(std::move(upgrade), deadline, std::move(done));
+}
+
+void NodeController::AlterQuorum(QuorumAlteration alteration, ControllerDone done) {
+  const MonoTime deadline = alteration.deadline;
+  impl_->Post(std::move(alteration), deadline, std::move(done));
+}
+
+void NodeController::DrainNode(DrainRequest request, ControllerDone done) {
+  impl_->Post(request, request.deadline, std::move(done));
+}
+
+void NodeController::RemoveNode(RemovalRequest request, ControllerDone done) {
+  impl_->Post(request, request.deadline, std::move(done));
+}
+
+void NodeController::TakeReport(PlanReport report) {
+  // If the mailbox is full, nothing is lost, because the sender repeats its report.
+  (void)impl_->mailbox.Post([report = std::move(report)](ControllerState& owner) {
+    NoteFinished(owner, report.finished);
+    if (report.wanted_lead.has_value()) GrantLead(owner, *report.wanted_lead, report.from);
+  });
 }
 
 void NodeController::Introduce(std::vector<ReplicaKey> peers) {

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "service/base/election_state.h"
+#include "service/base/generation.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/catalog_api.h"
@@ -42,6 +43,8 @@ struct LocalReplicas {
   std::map<PartitionId, ElectionState> tombstones;
   // An earlier process has acted on the catalog below this offset.
   Offset catalog_position;
+  // The recoveries from a lost majority that were applied to the directory.
+  RecoveryReport recoveries = {};
 };
 
 class NodeController : public ControllerApi {
@@ -65,6 +68,10 @@ class NodeController : public ControllerApi {
   void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) override;
   void AlterTopic(TopicAlteration alteration, ControllerDone done) override;
   void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) override;
+  void AlterQuorum(QuorumAlteration alteration, ControllerDone done) override;
+  void DrainNode(DrainRequest request, ControllerDone done) override;
+  void RemoveNode(RemovalRequest request, ControllerDone done) override;
+  void TakeReport(PlanReport report) override;
 
   // Names nodes that may know the leader of `__metadata`. They are asked for the catalog while this
   // node's own replica cannot be read. Any thread.

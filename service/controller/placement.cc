@@ -1,12 +1,29 @@
 #include "service/controller/placement.h"
 
 #include <algorithm>
-#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "service/base/check.h"
 
 namespace quorum::controller {
+namespace {
+
+// Takes `count` of the nodes: each time the first one among those in the emptiest racks.
+std::vector<ReplicaKey> Spread(std::vector<ReplicaKey> order, uint32_t count, const Racks& racks) {
+  std::vector<ReplicaKey> chosen;
+  while (chosen.size() < count) {
+    const auto next =
+        std::min_element(order.begin(), order.end(), [&](const auto& a, const auto& b) {
+          return CountRackMates(racks, chosen, a.id) < CountRackMates(racks, chosen, b.id);
+        });
+    chosen.push_back(*next);
+    order.erase(next);
+  }
+  return chosen;
+}
+
+}  // namespace
 
 std::map<NodeId, NodeLoad> CountLoad(const Catalog& catalog) {
   std::map<NodeId, NodeLoad> load;
@@ -17,9 +34,26 @@ std::map<NodeId, NodeLoad> CountLoad(const Catalog& catalog) {
   return load;
 }
 
+Racks ListRacks(const Catalog& catalog) {
+  Racks racks;
+  for (const auto& [id, broker] : catalog.brokers()) {
+    if (!broker.rack.empty()) racks.emplace(id, broker.rack);
+  }
+  return racks;
+}
+
+int64_t CountRackMates(const Racks& racks, const std::vector<ReplicaKey>& replicas, NodeId node) {
+  const auto own = racks.find(node);
+  if (own == racks.end()) return 0;
+  return std::count_if(replicas.begin(), replicas.end(), [&](const ReplicaKey& key) {
+    const auto other = racks.find(key.id);
+    return key.id != node && other != racks.end() && other->second == own->second;
+  });
+}
+
 std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
                                            uint32_t partition_count, uint32_t replica_count,
-                                           std::map<NodeId, NodeLoad> load) {
+                                           std::map<NodeId, NodeLoad> load, const Racks& racks) {
   CHECK_GE(replica_count, 1u);
   CHECK_GE(live.size(), replica_count);
   std::vector<std::vector<ReplicaKey>> assignments;
@@ -33,7 +67,7 @@ std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
     std::stable_sort(order.begin(), order.end(), [&load](const auto& a, const auto& b) {
       return load[a.id].replicas < load[b.id].replicas;
     });
-    order.resize(replica_count);
+    order = Spread(std::move(order), replica_count, racks);
     std::stable_sort(order.begin(), order.end(), [&load](const auto& a, const auto& b) {
       return load[a.id].leaders < load[b.id].leaders;
     });

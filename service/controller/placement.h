@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "service/base/ids.h"
@@ -25,13 +26,20 @@ struct NodeLoad {
 
 std::map<NodeId, NodeLoad> CountLoad(const Catalog& catalog);
 
+// The racks of the nodes that name one.
+using Racks = std::map<NodeId, std::string>;
+Racks ListRacks(const Catalog& catalog);
+// The number of `replicas` that are on other nodes in the rack of `node`.
+int64_t CountRackMates(const Racks& racks, const std::vector<ReplicaKey>& replicas, NodeId node);
+
 // One assignment for each partition, the preferred leader first. The replicas of a partition are on
-// different nodes. They go to the nodes that have the fewest replicas, and among these the node
-// that is the preferred leader of the fewest partitions comes first. The order of equal nodes
-// rotates with the partition's index, so that they take turns. `live` must hold at least
-// `replica_count` nodes.
+// different nodes, and spread over as many racks as possible. They go to the nodes that have the
+// fewest replicas, and among these the node that is the preferred leader of the fewest partitions
+// comes first. The order of equal nodes rotates with the partition's index, so that they take
+// turns. `live` must hold at least `replica_count` nodes.
 std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
                                            uint32_t partition_count, uint32_t replica_count,
-                                           std::map<NodeId, NodeLoad> load);
+                                           std::map<NodeId, NodeLoad> load,
+                                           const Racks& racks = {});
 
 }  // namespace quorum::controller

@@ -1,6 +1,7 @@
 // Registers this process in the catalog: once after each start, and again if the catalog describes
 // it differently.
 
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -18,20 +19,6 @@ bool SameEndpoints(const std::vector<ListenerEndpoint>& stored,
     }
   }
   return true;
-}
-
-BrokerRegistration OwnRegistration(const ControllerState& state) {
-  BrokerRegistration registration;
-  registration.key = state.config.self;
-  registration.incarnation = state.config.incarnation;
-  registration.nonce = state.seams.starts.own().present.nonce;
-  registration.past = state.seams.starts.own().past;
-  registration.endpoints = state.config.endpoints;
-  registration.lane_count = state.config.lane_count;
-  registration.software_version = state.config.software_version;
-  registration.format_level = state.config.format_level_max;
-  registration.deadline = state.now + state.config.request_timeout;
-  return registration;
 }
 
 void OnAnswer(ControllerState& state, Epoch epoch, const std::optional<ControllerResult>& result) {
@@ -81,12 +68,39 @@ bool MustRepeatLevel(const ControllerState& state) {
 
 }  // namespace
 
+BrokerRegistration OwnRegistration(const ControllerState& state) {
+  BrokerRegistration registration;
+  registration.key = state.config.self;
+  registration.incarnation = state.config.incarnation;
+  registration.nonce = state.seams.starts.own().present.nonce;
+  registration.past = state.seams.starts.own().past;
+  registration.endpoints = state.config.endpoints;
+  registration.lane_count = state.config.lane_count;
+  registration.software_version = state.config.software_version;
+  registration.rack = state.config.rack;
+  registration.format_level = state.config.format_level_max;
+  registration.deadline = state.now + state.config.request_timeout;
+  return registration;
+}
+
+void SendRegistration(ControllerState& state, BrokerRegistration registration,
+                      std::function<void(std::optional<ControllerResult>)> done) {
+  if (*state.hint.leader == state.config.self) {
+    const MonoTime deadline = registration.deadline;
+    AddChange(state, Change{std::move(registration), deadline,
+                            [done](ControllerResult result) { done(std::move(result)); }});
+    return;
+  }
+  state.seams.link.Register(*state.hint.leader, registration, state.config.request_timeout, done);
+}
+
 bool IsRegistered(const ControllerState& state) {
   const Broker* broker = state.catalog.FindBroker(state.config.self.id);
   const Directory* directory = state.catalog.FindDirectory(state.config.self.directory);
   return broker != nullptr && broker->key == state.config.self &&
          broker->incarnation == state.config.incarnation &&
          SameEndpoints(broker->endpoints, state.config.endpoints) && directory != nullptr &&
+         !directory->retired.has_value() &&
          directory->accepted.present == state.seams.starts.own().present;
 }
 
@@ -102,14 +116,7 @@ void RegisterSelf(ControllerState& state) {
       OnAnswer(owner, epoch, result);
     });
   };
-  BrokerRegistration registration = OwnRegistration(state);
-  if (*state.hint.leader == state.config.self) {
-    const MonoTime deadline = registration.deadline;
-    AddChange(state, Change{std::move(registration), deadline,
-                            [done](ControllerResult result) { done(std::move(result)); }});
-    return;
-  }
-  state.seams.link.Register(*state.hint.leader, registration, state.config.request_timeout, done);
+  SendRegistration(state, OwnRegistration(state), std::move(done));
 }
 
 }  // namespace quorum::controller

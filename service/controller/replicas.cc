@@ -9,7 +9,8 @@
 //      creation, and the catalog still says "creating". Every other replica starts without voters.
 //   3. Data is deleted only after a committed record has deleted the partition, never because
 //      another node does not know the partition. A fold removes that record. So a topic counts as
-//      deleted if a complete catalog lacks it and has given out its id.
+//      deleted if a complete catalog lacks it and has given out its id. A replica of a living topic
+//      is deleted only after it has read its own committed removal (local_plans.cc).
 //   4. The votes of a deleted replica are kept in its tombstone, and a later replica of the
 //      partition starts with them.
 //   5. From format level 1 on, the tombstones of a deleted topic are dropped. No replica is created
@@ -23,8 +24,10 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/generation.h"
 #include "service/base/plant.h"
 #include "service/controller/controller_state.h"
+#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {
@@ -53,6 +56,9 @@ std::optional<size_t> PlaceOf(const ReplicaKey& self, const PartitionPlan& plan)
 std::vector<ReplicaKey> Others(const ReplicaKey& self, const PartitionPlan& plan) {
   std::vector<ReplicaKey> others;
   for (const ReplicaKey& key : plan.assignment) {
+    if (key != self) others.push_back(key);
+  }
+  for (const ReplicaKey& key : plan.leaving) {
     if (key != self) others.push_back(key);
   }
   return others;
@@ -84,7 +90,7 @@ void FinishAct(ControllerState& state) {
   if (--state.acts_in_flight == 0) state.act_again = true;
 }
 
-void Give(ControllerState& state, const PartitionPlan& plan, size_t place) {
+void Give(ControllerState& state, const PartitionPlan& plan, std::optional<size_t> place) {
   shard::BirthCall call;
   call.partition = plan.id;
   call.policy = state.catalog.FindTopic(plan.id.topic)->policy;
@@ -92,7 +98,12 @@ void Give(ControllerState& state, const PartitionPlan& plan, size_t place) {
   call.discovery_peers = Others(state.config.self, plan);
   const auto tombstone = state.tombstones.find(plan.id);
   if (tombstone != state.tombstones.end()) call.election = tombstone->second;
-  if (IsFirstBirth(state, plan)) {
+  // Otherwise the new replica could load the log of an old majority, and be superseded with it.
+  if (IsLaterGeneration(call.election.epoch, plan.recovered_in)) {
+    call.election =
+        ElectionState{plan.recovered_in, std::nullopt, std::nullopt, call.election.promised_end};
+  }
+  if (place.has_value() && IsFirstBirth(state, plan)) {
     call.initial_voters = InitialVoters(state, plan);
     call.position = place;
   }
@@ -101,6 +112,7 @@ void Give(ControllerState& state, const PartitionPlan& plan, size_t place) {
   call.done = [mailbox, id] {
     PostOwn(mailbox, [id](ControllerState& owner) {
       owner.local[id] = LocalLife::kOpen;
+      ResetPlan(owner, id);
       FinishAct(owner);
     });
   };
@@ -119,6 +131,7 @@ void Take(ControllerState& state, PartitionId id) {
   call.done = [mailbox, id](const std::optional<ElectionState>& election) {
     PostOwn(mailbox, [id, election](ControllerState& owner) {
       owner.local.erase(id);
+      ResetPlan(owner, id);
       // Absent if the shard has no such replica. The votes that are remembered then stay.
       if (election.has_value()) owner.tombstones[id] = *election;
       FinishAct(owner);
@@ -181,13 +194,16 @@ void GiveAssigned(ControllerState& state) {
   state.held_back.clear();
   for (const auto& [id, plan] : state.catalog.partitions()) {
     const std::optional<size_t> place = PlaceOf(state.config.self, plan);
-    if (!place.has_value() || state.local.count(id) > 0) continue;
-    if (Admit(state, plan, &electing[id.topic])) Give(state, plan, *place);
+    // A first voter that was down until it was moved away may be needed for the majority that
+    // removes it.
+    const bool votes = Names(plan.leaving, state.config.self) && state.tombstones.count(id) == 0;
+    if ((!place.has_value() && !votes) || state.local.count(id) > 0) continue;
+    if (Admit(state, plan, &electing[id.topic])) Give(state, plan, place);
   }
   state.release_at = state.now + state.config.fetch_timeout;
   // After a restart, a replica that was held back must still start with the first voters.
   if (!state.held_back.empty()) return;
-  state.acted_position = state.catalog.position();
+  state.acted_position = state.catalog.PositionOf(state.catalog.position());
 }
 
 void TakeDeleted(ControllerState& state, const Catalog& catalog) {
@@ -196,7 +212,8 @@ void TakeDeleted(ControllerState& state, const Catalog& catalog) {
     const bool deleted = Planted(Plant::kHalfReadCatalogBuries)
                              ? catalog.FindPartition(id) == nullptr
                              : catalog.IsDeleted(id.topic);
-    if (deleted) Take(state, id);
+    const bool planted = Planted(Plant::kRecoveredCatalogBuries) && catalog.MayBeLost(id.topic);
+    if (deleted || planted) Take(state, id);
   }
 }
 
@@ -224,6 +241,8 @@ void NotePosition(ControllerState& state) {
 
 }  // namespace
 
+void Bury(ControllerState& state, PartitionId id) { Take(state, id); }
+
 void OpenMetadataReplica(ControllerState& state) {
   if (state.local.count(kMetadataPartition) > 0) return;
   // A directory that was formatted to join a cluster is empty. Its replica of the catalog starts
@@ -234,6 +253,7 @@ void OpenMetadataReplica(ControllerState& state) {
   call.done = [mailbox] {
     PostOwn(mailbox, [](ControllerState& owner) {
       owner.local[kMetadataPartition] = LocalLife::kOpen;
+      ResetPlan(owner, kMetadataPartition);
       owner.read_at = owner.now;
     });
   };

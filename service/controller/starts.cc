@@ -69,7 +69,7 @@ StartVerdict JudgeStart(const ControllerState& state, const BrokerRegistration& 
   const Directory* directory = state.catalog.FindDirectory(registration.key.directory);
   const StartChain chain = ChainOf(registration);
   const DirectoryStarts known = state.seams.starts.Find(registration.key.directory);
-  if (directory == nullptr) return JudgeFirst(known, chain);
+  if (directory == nullptr || !directory->has_registered()) return JudgeFirst(known, chain);
   if (Planted(Plant::kFenceIsACounter)) {
     return chain.present.number < directory->accepted.present.number ? StartVerdict::kSuperseded
                                                                      : StartVerdict::kAccepted;
@@ -111,6 +111,7 @@ std::optional<Directory> RecordVerdict(const ControllerState& state,
   if (accepted) {
     if (known != nullptr && known->accepted.present == chain.present) return std::nullopt;
     directory.accepted = chain;
+    if (Planted(Plant::kRetiredDirectoryRegistersAgain)) directory.retired.reset();
     return directory;
   }
   if (Contains(directory.refused, chain.present)) return std::nullopt;
@@ -124,8 +125,12 @@ std::optional<Directory> RecordVerdict(const ControllerState& state,
 void LearnStarts(ControllerState& state) {
   for (const DirectoryId& id : std::exchange(state.unlearned, {})) {
     const Directory* directory = state.catalog.FindDirectory(id);
-    if (directory != nullptr) {
+    if (directory == nullptr) continue;
+    if (directory->has_registered()) {
       state.seams.starts.Learn(id, directory->accepted, directory->refused);
+    }
+    if (state.catalog.IsRetired(*directory)) {
+      state.seams.link.OnRetired(ReplicaKey{directory->node, id});
     }
   }
 }

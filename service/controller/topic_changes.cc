@@ -27,7 +27,8 @@ constexpr size_t kSweptAtOnceMax = 5'000;
 std::vector<ReplicaKey> LiveReplicas(const ControllerState& state) {
   std::vector<ReplicaKey> live;
   for (const auto& [id, broker] : state.catalog.brokers()) {
-    if (state.live.count(id) > 0) live.push_back(broker.key);
+    const bool fit = state.catalog.FindDrain(id) == nullptr && !state.catalog.IsLost(broker.key);
+    if (fit && state.live.count(id) > 0) live.push_back(broker.key);
   }
   return live;
 }
@@ -111,7 +112,8 @@ Judgement PlaceTopic(const ControllerState& state, const TopicCreation& creation
   if (replicas > live_count || replicas == 0) {
     Judgement judgement = Refuse(
         state, ControllerError::kNotEnoughNodes,
-        absl::StrCat(replicas, " replicas need as many live nodes; ", live_count, " are alive"));
+        absl::StrCat(replicas, " replicas need as many live nodes; ", live_count, " are alive",
+                     state.catalog.drains().empty() ? "" : " and not draining"));
     judgement.result.live_nodes = live_count;
     return judgement;
   }
@@ -122,7 +124,8 @@ Judgement PlaceTopic(const ControllerState& state, const TopicCreation& creation
   judgement.topic = state.catalog.next_topic_id();
   judgement.records.push_back(EncodeCatalogRecord(Topic{
       judgement.topic, creation.name, creation.partitions, replicas, policy, creation.replaces}));
-  const auto assignments = Place(live, creation.partitions, replicas, CountLoad(state.catalog));
+  const auto assignments = Place(live, creation.partitions, replicas, CountLoad(state.catalog),
+                                 ListRacks(state.catalog));
   for (uint32_t index = 0; index < creation.partitions; ++index) {
     PartitionPlan plan;
     plan.id = PartitionId{judgement.topic, index};

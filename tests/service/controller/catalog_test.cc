@@ -69,7 +69,7 @@ TEST(CatalogTest, CreatedPartition_NeverGoesBackToCreating) {
   const PartitionPlan* plan = catalog.FindPartition(PartitionId{TopicId(2), 0});
   EXPECT_EQ(plan->life, PartitionLife::kCreated);
   EXPECT_EQ(plan->created_at, Offset(1));
-  EXPECT_EQ(plan->version, Offset(9));
+  EXPECT_EQ(plan->version, Offset(0)) << "it still has its first assignment";
 }
 
 TEST(CatalogTest, TopicNewerThanTheCatalog_IsNotDeleted) {

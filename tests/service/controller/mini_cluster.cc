@@ -117,6 +117,7 @@ void MiniNode::Start() {
   config.incarnation = store.node.incarnation;
   config.lane_count = store.node.lanes;
   config.creations_asked_max = cluster_.creations_asked_max;
+  config.replace_after = std::chrono::seconds(3);
   config.endpoints = {
       NodeEndpoint{"client", "127.0.0.1:" + std::to_string(7100 + key_.id.value())}};
   if (cluster_.configure) cluster_.configure(&config);
@@ -124,6 +125,7 @@ void MiniNode::Start() {
       config, ControllerSeams{cluster_.clock(), *this, *this, *this, *store.starts}, [] {});
   LocalReplicas local;
   local.catalog_position = store.catalog_position;
+  local.recoveries = store.recoveries;
   for (const storage::RecoveredReplica& replica : store.replicas) {
     if (replica.tombstone) {
       local.tombstones[replica.partition] = replica.election;
@@ -209,6 +211,20 @@ void MiniNode::ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
   if (target == nullptr || !target->shard_->Post(call)) done(std::nullopt);
 }
 
+void MiniNode::DialBack(const ReplicaKey& voter, Duration, std::function<void(bool)> done) {
+  cluster_.Post([this, asker = life_, voter, done = std::move(done)] {
+    const MiniNode* target = Reach(voter.id);
+    if (life_ == asker) done(target != nullptr && target->key() == voter);
+  });
+}
+
+void MiniNode::Report(const ReplicaKey& to, const PlanReport& report, Duration) {
+  if (on_report && !on_report(report)) return;
+  cluster_.Post([this, to, report] {
+    if (MiniNode* target = Reach(to.id)) target->controller_->TakeReport(report);
+  });
+}
+
 void MiniNode::OnNode(const NodeView&) {}
 
 MiniCluster::MiniCluster(int voters, int observers,
@@ -225,6 +241,14 @@ MiniCluster::MiniCluster(int voters, int observers,
     node->Start();
     nodes_.emplace(NodeId(id), std::move(node));
   }
+}
+
+MiniNode& MiniCluster::Join(int id) {
+  CHECK(Find(NodeId(id)) == nullptr);
+  nodes_.emplace(NodeId(id), std::make_unique<MiniNode>(this, NodeId(id), DirectoryOf(id)));
+  node(id).Format(std::nullopt);
+  node(id).Start();
+  return node(id);
 }
 
 MiniNode* MiniCluster::Find(NodeId id) {
@@ -265,8 +289,11 @@ bool MiniCluster::RunUntil(const std::function<bool()>& condition, Duration limi
       const raft::Replica* catalog = node->Find(kMetadataPartition);
       if (catalog != nullptr && !catalog->election().leader.has_value() &&
           catalog->voters().Latest().empty()) {
-        (void)node->shard()->Post(
-            shard::DiscoveryCall{kMetadataPartition, {nodes_.begin()->second->key()}});
+        std::vector<ReplicaKey> others;
+        for (const auto& [id, other] : nodes_) {
+          if (other.get() != node) others.push_back(other->key());
+        }
+        (void)node->shard()->Post(shard::DiscoveryCall{kMetadataPartition, others});
       }
     }
     std::deque<std::function<void()>> work = std::move(network_);

@@ -58,6 +58,8 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
   std::function<bool(shard::ShardCall&)> on_call;
   // The same for each answer of another shard, which cannot be refused.
   std::function<void(shard::LaneResponse&)> on_answer;
+  // Sees each report of this node's controller. False: the report is lost.
+  std::function<bool(const PlanReport&)> on_report;
   // No request of this node arrives, and none reaches it.
   bool isolated = false;
   // From now on, no leader's permission for a refill arrives, so quarantines last.
@@ -83,12 +85,14 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
 
   // The interfaces that the shard and the controller call.
   void Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) override;
+  void DialBack(const ReplicaKey& voter, Duration timeout, std::function<void(bool)> done) override;
   shard::ShardApi& ForPartition(PartitionId) override { return *watched_shard_; }
   shard::ShardApi& ForLane(Lane) override { return *watched_shard_; }
   void Register(const ReplicaKey& leader, const BrokerRegistration& registration, Duration timeout,
                 std::function<void(std::optional<ControllerResult>)> done) override;
   void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
                       std::function<void(std::optional<Offset>)> done) override;
+  void Report(const ReplicaKey& to, const PlanReport& report, Duration timeout) override;
   void OnNode(const NodeView& node) override;
   void OnRegistrationRefused(const std::string& reason) override { refusals_.push_back(reason); }
   void OnCatalogFailure(const std::string& reason) override { failure_ = reason; }
@@ -134,6 +138,8 @@ class MiniCluster {
   // The setting of ControllerConfig for nodes that start from now on.
   size_t creations_asked_max = 1'000;
 
+  // Starts a node that joins the cluster.
+  MiniNode& Join(int id);
   MiniNode& node(int id) { return *nodes_.at(NodeId(id)); }
   ManualClock& clock() { return clock_; }
   std::vector<MiniNode*> Up();

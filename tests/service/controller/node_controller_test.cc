@@ -374,7 +374,7 @@ TEST_P(LateVoterTest, WithAWipedVoter_ElectsNobody) {
   const auto led = [&] { return cluster.LeaderOf(id) != nullptr; };
   ASSERT_TRUE(cluster.RunUntil([&] { return late.HasReplica(id); }));
   EXPECT_FALSE(cluster.RunUntil(led, std::chrono::seconds(20))) << "blank replicas have a leader";
-  EXPECT_FALSE(wiped.HasReplica(id)) << "the wiped node must not know the partition";
+  EXPECT_EQ(wiped.HasReplica(id), !under_the_old_id) << "only a new directory gets a replica";
   // The node with the record becomes the leader with the vote of the late node.
   sound.Start();
   EXPECT_TRUE(cluster.RunUntil(led));
@@ -491,7 +491,7 @@ TEST(NodeControllerTest, Registration_RefusalIsReportedOnceAndTriedAgain) {
   node.Start();
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.AllRegistered(); }));
   EXPECT_THAT(node.refusals(),
-              testing::ElementsAre("another data directory of this node id is alive"));
+              testing::ElementsAre(testing::HasSubstr("after it has been silent for")));
 }
 
 // The catalog keeps registrations permanently, so their size is limited.

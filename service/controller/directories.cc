@@ -1,0 +1,133 @@
+// Decides which data directory a node id belongs to (judgement.h).
+//
+// A node whose disk is lost comes back with a new directory under its old id. The new directory
+// must take the place of the old one without a command. But a typing error in a node id looks the
+// same, and must not take over a node that runs or reboots. So the old directory must have been
+// silent for `replace_after`.
+//
+// The old directory is retired in the batch that registers the new one, because from then on plans
+// give its replicas away. Its record stays permanently, so that it is refused at each later start,
+// and so that its node id is never generated again.
+
+#include <time.h>
+
+#include <chrono>
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
+#include "service/base/plant.h"
+#include "service/controller/catalog_records.h"
+#include "service/controller/judgement.h"
+
+namespace quorum::controller {
+namespace {
+
+// For example "2026-12-25T18:21:19Z".
+std::string TimeText(int64_t time_ms) {
+  const auto seconds = static_cast<time_t>(time_ms / 1000);
+  tm parts = {};
+  char text[40] = {};
+  if (gmtime_r(&seconds, &parts) == nullptr) return "an unknown time";
+  return std::string(text, strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts));
+}
+
+std::string ExplainRetirement(const Catalog& catalog, const Directory& directory) {
+  const std::string subject = absl::StrCat("this data directory of node ", directory.node.value());
+  if (!directory.retired.has_value()) {
+    return absl::StrCat(subject, " was replaced, and the node now has the directory ",
+                        catalog.FindBroker(directory.node)->key.directory.ToString());
+  }
+  const std::string time = TimeText(directory.retired->time_ms);
+  if (!directory.retired->successor.has_value()) {
+    return absl::StrCat(subject, " was removed from the cluster at ", time);
+  }
+  return absl::StrCat(subject, " was replaced by the directory ",
+                      directory.retired->successor->ToString(), " at ", time);
+}
+
+// The text is the same for each attempt, because the node logs each new one.
+std::string ExplainDuplicate(const ControllerState& state, const ReplicaKey& present) {
+  const auto limit =
+      std::chrono::duration_cast<std::chrono::milliseconds>(state.config.replace_after);
+  return absl::StrCat("node ", present.id.value(), " has the data directory ",
+                      present.directory.ToString(),
+                      ". This directory replaces it after it has been silent for ", limit.count(),
+                      " ms (--replace-after-ms). If that disk is not lost, stop this process and "
+                      "format its directory with another node id");
+}
+
+// The lowest id from the floor on that nothing has ever named; absent if there is none. A founder
+// has its id before it registers.
+std::optional<NodeId> FindUnusedId(const ControllerState& state) {
+  std::set<NodeId> named;
+  for (const auto& [id, directory] : state.catalog.directories()) named.insert(directory.node);
+  for (const auto& [id, broker] : state.catalog.brokers()) named.insert(id);
+  for (const Voter& voter : state.metadata_voters) named.insert(voter.key.id);
+  NodeId id = state.catalog.node_id_floor();
+  while (named.count(id) > 0) {
+    if (id.value() == std::numeric_limits<int32_t>::max()) return std::nullopt;
+    id = NodeId(id.value() + 1);
+  }
+  return id;
+}
+
+}  // namespace
+
+std::optional<Judgement> RefuseRetired(const ControllerState& state, const DirectoryId& id) {
+  if (Planted(Plant::kRetiredDirectoryRegistersAgain)) return std::nullopt;
+  const Directory* directory = state.catalog.FindDirectory(id);
+  if (directory == nullptr || !state.catalog.IsRetired(*directory)) return std::nullopt;
+  Judgement judgement = Refuse(state, ControllerError::kFencedIncarnation,
+                               ExplainRetirement(state.catalog, *directory));
+  judgement.result.directory_refused = true;
+  return judgement;
+}
+
+Judgement JudgeSuccession(const ControllerState& state, const ReplicaKey& key) {
+  const Broker* present = state.catalog.FindBroker(key.id);
+  if (present == nullptr || present->key == key) return Judgement();
+  const Directory* known = state.catalog.FindDirectory(present->key.directory);
+  if (known != nullptr && known->retired.has_value()) return Judgement();
+  if (state.live.count(key.id) > 0 || SilenceOf(state, present->key) < state.config.replace_after) {
+    return Refuse(state, ControllerError::kDuplicateRegistration,
+                  ExplainDuplicate(state, present->key));
+  }
+  Judgement judgement;
+  if (state.catalog.format_level() < kLevelOfVoterChanges) return judgement;
+  Directory old = known != nullptr ? *known : Directory{present->key.directory, key.id, {}, {}};
+  old.retired = Retirement{state.seams.clock.WallTimeMs(), key.directory};
+  judgement.records.push_back(EncodeCatalogRecord(old));
+  return judgement;
+}
+
+// The id is committed before the directory hears it. So a directory that has missed the answer, or
+// has crashed before it stored the id, gets the same one from any later controller.
+Judgement GiveNodeId(const ControllerState& state, const DirectoryId& id) {
+  Judgement judgement;
+  if (const Directory* known = state.catalog.FindDirectory(id)) {
+    judgement.result.node = known->node;
+    return judgement;
+  }
+  if (state.catalog.format_level() < kLevelOfVoterChanges) {
+    return Refuse(
+        state, ControllerError::kInvalidRequest,
+        absl::StrCat("the cluster generates node ids only from format level ", kLevelOfVoterChanges,
+                     " on; wait until all founders run, run `quorumctl cluster upgrade`, "
+                     "or format this directory with --node-id"));
+  }
+  const std::optional<NodeId> node = FindUnusedId(state);
+  if (!node.has_value()) {
+    return Refuse(state, ControllerError::kInvalidRequest,
+                  "no node id is left to generate; format this directory with --node-id");
+  }
+  judgement.result.node = *node;
+  judgement.records.push_back(EncodeCatalogRecord(Directory{id, *node, {}, {}}));
+  return judgement;
+}
+
+}  // namespace quorum::controller

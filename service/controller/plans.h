@@ -1,0 +1,32 @@
+// The two steps in the life of a plan: a partition gets a new assignment, and its voters reach it
+// (docs/voters.md).
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/voter_set.h"
+#include "service/controller/catalog.h"
+#include "service/controller/move_reason.h"
+
+namespace quorum::controller {
+
+bool Names(const std::vector<ReplicaKey>& replicas, const ReplicaKey& key);
+// The replica on that node, with any directory; null if there is none.
+const ReplicaKey* FindOn(const std::vector<ReplicaKey>& replicas, NodeId node);
+
+// The plan of `__metadata`. Until the catalog has a record for it, its assignment is `voters`.
+PartitionPlan MetadataPlan(const Catalog& catalog, const VoterSet& voters);
+
+// `plan` with the assignment `target` and a new version. `target` must not be empty, and `reason`
+// must not be kNone.
+PartitionPlan Replan(const Catalog& catalog, PartitionPlan plan, std::vector<ReplicaKey> target,
+                     MoveReason reason);
+
+// `plan` after its committed voters have become its assignment. The version stays.
+PartitionPlan Settle(PartitionPlan plan);
+
+}  // namespace quorum::controller

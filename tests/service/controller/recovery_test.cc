@@ -1,0 +1,399 @@
+// C-211 to C-213 with whole nodes: the offline steps run on their simulated disks.
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "service/base/control_record.h"
+#include "service/base/generation.h"
+#include "service/base/recovery_files.h"
+#include "service/controller/catalog_views.h"
+#include "storage/layout/lost_majority.h"
+#include "storage/layout/read_batches.h"
+#include "tests/service/controller/moving_cluster.h"
+
+namespace quorum::controller {
+namespace {
+
+using std::chrono::seconds;
+
+class Recovery : public MovingCluster {
+ protected:
+  void Stop(const Nodes& nodes) {
+    for (const int id : nodes) node(id).Stop();
+  }
+  void Restart(const Nodes& nodes) {
+    for (const int id : nodes) node(id).Start();
+  }
+  // Gives the nodes blank disks, and starts them.
+  void Replace(const Nodes& nodes) {
+    for (const int id : nodes) {
+      node(id).Wipe(DirectoryId{99, static_cast<uint64_t>(id)});
+      node(id).Start();
+    }
+  }
+
+  storage::RecoveredStore Read(int id) {
+    storage::FoundStore found;
+    EXPECT_FALSE(storage::RecoverImage(node(id).disk().image(), {}, &found).has_value());
+    return found.store;
+  }
+
+  RecoveryPlan Plan(const Nodes& survivors, const Nodes& lost) {
+    std::vector<Inspection> inspections;
+    for (const int id : survivors) {
+      inspections.push_back(DecodeInspection(EncodeInspection(storage::Inspect(Read(id)))).value());
+    }
+    std::vector<DirectoryId> directories;
+    for (const int id : lost) directories.push_back(node(id).key().directory);
+    const std::string file = EncodeRecoveryPlan(PlanRecovery(inspections, directories).value());
+    return DecodeRecoveryPlan(file).value();
+  }
+
+  // Returns the reason of a refusal. If `interrupted`, the write is lost in a crash.
+  std::string Apply(int id, const RecoveryPlan& plan, bool interrupted = false) {
+    storage::MemoryDisk& disk = node(id).disk();
+    storage::RecoveredStore store;
+    EXPECT_FALSE(disk.Recover({Read(id).node.cluster_id, NodeId(id)}, &store).has_value());
+    const auto error =
+        storage::PrepareRecovery(store, plan, cluster().clock().WallTimeMs(), &applied_);
+    if (!error.has_value() && !applied_.writes.empty()) disk.Submit(applied_.writes, [] {});
+    if (!interrupted) (void)disk.CompleteWrites(disk.PendingWriteSets());
+    disk.Crash({0, 0});
+    return error.has_value() ? error->reason : "";
+  }
+
+  void Recover(const Nodes& survivors, const Nodes& lost) {
+    const RecoveryPlan plan = Plan(survivors, lost);
+    for (const int id : survivors) ASSERT_EQ(Apply(id, plan), "");
+    Restart(survivors);
+  }
+
+  // Appends records, and waits until all running replicas have stored them as committed.
+  Offset Fill(PartitionId id) {
+    for (int i = 0; i < 3; ++i) Append(id);
+    cluster().RunFor(seconds(2));
+    return cluster().LeaderOf(id)->Find(id)->log().end();
+  }
+
+  bool IsSuperseded(int id, PartitionId partition) {
+    const raft::Replica* replica = node(id).Find(partition);
+    return replica != nullptr && replica->election().superseded;
+  }
+
+  void Refill(int id, PartitionId partition) {
+    std::optional<shard::RefillVerdict> verdict;
+    ASSERT_TRUE(node(id).shard()->Post(
+        shard::RefillCall{partition, [&](shard::RefillVerdict got) { verdict = got; }}));
+    ASSERT_TRUE(Await([&] { return verdict.has_value() && !IsSuperseded(id, partition); }));
+  }
+
+  template <typename Condition>
+  bool Await(Condition condition) {
+    return cluster().RunUntil(condition);
+  }
+
+  storage::RecoveryWrite applied_;
+};
+
+TEST_F(Recovery, C211_TwoDisksOfThreeLost_TheLogGoesOnWithAnAuditRecordAndHeals) {
+  Start(3, 0);
+  const PartitionId id = Create(1, 3);
+  const Offset end = Fill(id);
+  const std::vector<ReplicaKey> lost = {node(2).key(), node(3).key()};
+  Stop({1, 2, 3});
+  const RecoveryPlan plan = Plan({1}, {2, 3});
+  ASSERT_EQ(plan.partitions.size(), 2u);
+  ASSERT_EQ(Apply(1, plan), "");
+  const storage::ReadResult read =
+      storage::ReadBatches(node(1).disk().image(), {id, end, end + 1, 1});
+  const auto audit = std::get<RecoveryRecord>(DecodeControlBatch(read.value().at(0)).value().at(1));
+  EXPECT_EQ(audit.lost, lost);
+  EXPECT_EQ(audit.old_voters.size(), 3u);
+  EXPECT_EQ(audit.plan, DigestOf(EncodeRecoveryPlan(plan)));
+
+  Restart({1});
+  Append(id);
+  ASSERT_TRUE(Await([&] { return catalog().IsLost(lost[0]) && catalog().IsLost(lost[1]); }));
+  Replace({2, 3});
+  ASSERT_TRUE(
+      Await([&] { return Voters(id).size() == 3 && Voters(kMetadataPartition).size() == 3; }));
+  ASSERT_TRUE(Settles());
+  Stop({1});
+  Append(id);
+}
+
+TEST_F(Recovery, C211_Apply_MayBeInterruptedAndRepeated) {
+  Start(3, 0);
+  const PartitionId id = Create(1, 3);
+  Stop({1, 2, 3});
+  const RecoveryPlan plan = Plan({1}, {2, 3});
+  ASSERT_EQ(Apply(1, plan, /*interrupted=*/true), "");
+  ASSERT_EQ(Apply(1, plan), "");
+  EXPECT_EQ(applied_.bases, 2u);
+  for (int round = 0; round < 2; ++round) {
+    ASSERT_EQ(Apply(1, plan), "");
+    EXPECT_TRUE(applied_.writes.empty());
+    EXPECT_EQ(applied_.done_before, 2u);
+    Restart({1});
+    Append(id);
+    Stop({1});
+  }
+}
+
+TEST_F(Recovery, C211_PlanThatDoesNotFit_IsRefused) {
+  Start(3, 0);
+  const PartitionId id = Create(1, 3);
+  Stop({1, 2, 3});
+  RecoveryPlan plan = Plan({1}, {2, 3});
+  EXPECT_EQ(Apply(2, plan), storage::kDirectoryMismatch);
+  Restart({1, 2, 3});
+  Fill(id);
+  Stop({1, 2, 3});
+  EXPECT_EQ(Apply(1, plan), storage::kPlanOutdated);
+  plan.cluster_id = "other";
+  EXPECT_EQ(Apply(1, plan), storage::kClusterMismatch);
+}
+
+TEST_F(Recovery, C211_BaseDiesAfterApply_AnotherSurvivorHasTheRecords) {
+  Start(5, 0, [](ControllerConfig* config) { config->metadata_voters = 5; });
+  const PartitionId id = Create(1, 5);
+  const Offset end = Fill(id);
+  Stop({1, 2, 3, 4, 5});
+  const RecoveryPlan first = Plan({1, 2}, {3, 4, 5});
+  const int base = first.partitions.back().base.id.value();
+  const int other = 3 - base;
+  for (const int survivor : {1, 2}) ASSERT_EQ(Apply(survivor, first), "");
+  Recover({other}, {base, 3, 4, 5});
+  Append(id);
+  const raft::Replica& replica = *node(other).Find(id);
+  EXPECT_EQ(GenerationOf(replica.election().epoch), 2);
+  EXPECT_EQ(GenerationOf(replica.log().epochs().EpochAt(end + -1)), 0);
+  Stop({other});
+  EXPECT_EQ(Apply(other, first), storage::kPlanOutdated);
+}
+
+TEST_F(Recovery, C211_SurvivorStartedBeforeItsTurn_IsSupersededUntilApply) {
+  Start(5, 0, [](ControllerConfig* config) { config->metadata_voters = 5; });
+  const PartitionId id = Create(1, 5);
+  Fill(id);
+  Stop({1, 2, 3, 4, 5});
+  const RecoveryPlan plan = Plan({1, 2}, {3, 4, 5});
+  const int base = plan.partitions.back().base.id.value();
+  const int other = 3 - base;
+  ASSERT_EQ(Apply(base, plan), "");
+  Restart({1, 2});
+  ASSERT_TRUE(Await([&] { return IsSuperseded(other, id); }));
+  cluster().RunFor(seconds(1));
+  Stop({other});
+  ASSERT_EQ(Apply(other, plan), "");
+  Restart({other});
+  EXPECT_TRUE(Await([&] { return Voters(id) == Nodes{1, 2}; }));
+}
+
+TEST_F(Recovery, CatalogHasItsMajority_APartitionThatIsCreatingBecomesCreated) {
+  Start(3, 1);
+  cluster().RunFor(seconds(1));
+  // Node 4 is assigned because it has fetched a moment ago, but it never reads that.
+  node(4).isolated = true;
+  const TopicId topic = cluster().Create("pairs", 4, 2).topic->id;
+  cluster().RunFor(seconds(3));
+  Stop({1, 2, 3, 4});
+  const RecoveryPlan plan = Plan({1, 2, 3}, {4});
+  ASSERT_FALSE(plan.partitions.empty());
+  const PartitionId id = plan.partitions.front().partition;
+  ASSERT_EQ(id.topic, topic);
+  Recover({1, 2, 3}, {4});
+  Append(id);
+  ASSERT_TRUE(Await([&] { return Voters(id).size() == 2; }));
+  EXPECT_EQ(catalog().FindPartition(id)->life, PartitionLife::kCreated);
+  EXPECT_EQ(catalog().FindPartition(id)->recovered_in, plan.partitions.front().epoch);
+  EXPECT_EQ(catalog().generation(), 0);
+}
+
+TEST_F(Recovery, C212_OldMajorityReturns_StopsAtTheFirstContactAndKeepsItsRecords) {
+  Start(3, 0);
+  const PartitionId id = Create(1, 3);
+  Fill(id);
+  Stop({1});
+  Fill(id);
+  Stop({2, 3});
+  Recover({1}, {2, 3});
+  Append(id);
+  Stop({1});
+  Restart({2, 3});
+  const Offset end = Fill(id);
+  Restart({1});
+  for (const int old : {2, 3}) {
+    ASSERT_TRUE(Await([&] { return IsSuperseded(old, id) && node(old).refused(); }));
+    EXPECT_EQ(node(old).Find(id)->log().end(), end);
+  }
+  EXPECT_EQ(cluster().LeaderOf(id), &node(1));
+}
+
+// The old voters never ask the base, so only the catalog can tell them.
+TEST_F(Recovery, C212_BaseWasAnObserver_TheCatalogSupersedesTheOldVoters) {
+  Start(3, 2);
+  const PartitionId id = CreateOn({4, 5});
+  const Offset end = Fill(id);
+  std::optional<bool> born;
+  shard::BirthCall birth;
+  birth.partition = id;
+  birth.discovery_peers = {node(4).key(), node(5).key()};
+  birth.done = [&] { born = true; };
+  ASSERT_TRUE(node(1).shard()->Post(std::move(birth)));
+  ASSERT_TRUE(Await([&] { return born.has_value() && node(1).Find(id)->exposed() == end; }));
+  Stop({1, 2, 3, 4, 5});
+  Recover({1, 2, 3}, {4, 5});
+  Append(id);
+  ASSERT_TRUE(Await([&] { return catalog().FindPartition(id)->recovered_in > Epoch(0); }));
+  Stop({1});
+  Restart({4, 5});
+  EXPECT_TRUE(Await([&] { return IsSuperseded(4, id) && IsSuperseded(5, id); }));
+}
+
+TEST_F(Recovery, C212_SupersededReplicaIsRefilled_AndAddedAgain) {
+  Start(3, 1);
+  const PartitionId id = CreateOn({1, 2, 3});
+  const Offset end = Fill(id);
+  // Node 4 is assigned and has the records, but no voter has reached it, so it does not vote.
+  node(4).on_call = [](shard::ShardCall& call) {
+    return !std::holds_alternative<shard::PlanCall>(call);
+  };
+  ASSERT_EQ(Alter(Entry(id, {1, 2, 3, 4})).error, ControllerError::kNone);
+  ASSERT_TRUE(Await([&] { return node(4).HasReplica(id) && node(4).Find(id)->exposed() >= end; }));
+  Stop({1, 2, 3, 4});
+  node(4).on_call = nullptr;
+  Recover({1}, {2, 3});
+  Restart({4});
+  ASSERT_TRUE(Await([&] { return IsSuperseded(4, id); }));
+  cluster().RunFor(seconds(5));
+  EXPECT_EQ(Voters(id), Nodes{1});
+  Refill(4, kMetadataPartition);
+  Refill(4, id);
+  EXPECT_TRUE(Await([&] { return Voters(id) == Nodes{1, 4}; }));
+}
+
+// Node 1 misses everything that Diverge does, and its copy of the catalog is the one that survives.
+class OldCatalog : public Recovery {
+ protected:
+  void Diverge() {
+    Start(3, 1);
+    old_ = CreateOn({1, 2, 3});
+    moved_ = CreateOn({4});
+    cluster().RunFor(seconds(1));
+    Stop({1});
+    cluster().RunFor(seconds(5));
+    for (const Nodes& nodes : {Nodes{2}, Nodes{4}}) {
+      ASSERT_EQ(Alter(Entry(moved_, nodes)).error, ControllerError::kNone);
+      ASSERT_TRUE(Await([&] { return Voters(moved_) == nodes; }));
+    }
+    const auto topic = cluster().Create("newer", 3, 1).topic;
+    for (uint32_t index = 0; index < 3; ++index) {
+      if (topic->partitions[index].assignment.front() == node(4).key()) newer_ = {topic->id, index};
+    }
+    newer_end_ = Fill(newer_);
+    producer_ = cluster().AllocateProducerIds(10).first_producer_id;
+    // The recovered catalog knows only an earlier start of this node.
+    Stop({4});
+    Restart({4});
+    cluster().RunFor(seconds(3));
+    Stop({2, 3});
+  }
+
+  const Topic* AwaitFound() {
+    const std::string name = "recovered-" + std::to_string(newer_.topic.value());
+    EXPECT_TRUE(Await([&] { return node(4).controller().catalog().FindTopic(name) != nullptr; }));
+    return catalog().FindTopic(name);
+  }
+
+  PartitionId old_;
+  PartitionId moved_;
+  PartitionId newer_;
+  Offset newer_end_;
+  int64_t producer_ = 0;
+};
+
+TEST_F(OldCatalog, C213_NodeWasDown_ItsNewerTopicReturnsAndCanBeDeleted) {
+  Diverge();
+  Stop({4});
+  Recover({1}, {2, 3});
+  Append(old_);
+  Restart({4});
+  const Topic* found = AwaitFound();
+  ASSERT_NE(found, nullptr);
+  EXPECT_EQ(found->id, newer_.topic);
+  EXPECT_EQ(MakeTopicView(catalog(), *found)->partitions.size(), newer_.index + 1);
+  EXPECT_GE(node(4).Find(newer_)->log().end(), newer_end_);
+  Append(newer_);
+  ASSERT_EQ(cluster().Delete(found->name).error, ControllerError::kNone);
+  ASSERT_TRUE(Await([&] { return !node(4).HasReplica(newer_); }));
+  cluster().RunFor(seconds(2));
+  EXPECT_EQ(catalog().FindTopic(newer_.topic), nullptr);
+}
+
+TEST_F(OldCatalog, C213_NodeWasNotStopped_GetsTheRecoveredCatalog) {
+  Diverge();
+  Recover({1}, {2, 3});
+  ASSERT_NE(AwaitFound(), nullptr);
+  EXPECT_EQ(node(4).controller().catalog().FindTopic("newer"), nullptr);
+  EXPECT_TRUE(IsSuperseded(4, kMetadataPartition));
+  EXPECT_TRUE(node(4).controller().registered());
+  Refill(4, kMetadataPartition);
+  EXPECT_TRUE(Await([&] { return ViewOf(4).live == true; }));
+}
+
+TEST_F(OldCatalog, C213_NoIdIsGivenTwice_AndTheClusterChangesAsBefore) {
+  Diverge();
+  Stop({4});
+  const Offset version = Read(4).catalog_position;
+  Recover({1}, {2, 3});
+  // These are the first changes that the controller is asked for.
+  const TopicId fresh = cluster().Create("fresh", 1, 1).topic->id;
+  EXPECT_GT(fresh, newer_.topic);
+  EXPECT_GE(cluster().AllocateProducerIds(1).first_producer_id, producer_ + 10);
+  EXPECT_GT(catalog().node_id_floor(), NodeId(1 << 20));
+  Append({fresh, 0});
+  Restart({4});
+  ASSERT_TRUE(Await([&] { return IsSuperseded(4, kMetadataPartition); }));
+  Refill(4, kMetadataPartition);
+  cluster().Join(5);
+  ASSERT_TRUE(Await([&] { return cluster().AllRegistered() && ViewOf(4).live == true; }));
+  // The log of this partition has a plan version that the old copy never reached.
+  ASSERT_TRUE(Await([&] { return !catalog().FindPartition(moved_)->moving(); }));
+  EXPECT_GT(catalog().FindPartition(moved_)->version, version);
+  ASSERT_EQ(Alter(Entry(moved_, {5})).error, ControllerError::kNone);
+  EXPECT_TRUE(Await([&] { return Voters(moved_) == Nodes{5}; }));
+  // Node 4 has stored a position that the offsets of this catalog may not have reached.
+  const TopicId wide = cluster().Create("wide", 3, 1).topic->id;
+  for (uint32_t index = 0; index < 3; ++index) Append({wide, index});
+}
+
+TEST_F(Recovery, Report_MalformedOrFromAStranger_ChangesNothing) {
+  Start(3, 0);
+  const PartitionId id = Create(1, 3);
+  BrokerRegistration sound = RegistrationOf(cluster(), *catalog().FindBroker(NodeId(1)));
+  sound.nonce = catalog().FindDirectory(sound.key.directory)->accepted.present.nonce;
+  sound.recovery = {{node(3).key()}, {{id, Epoch(kEpochsPerGeneration), {node(1).key()}}}};
+  std::vector<BrokerRegistration> bad(5, sound);
+  ++bad[0].nonce;
+  bad[1].recovery.lost.push_back(ReplicaKey());
+  bad[2].recovery.partitions[0].voters.clear();
+  bad[3].recovery.partitions[0].recovered_in = kEpochLimit;
+  bad[4].recovery.partitions.push_back(sound.recovery.partitions[0]);
+  for (const BrokerRegistration& registration : bad) {
+    EXPECT_EQ(Register(cluster(), registration).error, ControllerError::kInvalidRequest);
+  }
+  EXPECT_FALSE(catalog().IsLost(node(3).key()));
+  EXPECT_EQ(Register(cluster(), sound).error, ControllerError::kNone);
+  EXPECT_TRUE(catalog().IsLost(node(3).key()));
+}
+
+}  // namespace
+}  // namespace quorum::controller
