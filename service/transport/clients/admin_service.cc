@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
 #include "service/controller/topic_config.h"
+#include "service/transport/clients/alter_quorum.h"
 #include "service/transport/clients/await_catalog.h"
 #include "service/transport/clients/call_options.h"
 #include "service/transport/clients/catalog_change.h"
@@ -18,10 +19,12 @@
 #include "service/transport/clients/elect_leader.h"
 #include "service/transport/clients/entry_countdown.h"
 #include "service/transport/clients/init_producer.h"
+#include "service/transport/clients/node_changes.h"
 #include "service/transport/clients/partition_lookup.h"
 #include "service/transport/clients/partition_read.h"
 #include "service/transport/clients/refill_replica.h"
 #include "service/transport/clients/trim_topic.h"
+#include "service/transport/common/call_deadline.h"
 
 namespace quorum::transport {
 namespace {
@@ -36,12 +39,6 @@ constexpr int kLostNodesMax = 1000;
 grpc::ServerUnaryReactor* Finish(grpc::ServerUnaryReactor* reactor, const grpc::Status& status) {
   reactor->Finish(status);
   return reactor;
-}
-
-grpc::ServerUnaryReactor* NotImplemented(grpc::CallbackServerContext* context,
-                                         const char* sentence) {
-  return Finish(context->DefaultReactor(),
-                CallError(v1::ERROR_REASON_NOT_IMPLEMENTED, sentence).ToGrpc());
 }
 
 void EncodeTopic(const controller::TopicView& view, v1::TopicDescription* topic) {
@@ -167,6 +164,31 @@ auto FinishWith(grpc::ServerUnaryReactor* reactor, Response* response) {
     *response = std::move(result);
     reactor->Finish(status);
   };
+}
+
+// Serves a call with a function such as AlterQuorum of alter_quorum.h.
+template <typename Request, typename Response, typename Change>
+grpc::ServerUnaryReactor* Serve(ClientParts& parts, grpc::CallbackServerContext* context,
+                                const Request& request, Response* response, Change change) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  CallOptions options;
+  const std::optional<CallError> error = ReadOptions(parts, *context, request, &options);
+  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+  change(parts, request, options, FinishWith(reactor, response));
+  return reactor;
+}
+
+// As Serve, for AddVoter and RemoveVoter. Their timeout of 0 means that they do not wait for the
+// voters. They still need time to change the catalog.
+template <typename Request, typename Response, typename Change>
+grpc::ServerUnaryReactor* ServeVoters(ClientParts& parts, grpc::CallbackServerContext* context,
+                                      const Request& request, Response* response, Change change) {
+  const bool wait = !request.has_timeout() || DecodeDuration(request.timeout()) != Duration::zero();
+  return Serve(parts, context, request, response,
+               [&](ClientParts&, const Request&, CallOptions options, auto done) {
+                 if (!wait) options.deadline = DeadlineOf(parts, *context, std::nullopt);
+                 change(parts, request, options, wait, std::move(done));
+               });
 }
 
 }  // namespace
@@ -340,21 +362,33 @@ grpc::ServerUnaryReactor* AdminService::DescribeQuorum(grpc::CallbackServerConte
 }
 
 grpc::ServerUnaryReactor* AdminService::AlterQuorum(grpc::CallbackServerContext* context,
-                                                    const v1::AlterQuorumRequest* /*request*/,
-                                                    v1::AlterQuorumResponse* /*response*/) {
-  return NotImplemented(context, "This version cannot give a partition other replicas.");
+                                                    const v1::AlterQuorumRequest* request,
+                                                    v1::AlterQuorumResponse* response) {
+  return Serve(parts_, context, *request, response, transport::AlterQuorum);
 }
 
 grpc::ServerUnaryReactor* AdminService::AddVoter(grpc::CallbackServerContext* context,
-                                                 const v1::AddVoterRequest* /*request*/,
-                                                 v1::AddVoterResponse* /*response*/) {
-  return NotImplemented(context, "This version cannot change the voters of a partition.");
+                                                 const v1::AddVoterRequest* request,
+                                                 v1::AddVoterResponse* response) {
+  return ServeVoters(parts_, context, *request, response, transport::AddVoter);
 }
 
 grpc::ServerUnaryReactor* AdminService::RemoveVoter(grpc::CallbackServerContext* context,
-                                                    const v1::RemoveVoterRequest* /*request*/,
-                                                    v1::RemoveVoterResponse* /*response*/) {
-  return NotImplemented(context, "This version cannot change the voters of a partition.");
+                                                    const v1::RemoveVoterRequest* request,
+                                                    v1::RemoveVoterResponse* response) {
+  return ServeVoters(parts_, context, *request, response, transport::RemoveVoter);
+}
+
+grpc::ServerUnaryReactor* AdminService::DrainNode(grpc::CallbackServerContext* context,
+                                                  const v1::DrainNodeRequest* request,
+                                                  v1::DrainNodeResponse* response) {
+  return Serve(parts_, context, *request, response, transport::DrainNode);
+}
+
+grpc::ServerUnaryReactor* AdminService::RemoveNode(grpc::CallbackServerContext* context,
+                                                   const v1::RemoveNodeRequest* request,
+                                                   v1::RemoveNodeResponse* response) {
+  return Serve(parts_, context, *request, response, transport::RemoveNode);
 }
 
 grpc::ServerUnaryReactor* AdminService::ElectLeader(grpc::CallbackServerContext* context,

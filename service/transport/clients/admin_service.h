@@ -46,6 +46,12 @@ class AdminService : public v1::AdminService::CallbackService {
   grpc::ServerUnaryReactor* RemoveVoter(grpc::CallbackServerContext* context,
                                         const v1::RemoveVoterRequest* request,
                                         v1::RemoveVoterResponse* response) override;
+  grpc::ServerUnaryReactor* DrainNode(grpc::CallbackServerContext* context,
+                                      const v1::DrainNodeRequest* request,
+                                      v1::DrainNodeResponse* response) override;
+  grpc::ServerUnaryReactor* RemoveNode(grpc::CallbackServerContext* context,
+                                       const v1::RemoveNodeRequest* request,
+                                       v1::RemoveNodeResponse* response) override;
   grpc::ServerUnaryReactor* ElectLeader(grpc::CallbackServerContext* context,
                                         const v1::ElectLeaderRequest* request,
                                         v1::ElectLeaderResponse* response) override;

@@ -105,6 +105,11 @@ void AppendFlow::OnForwarded(const google::rpc::Status& status,
   if (answer.has_committed()) {
     outcome_.kind = AppendOutcome::Kind::kCommitted;
     outcome_.committed = answer.committed();
+    // The epoch of a duplicate is that of the first attempt, perhaps under another leader.
+    if (!answer.committed().duplicate()) {
+      NoteAnswered(NodeId(answer.committed().leader_id()),
+                   Epoch(answer.committed().leader_epoch()));
+    }
     return After(AttemptResult::kDone);
   }
   outcome_.error = status;

@@ -70,7 +70,8 @@ CallRoute::Next CallRoute::Attempt(std::optional<NodeId> leader) {
 CallRoute::Next CallRoute::Wait(MonoTime now) {
   if (!rules_.may_wait || now >= deadline_) return Next{Step::kGiveUp, {}, {}};
   const Duration wait = std::min<Duration>(backoff_, deadline_ - now);
-  backoff_ = std::min(backoff_ * 2, kBackoffMax);
+  waited_ += wait;
+  backoff_ = std::min(backoff_ * 2, waited_ < kHandOverTime ? kHandOverBackoffMax : kBackoffMax);
   return Next{Step::kWait, {}, wait};
 }
 

@@ -50,6 +50,7 @@
 #include <chrono>
 #include <cstddef>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "service/base/ids.h"
@@ -104,9 +105,12 @@ class CallRoute {
     Duration wait = Duration::zero();
   };
 
-  // `replicas` are the nodes that the catalog assigns to the partition. They are asked in turn
-  // while no leader is known.
+  // `replicas` are the nodes that hold the partition according to the catalog. They are asked in
+  // turn while no leader is known.
   CallRoute(const RouteRules& rules, std::vector<NodeId> replicas, MonoTime deadline);
+
+  // Replaces the replicas, because the partition may move while the call waits.
+  void SetReplicas(std::vector<NodeId> replicas) { replicas_ = std::move(replicas); }
 
   // Returns the first step, and the step after each wait. `leader` is the newest hint.
   Next Begin(std::optional<NodeId> leader, MonoTime now);
@@ -121,7 +125,7 @@ class CallRoute {
   NodeId NextReplica();
 
   const RouteRules rules_;
-  const std::vector<NodeId> replicas_;
+  std::vector<NodeId> replicas_;
   const MonoTime deadline_;
   // Where the last attempt went.
   std::optional<NodeId> target_;
@@ -132,9 +136,15 @@ class CallRoute {
   // Attempts since the last wait.
   int attempts_ = 0;
   Duration backoff_ = kBackoffMin;
+  // The sum of all waits.
+  Duration waited_ = Duration::zero();
 
   static constexpr Duration kBackoffMin = std::chrono::milliseconds(5);
   static constexpr Duration kBackoffMax = std::chrono::milliseconds(100);
+  // A leader that hands over has a successor within kHandOverTime. Until then the waits stay short,
+  // because the last one adds to the pause that the client sees.
+  static constexpr Duration kHandOverTime = std::chrono::milliseconds(300);
+  static constexpr Duration kHandOverBackoffMax = std::chrono::milliseconds(20);
   static constexpr int kAttemptsInARowMax = 3;
 };
 

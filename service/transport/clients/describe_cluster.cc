@@ -26,6 +26,12 @@ void EncodeNode(const controller::NodeView& view, v1::DescribeClusterResponse::N
   if (view.live.has_value()) node->set_live(*view.live);
   node->set_software_version(view.software_version);
   node->set_format_level_max(view.format_level);
+  node->set_rack(view.rack);
+  node->set_draining(view.draining);
+  node->set_drained(view.drained());
+  node->set_replica_count(view.replicas + view.leaving_replicas);
+  node->set_leaving_replica_count(view.leaving_replicas);
+  node->set_hold_reason(view.hold);
 }
 
 void DescribeHere(const ClientParts& parts, v1::DescribeClusterResponse* response) {
@@ -42,6 +48,7 @@ void DescribeHere(const ClientParts& parts, v1::DescribeClusterResponse* respons
   const controller::CatalogCounts counts = parts.catalog.Counts();
   response->set_topic_count(counts.topics);
   response->set_partition_count(counts.partitions);
+  response->set_moving_partition_count(counts.moving);
 }
 
 }  // namespace

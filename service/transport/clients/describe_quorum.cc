@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <vector>
 
+#include "service/controller/move_reason.h"
 #include "service/raft/replica.h"
 #include "service/raft/trace.h"
 #include "service/transport/common/call_deadline.h"
@@ -105,14 +107,70 @@ void EncodeStart(const shard::PartitionDescription& own,
   }
 }
 
-void EncodePlan(const ClientParts& parts, PartitionId partition,
+const char* NameOf(raft::PlanWait::Kind kind) {
+  using Kind = raft::PlanWait::Kind;
+  switch (kind) {
+    case Kind::kLeaderIsNew:
+      return "leader_is_new";
+    case Kind::kCatalogBehind:
+      return "catalog_behind";
+    case Kind::kChangeUncommitted:
+      return "change_uncommitted";
+    case Kind::kCatchingUp:
+      return "catching_up";
+    case Kind::kUnreachable:
+      return "unreachable";
+    case Kind::kUnfit:
+      return "unfit";
+    case Kind::kNoSpareMajority:
+      return "no_spare_majority";
+    case Kind::kHandingOver:
+      return "handing_over";
+    case Kind::kStuck:
+      return "stuck";
+  }
+  return "";
+}
+
+void EncodeChange(const shard::PartitionDescription& own,
+                  v1::DescribeQuorumResponse::Partition* answer) {
+  using PendingChange = v1::DescribeQuorumResponse::PendingChange;
+  if (own.pending_change.has_value()) {
+    PendingChange* change = answer->mutable_pending_change();
+    change->set_kind(own.pending_change->added ? PendingChange::KIND_ADD
+                                               : PendingChange::KIND_REMOVE);
+    EncodeName(own.pending_change->replica, change->mutable_replica());
+    change->set_offset(own.pending_change->offset.value());
+    for (const Voter& voter : own.committed_voters.value_or(VoterSet())) {
+      EncodeName(voter.key, answer->add_committed_voters());
+    }
+  }
+  if (!own.plan_wait.has_value()) return;
+  v1::DescribeQuorumResponse::PlanWait* wait = answer->mutable_plan_wait();
+  wait->set_kind(NameOf(own.plan_wait->kind));
+  if (own.plan_wait->replica.has_value()) wait->set_node_id(own.plan_wait->replica->id.value());
+  wait->set_text(own.plan_wait_text);
+}
+
+// A replica that knows no voters yet does not differ.
+bool Differs(const VoterSet& voters, const std::vector<ReplicaKey>& assignment) {
+  const auto votes = [&voters](const ReplicaKey& key) { return voters.Contains(key); };
+  return !voters.empty() && (voters.size() != assignment.size() ||
+                             !std::all_of(assignment.begin(), assignment.end(), votes));
+}
+
+void EncodePlan(const ClientParts& parts, const shard::PartitionDescription& own,
                 v1::DescribeQuorumResponse::Partition* answer) {
+  const PartitionId partition = own.partition;
   const std::shared_ptr<const controller::TopicView> topic =
       parts.catalog.FindTopic(partition.topic);
   if (topic == nullptr || partition.index >= topic->partitions.size()) return;
   const controller::PartitionView& view = topic->partitions[partition.index];
   for (const ReplicaKey& key : view.assignment) EncodeName(key, answer->add_target_replicas());
   answer->set_plan_version(view.plan_version.value());
+  answer->set_moving(view.moving() || own.pending_change.has_value() ||
+                     Differs(own.voters, view.assignment));
+  answer->set_move_reason(controller::Explain(view.reason));
 }
 
 }  // namespace
@@ -148,7 +206,8 @@ bool DescribeQuorumTraits::Fill(const ClientParts& parts, const shard::Partition
                 row.voter ? answer->add_current_voters() : answer->add_observers());
     }
   }
-  EncodePlan(parts, own.partition, answer);
+  EncodeChange(own, answer);
+  EncodePlan(parts, own, answer);
   return true;
 }
 

@@ -112,8 +112,10 @@ void ElectLeader::AwaitSuccessor(Epoch resigned) {
     return Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT, "no new leader is known yet"));
   }
   RunAfter(kPause, [this, self = shared_from_this(), resigned] {
-    Describe([this, resigned](const shard::PartitionDescription& own) {
-      if (own.hint.leader.has_value() && own.hint.epoch > resigned) return Settle(own.hint);
+    Describe([this, resigned](const shard::PartitionDescription& /*own*/) {
+      // The hint outlives a replica that leaves the partition.
+      const shard::LeaderHint hint = parts_.hints.Find(partition().id);
+      if (hint.leader.has_value() && hint.epoch > resigned) return Settle(hint);
       AwaitSuccessor(resigned);
     });
   });

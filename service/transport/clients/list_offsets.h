@@ -7,6 +7,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/raft/trace.h"
 #include "service/transport/clients/client_parts.h"
+#include "service/transport/clients/partition_lookup.h"
 #include "service/transport/common/call_deadline.h"
 
 namespace quorum::transport {
@@ -33,9 +34,10 @@ struct ListOffsetsTraits {
   }
 
   // A new leader does not know the latest offset before it has committed a record in its epoch.
-  static bool Fill(const ClientParts& /*parts*/, const shard::PartitionDescription& own, bool stale,
+  static bool Fill(const ClientParts& parts, const shard::PartitionDescription& own, bool stale,
                    Response::Partition* answer) {
     if (own.quarantine.has_value() || (stale && own.loading)) return false;
+    if (stale && IsOutsider(parts, own)) return false;
     if (!stale && !own.high_watermark.has_value()) return false;
     answer->set_earliest_offset(own.image.end.value());
     answer->set_latest_offset(

@@ -1,5 +1,6 @@
 #include "service/transport/clients/partition_lookup.h"
 
+#include <algorithm>
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
@@ -37,6 +38,11 @@ std::optional<FoundPartition> FindPartition(const controller::CatalogView& catal
   for (const ReplicaKey& key : view->partitions[partition].assignment) {
     found.replicas.push_back(key.id);
   }
+  for (const ReplicaKey& key : view->partitions[partition].leaving) {
+    // A replaced disk has the node id of its successor.
+    const bool known = std::count(found.replicas.begin(), found.replicas.end(), key.id) > 0;
+    if (!known) found.replicas.push_back(key.id);
+  }
   return found;
 }
 
@@ -58,6 +64,17 @@ std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
         absl::StrCat("the topic ", topic, " belongs to the system: clients cannot append to it"));
   }
   return found;
+}
+
+bool IsOutsider(const ClientParts& parts, const shard::PartitionDescription& own) {
+  // Every node keeps a current copy of the catalog, as a voter or not.
+  if (own.voters.Contains(parts.self.self) || own.partition == kMetadataPartition) return false;
+  const auto topic = parts.catalog.FindTopic(own.partition.topic);
+  if (topic == nullptr || own.partition.index >= topic->partitions.size()) return false;
+  // A replica of the first assignment may just not have read the first voter set yet.
+  const controller::PartitionView& plan = topic->partitions[own.partition.index];
+  return plan.moving() ||
+         std::count(plan.assignment.begin(), plan.assignment.end(), parts.self.self) == 0;
 }
 
 CallError NotLeader(const ClientParts& parts, const shard::LeaderHint& hint) {

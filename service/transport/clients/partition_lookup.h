@@ -21,7 +21,8 @@ namespace quorum::transport {
 
 struct FoundPartition {
   PartitionId id;
-  // The nodes that the catalog assigns, the preferred leader first.
+  // The nodes that the catalog assigns, the preferred leader first. Then the nodes that are leaving
+  // the partition, because one of them may still lead it.
   std::vector<NodeId> replicas;
   CleanupPolicy::Kind policy = CleanupPolicy::Kind::kNone;
 };
@@ -45,6 +46,10 @@ std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const s
 // to the catalog's log, because a record there that the nodes cannot read would stop all of them.
 std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
                                                      const std::string& topic, uint32_t partition);
+
+// Returns true if this node's replica is no voter because the partition has moved. A replica that
+// joins may lack most of the log, and one that leaves is deleted soon, so new readers need another.
+bool IsOutsider(const ClientParts& parts, const shard::PartitionDescription& own);
 
 // NOT_LEADER with the id and address of the leader, or LEADER_NOT_AVAILABLE if `hint` names none.
 CallError NotLeader(const ClientParts& parts, const shard::LeaderHint& hint);

@@ -143,6 +143,7 @@ class PartitionRead : public RoutedCall {
       const uint32_t index = answer_->partition();
       *answer_ = answer;
       answer_->set_partition(index);
+      NoteAnswered(NodeId(answer.leader_id()), Epoch(answer.leader_epoch()));
       return Ended(AttemptResult::kDone);
     }
     // THROTTLED is not final: a node that has too much to do now may have time later.

@@ -115,6 +115,7 @@ class RangeRead : public RoutedCall {
       return Fail(Restoring(), AttemptResult::kRefused);
     }
     if (own.loading) return Fail(ReplicaLoading(), AttemptResult::kElsewhere);
+    if (IsOutsider(parts_, own)) return Fail(ReplicaOutside(), AttemptResult::kElsewhere);
     if (plan_->phase() == TailPlan::Phase::kNew && !plan_->Begin(own)) return AwaitMinOffset(own);
     NoteStanding(own);
     if (plan_->phase() == TailPlan::Phase::kLog) return ReadLog();

@@ -41,6 +41,12 @@ CallError ReplicaLoading() {
       .WithRetryAfter(std::chrono::milliseconds(100));
 }
 
+CallError ReplicaOutside() {
+  return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
+                   "this node's replica is joining or leaving the partition: ask another node")
+      .WithRetryAfter(std::chrono::milliseconds(100));
+}
+
 CallError Unreadable(Offset offset) {
   return CallError(v1::ERROR_REASON_RECORD_UNREADABLE,
                    absl::StrCat("the batch at offset ", offset.value(),

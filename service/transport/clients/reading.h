@@ -32,6 +32,8 @@ CallError NoMemoryForReaders();
 CallError ReplicaFailed();
 // For a replica that loads a snapshot, is being refilled, or lacks its image.
 CallError ReplicaLoading();
+// For a replica of which IsOutsider is true.
+CallError ReplicaOutside();
 // These two are final, because all replicas hold the same bytes.
 CallError Unreadable(Offset offset);
 CallError UnreadableImage();

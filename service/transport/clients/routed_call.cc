@@ -34,7 +34,11 @@ void RoutedCall::Begin() {
   std::variant<FoundPartition, CallError> found = Find();
   if (const auto* error = std::get_if<CallError>(&found)) return Refuse(*error);
   partition_ = std::get<FoundPartition>(std::move(found));
-  if (!route_.has_value()) route_.emplace(rules_, partition_.replicas, options_.deadline);
+  if (route_.has_value()) {
+    route_->SetReplicas(partition_.replicas);
+  } else {
+    route_.emplace(rules_, partition_.replicas, options_.deadline);
+  }
   Do(route_->Begin(Leader(), parts_.clock.Now()));
 }
 
@@ -77,6 +81,13 @@ void RoutedCall::Ended(AttemptResult result) {
 
 void RoutedCall::Note(const shard::LeaderHint& hint) {
   if (hint.epoch > Epoch(0)) parts_.hints.Note(partition_.id, hint);
+}
+
+void RoutedCall::NoteAnswered(NodeId leader, Epoch epoch) {
+  const shard::LeaderHint known = parts_.hints.Find(partition_.id);
+  if (epoch < known.epoch || (epoch == known.epoch && known.leader.has_value())) return;
+  const std::optional<ReplicaKey> key = KeyOfNode(parts_.catalog, leader);
+  if (key.has_value()) Note({*key, epoch});
 }
 
 AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool proven) {

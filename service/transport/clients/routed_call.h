@@ -63,6 +63,9 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   void Ended(AttemptResult result);
   // Remembers what a replica or another node says about the leader.
   void Note(const shard::LeaderHint& hint);
+  // Remembers the leader that a successful answer names. Otherwise a node without a replica would
+  // begin each call at the former leader, which may have left the cluster.
+  void NoteAnswered(NodeId leader, Epoch epoch);
   // Returns the result of a forwarded attempt that failed with `status`, and remembers the leader
   // that the status names. `proven` is true if the status proves that the attempt was not executed.
   AttemptResult ResultOf(const google::rpc::Status& status, bool proven);

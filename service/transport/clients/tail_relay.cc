@@ -10,6 +10,23 @@
 
 namespace quorum::transport {
 
+grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest) {
+  google::rpc::Status status = error.ToRpc();
+  status.add_details()->PackFrom(rest);
+  return StatusOf(status);
+}
+
+std::optional<v1::TailRequest> RestIn(const grpc::Status& status) {
+  const google::rpc::Status details = RpcStatusOf(status);
+  for (const auto& detail : details.details()) {
+    v1::TailRequest rest;
+    if (!detail.Is<v1::TailRequest>() || !detail.UnpackTo(&rest)) continue;
+    rest.clear_forwarded_by();
+    return rest;
+  }
+  return std::nullopt;
+}
+
 // One stream to one node. It lives from Start to OnDone.
 //
 // The next read begins when this node's client has taken the last message. Until then no read is
@@ -102,12 +119,24 @@ TailRelay::TailRelay(ClientParts& parts, v1::TailRequest request, OnMessage on_m
 }
 
 std::variant<FoundPartition, CallError> TailRelay::Find() const {
-  return WithTopicId(parts_, options(), request_.topic(), TopicIdIn(request_),
-                     LookUp(parts_, request_.topic(), request_.partition()));
+  auto found = WithTopicId(parts_, options(), request_.topic(), TopicIdIn(request_),
+                           LookUp(parts_, request_.topic(), request_.partition()));
+  const auto* place = std::get_if<FoundPartition>(&found);
+  had_others_ = had_others_ || (place != nullptr && !IsOnlyHere(*place));
+  return found;
 }
 
-// The relay exists because this node's replica cannot serve the stream, so another node must.
-void TailRelay::TryHere() { Ended(AttemptResult::kElsewhere); }
+bool TailRelay::IsOnlyHere(const FoundPartition& place) const {
+  return place.replicas.size() == 1 && place.replicas.front() == parts_.self.self.id;
+}
+
+// The relay exists because this node's replica cannot serve the stream, so another node must. But
+// if the partition has moved to this node alone in the meantime, its replica gets the stream back.
+void TailRelay::TryHere() {
+  if (!had_others_ || !IsOnlyHere(partition())) return Ended(AttemptResult::kElsewhere);
+  status_ = WithRest(CallError(v1::ERROR_REASON_NOT_LEADER, "the partition has moved"), request_);
+  Ended(AttemptResult::kDone);
+}
 
 void TailRelay::TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) {
   const auto call =

@@ -3,7 +3,9 @@
 //
 // It tries the replicas one after the other until one of them sends a message. From then on it
 // stays with that replica: if that replica's stream ends, the client's stream ends with the same
-// status.
+// status. There is one exception, because partitions move. A node whose replica is deleted under a
+// relayed stream ends it with the request for the rest (WithRest), and the stream begins again with
+// that request.
 //
 // Back-pressure: the next message is read only when Next is called, so one message at a time is in
 // memory.
@@ -19,6 +21,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "absl/base/thread_annotations.h"
 #include "quorum/v1/log.pb.h"
@@ -28,10 +31,16 @@
 
 namespace quorum::transport {
 
+// Returns the error with the request for the rest of the stream as a detail.
+grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest);
+// Returns the request that WithRest has added, as a client would send it; nothing if there is none.
+std::optional<v1::TailRequest> RestIn(const grpc::Status& status);
+
 class TailRelay : public RoutedCall {
  public:
   using OnMessage = std::function<void(grpc::ByteBuffer)>;
   // Gets the status for the client: that of the other node, or an error if no node could be asked.
+  // The status has a rest (RestIn) if the stream can go on.
   using OnEnd = std::function<void(const grpc::Status&)>;
 
   // `request` is the client's request.
@@ -52,12 +61,15 @@ class TailRelay : public RoutedCall {
   // The other node's stream has ended. `begun` is true if it has sent at least one message.
   void OnCallDone(const grpc::Status& status, bool begun);
   bool IsCancelled() const;
+  bool IsOnlyHere(const FoundPartition& place) const;
 
   v1::TailRequest request_;
   const OnMessage on_message_;
   const OnEnd on_end_;
   // The status with which the last attempt ended.
   grpc::Status status_;
+  // Whether the catalog has named a replica on another node since the start.
+  mutable bool had_others_ = false;
 
   mutable Mutex mutex_;
   std::shared_ptr<Call> call_ ABSL_GUARDED_BY(mutex_);

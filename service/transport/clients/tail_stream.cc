@@ -164,7 +164,7 @@ void TailStream::Describe() {
 void TailStream::OnDescribed(const shard::PartitionDescription& description) {
   if (MustEnd() || EndIfTopicIsGone()) return;
   if (description.error == raft::RaftError::kUnknownTopicOrPartition) {
-    RelayOr(NoReplica());
+    RelayWithoutReplica();
     return;
   }
   if (description.quarantine.has_value()) {
@@ -177,13 +177,16 @@ void TailStream::OnDescribed(const shard::PartitionDescription& description) {
   }
   // A relay would not help here, because the other replicas wait for the same upload.
   if (description.image.IsAwaited()) return Stall(description, v1::ERROR_REASON_RESTORING);
-  if (description.loading) return RelayOrStall(description);
+  if (description.loading) return RelayOrStall(description, ReplicaLoading());
+  if (plan_->phase() == TailPlan::Phase::kNew && IsOutsider(parts_, description)) {
+    return RelayOrStall(description, ReplicaOutside());
+  }
   if (plan_->phase() == TailPlan::Phase::kNew && !FindStart(description)) return;
   if (plan_->phase() == TailPlan::Phase::kLog) return Read();
   const shard::ReadResult standing = StandingOf(description);
   if (plan_->HasEpochNews(standing)) return SendProgress(standing);
   if (plan_->phase() == TailPlan::Phase::kImage) return ReadImage();
-  if (plan_->StayIn(description.image)) return RelayOrStall(description);
+  if (plan_->StayIn(description.image)) return RelayOrStall(description, ReplicaLoading());
   v1::TailResponse message;
   *message.mutable_reset() = plan_->Reset(partition_, description.image);
   message.set_resume_token(plan_->ResumeToken());
@@ -227,9 +230,10 @@ void TailStream::DescribeLater() {
 }
 
 // A node that relays this stream can still choose another replica before the first message.
-void TailStream::RelayOrStall(const shard::PartitionDescription& description) {
+void TailStream::RelayOrStall(const shard::PartitionDescription& description,
+                              const CallError& error) {
   const bool elsewhere = request_.has_forwarded_by() ? !has_sent_ : !request_.no_forward();
-  if (elsewhere) return RelayOr(ReplicaLoading());
+  if (elsewhere) return RelayOr(error);
   Stall(description, v1::ERROR_REASON_REPLICA_BEHIND);
 }
 
@@ -310,8 +314,9 @@ void TailStream::OnRead(const shard::ReadResult& read) {
   if (MustEnd() || (read.batches.empty() && EndIfTopicIsGone())) return;
   if (read.error == raft::RaftError::kThrottled) return End(ErrorOf(read.error).ToGrpc());
   if (read.loading) return Describe();
-  // The replica was closed or quarantined meanwhile. The replica of another node continues at the
-  // same offset.
+  // The replica was deleted, closed or quarantined meanwhile. The replica of another node continues
+  // at the same offset.
+  if (read.error == raft::RaftError::kUnknownTopicOrPartition) return RelayWithoutReplica();
   if (read.error != raft::RaftError::kNone) return RelayOr(ReplicaFailed());
   if (read.below_log_start && !plan_->ended()) {
     plan_->NeedReset();
@@ -357,6 +362,29 @@ CallError TailStream::NoReplica() const {
   return CallError(v1::ERROR_REASON_NOT_LEADER, "this node has no replica of the partition");
 }
 
+// Before the first message, the node that relays the stream still knows the position itself.
+void TailStream::RelayWithoutReplica() {
+  if (!request_.has_forwarded_by() || !has_sent_) return RelayOr(NoReplica());
+  plan_->Resume(&request_);
+  End(WithRest(NoReplica(), request_));
+}
+
+// The relay ends only after the client has taken its last message, so no other step is running.
+void TailStream::OnRelayEnded(const grpc::Status& status) {
+  const std::optional<v1::TailRequest> rest = RestIn(status);
+  std::optional<CallError> error;
+  const std::optional<TailStart> start = rest.has_value() ? CheckTail(*rest, &error) : std::nullopt;
+  if (!start.has_value()) return End(status);
+  {
+    MutexLock lock(&mutex_);
+    relay_.reset();
+  }
+  request_ = *rest;
+  plan_.emplace(*start);
+  searched_ = false;
+  if (!HasEnded()) Describe();
+}
+
 void TailStream::RelayOr(const CallError& error) {
   if (request_.has_forwarded_by() || request_.no_forward()) {
     End(error.ToGrpc());
@@ -366,7 +394,7 @@ void TailStream::RelayOr(const CallError& error) {
   const auto relay = std::make_shared<TailRelay>(
       parts_, request_,
       [self = shared_from_this()](grpc::ByteBuffer message) { self->Send(std::move(message)); },
-      [self = shared_from_this()](const grpc::Status& status) { self->End(status); });
+      [self = shared_from_this()](const grpc::Status& status) { self->OnRelayEnded(status); });
   {
     MutexLock lock(&mutex_);
     if (ended_) return;

@@ -1,6 +1,6 @@
 // TailStream serves one Tail call from this node's replica, even if that replica does not lead. If
-// this node has no replica, or a quarantined one, the messages come from another node
-// (tail_relay.h).
+// this node has no replica, a quarantined one, or one that is joining or leaving the partition, the
+// messages come from another node (tail_relay.h).
 //
 //   Describe -> [ Read -> Write ]* -> Finish
 //       |          |
@@ -63,8 +63,8 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   void DescribeLater();
   // Gives the plan its position. If that needs a search or a wait, starts it and returns false.
   bool FindStart(const shard::PartitionDescription& description);
-  // For a replica that is loading, or that lacks its image.
-  void RelayOrStall(const shard::PartitionDescription& description);
+  // For a replica that is loading, that lacks its image, or that is no voter.
+  void RelayOrStall(const shard::PartitionDescription& description, const CallError& error);
   // Tells the client why nothing comes, and asks the replica again later.
   void Stall(const shard::PartitionDescription& description, v1::ErrorReason reason);
   bool IsProgressDue() const;
@@ -78,6 +78,10 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   void GoOn(const shard::ReadResult& read);
   // Continues with the replica of another node. If that is forbidden, ends with `error`.
   void RelayOr(const CallError& error);
+  // Ends the stream with the status of the relay, or goes on with the rest that the status names.
+  void OnRelayEnded(const grpc::Status& status);
+  // For a replica that does not exist, or no longer.
+  void RelayWithoutReplica();
   CallError NoReplica() const;
 
   // Sends one message, as text if the client wants text. OnWriteDone continues the stream.

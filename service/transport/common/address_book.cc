@@ -1,6 +1,8 @@
 #include "service/transport/common/address_book.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <tuple>
 #include <utility>
 
 #include "service/base/plant.h"
@@ -8,34 +10,20 @@
 namespace quorum::transport {
 namespace {
 
-// Incarnations of different data directories cannot be compared. A new directory replaces a lost
-// one, so the directory that is named last is taken for the newer one.
+// Both addresses belong to one data directory.
 bool IsNewer(const KnownAddress& word, const KnownAddress& known) {
-  return word.key != known.key || word.incarnation > known.incarnation;
+  return std::tie(word.incarnation, word.version) > std::tie(known.incarnation, known.version);
 }
 
 }  // namespace
 
-void AddressBook::SetSelf(const KnownAddress& self) {
-  MutexLock lock(&mutex_);
-  self_ = self.key.id;
-  nodes_[self_] = Node{{self}, 0, 0};
-}
-
-void AddressBook::Learn(const KnownAddress& word) {
-  if (word.address.empty() || word.key.id < NodeId(1)) return;
-  MutexLock lock(&mutex_);
-  if (word.key.id == self_) return;
-  if (nodes_.size() >= kNodesMax && nodes_.count(word.key.id) == 0) return;
-  if (Planted(Plant::kFirstAddressStays) && nodes_.count(word.key.id) > 0) return;
-  Node& node = nodes_[word.key.id];
-  std::vector<KnownAddress>& known = node.known;
-  const std::string in_use = known.empty() ? "" : known[node.current].address;
+bool AddressBook::Directory::Add(const KnownAddress& word) {
+  const std::string used = known.empty() ? "" : in_use().address;
   const auto same = std::find_if(known.begin(), known.end(), [&word](const KnownAddress& entry) {
-    return entry.key == word.key && entry.address == word.address;
+    return entry.address == word.address;
   });
   if (same != known.end()) {
-    if (!IsNewer(word, *same)) return;
+    if (!IsNewer(word, *same)) return false;
     known.erase(same);
   }
   const auto place = std::find_if(known.begin(), known.end(), [&word](const KnownAddress& entry) {
@@ -44,12 +32,69 @@ void AddressBook::Learn(const KnownAddress& word) {
   const bool newest = place == known.begin();
   known.insert(place, word);
   if (known.size() > kAddressesMax) known.pop_back();
-  node.current = 0;
-  if (newest) return;
+  current = 0;
+  if (newest) return true;
   // News about an earlier process must not change which address is in use.
   for (size_t i = 0; i < known.size(); ++i) {
-    if (known[i].address == in_use) node.current = i;
+    if (known[i].address == used) current = i;
   }
+  return false;
+}
+
+bool AddressBook::Directory::Turn() {
+  current = (current + 1) % known.size();
+  return current != 0;
+}
+
+size_t AddressBook::Node::IndexOf(const ReplicaKey& key) const {
+  size_t index = 0;
+  while (index < directories.size() && directories[index].in_use().key != key) ++index;
+  return index;
+}
+
+void AddressBook::SetSelf(const KnownAddress& self) {
+  MutexLock lock(&mutex_);
+  self_ = self.key.id;
+  nodes_[self_] = Node{{Directory{{self}, 0}}, self.key.directory, 0};
+}
+
+void AddressBook::Learn(const KnownAddress& word) { Add(word, /*registered=*/false); }
+
+void AddressBook::LearnRegistered(const KnownAddress& word) { Add(word, /*registered=*/true); }
+
+void AddressBook::Add(const KnownAddress& word, bool registered) {
+  if (word.address.empty() || word.key.id < NodeId(1)) return;
+  MutexLock lock(&mutex_);
+  if (word.key.id == self_ || retired_.count(word.key) > 0) return;
+  if (nodes_.size() >= kNodesMax && nodes_.count(word.key.id) == 0) return;
+  if (Planted(Plant::kFirstAddressStays) && nodes_.count(word.key.id) > 0) return;
+  Node& node = nodes_[word.key.id];
+  std::vector<Directory>& directories = node.directories;
+  const size_t index = node.IndexOf(word.key);
+  if (index == directories.size()) directories.emplace_back();
+  const bool newest = directories[index].Add(word);
+  if (registered) node.registered = word.key.directory;
+  if (!newest && !registered) return;
+  // Incarnations of different directories cannot be compared. A new directory replaces a lost one,
+  // so the directory that is named last comes first, unless the catalog names another one.
+  const bool first = !node.has_registered() || node.registered == word.key.directory;
+  const auto moved = directories.begin() + static_cast<ptrdiff_t>(index);
+  std::rotate(directories.begin() + (first ? 0 : 1), moved, moved + 1);
+  if (directories.size() > kDirectoriesMax) directories.pop_back();
+}
+
+void AddressBook::Retire(const ReplicaKey& key) {
+  MutexLock lock(&mutex_);
+  if (key.id == self_) return;
+  retired_.insert(key);
+  const auto found = nodes_.find(key.id);
+  if (found == nodes_.end()) return;
+  Node& node = found->second;
+  const size_t index = node.IndexOf(key);
+  if (index == node.directories.size()) return;
+  node.directories.erase(node.directories.begin() + static_cast<ptrdiff_t>(index));
+  if (node.registered == key.directory) node.registered = DirectoryId();
+  if (node.directories.empty()) nodes_.erase(found);
 }
 
 std::optional<std::string> AddressBook::Find(NodeId node) const {
@@ -62,7 +107,26 @@ std::optional<KnownAddress> AddressBook::Describe(NodeId node) const {
   MutexLock lock(&mutex_);
   const auto found = nodes_.find(node);
   if (found == nodes_.end()) return std::nullopt;
-  return found->second.known[found->second.current];
+  return found->second.directories.front().in_use();
+}
+
+std::optional<KnownAddress> AddressBook::Describe(const ReplicaKey& key) const {
+  MutexLock lock(&mutex_);
+  const auto found = nodes_.find(key.id);
+  if (found == nodes_.end()) return std::nullopt;
+  const size_t index = found->second.IndexOf(key);
+  if (index == found->second.directories.size()) return std::nullopt;
+  return found->second.directories[index].in_use();
+}
+
+std::optional<std::string> AddressBook::Choose(const ReplicaKey& key) {
+  std::optional<KnownAddress> own = Describe(key);
+  if (own.has_value()) return std::move(own->address);
+  {
+    MutexLock lock(&mutex_);
+    if (retired_.count(key) == 0) missed_ = true;
+  }
+  return Find(key.id);
 }
 
 uint64_t AddressBook::Answers(NodeId node) const {
@@ -80,25 +144,55 @@ void AddressBook::Answered(NodeId node) {
 void AddressBook::Failed(NodeId id, const std::string& address, uint64_t answers_before) {
   MutexLock lock(&mutex_);
   const auto found = nodes_.find(id);
-  if (found == nodes_.end()) return;
-  Node& node = found->second;
-  if (node.answers != answers_before) return;
-  // Many calls fail together, and only the first of them may turn to the next address.
-  if (node.known[node.current].address != address) return;
-  for (size_t i = 1; i < node.known.size(); ++i) {
-    const size_t next = (node.current + i) % node.known.size();
-    if (node.known[next].address == address) continue;
-    node.current = next;
-    return;
+  if (found == nodes_.end() || found->second.answers != answers_before) return;
+  std::vector<Directory>& directories = found->second.directories;
+  bool first_has_failed = false;
+  for (Directory& directory : directories) {
+    // Many calls fail together, and only the first of them may turn to the next address.
+    if (directory.in_use().address != address) continue;
+    missed_ = true;
+    if (!directory.Turn() && &directory == &directories.front()) first_has_failed = true;
   }
+  if (first_has_failed && !found->second.has_registered()) {
+    std::rotate(directories.begin(), directories.begin() + 1, directories.end());
+  }
+}
+
+void AddressBook::Misled(const ReplicaKey& key, const std::string& address,
+                         uint64_t answers_before) {
+  MutexLock lock(&mutex_);
+  const auto found = nodes_.find(key.id);
+  if (found == nodes_.end() || found->second.answers != answers_before) return;
+  for (Directory& directory : found->second.directories) {
+    if (directory.in_use().key != key || directory.in_use().address != address) continue;
+    missed_ = true;
+    directory.Turn();
+  }
+}
+
+bool AddressBook::TakeMiss() {
+  MutexLock lock(&mutex_);
+  return std::exchange(missed_, false);
 }
 
 std::vector<KnownAddress> AddressBook::List() const {
   MutexLock lock(&mutex_);
   std::vector<KnownAddress> newest;
   newest.reserve(nodes_.size());
-  for (const auto& [id, node] : nodes_) newest.push_back(node.known.front());
+  for (const auto& [id, node] : nodes_) newest.push_back(node.directories.front().known.front());
   return newest;
+}
+
+std::vector<KnownAddress> AddressBook::ListOthers() const {
+  MutexLock lock(&mutex_);
+  std::vector<KnownAddress> all;
+  for (const auto& [id, node] : nodes_) {
+    if (id == self_) continue;
+    for (const Directory& directory : node.directories) {
+      all.insert(all.end(), directory.known.begin(), directory.known.end());
+    }
+  }
+  return all;
 }
 
 }  // namespace quorum::transport

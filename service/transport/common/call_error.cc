@@ -29,9 +29,13 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:
     case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
     case v1::ERROR_REASON_REFILL_REFUSED:
+    case v1::ERROR_REASON_PARTITION_CREATING:
+    case v1::ERROR_REASON_NODE_UNFIT:
+    case v1::ERROR_REASON_NODE_IN_USE:
       return grpc::StatusCode::FAILED_PRECONDITION;
     case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
     case v1::ERROR_REASON_VOTER_NOT_FOUND:
+    case v1::ERROR_REASON_UNKNOWN_NODE:
       return grpc::StatusCode::NOT_FOUND;
     case v1::ERROR_REASON_NOT_LEADER:
     case v1::ERROR_REASON_LEADER_NOT_AVAILABLE:
@@ -49,6 +53,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
       return grpc::StatusCode::DEADLINE_EXCEEDED;
     case v1::ERROR_REASON_OFFSET_MISMATCH:
     case v1::ERROR_REASON_SNAPSHOT_SUPERSEDED:
+    case v1::ERROR_REASON_PLAN_CHANGED:
       return grpc::StatusCode::ABORTED;
     case v1::ERROR_REASON_TOPIC_ALREADY_EXISTS:
     case v1::ERROR_REASON_DUPLICATE_VOTER:

@@ -37,13 +37,20 @@ void Founding::Learn(const VoterSet& voters) {
   std::ostringstream names;
   for (const Voter& voter : voters) names << (names.tellp() > 0 ? " " : "") << voter.key;
   MutexLock lock(&mutex_);
+  if (id() != 0) return;
   voters_ = names.str();
+  founders_ = voters;
   id_ = FoundingIdOf(voters);
 }
 
 std::string Founding::voters() const {
   MutexLock lock(&mutex_);
   return voters_;
+}
+
+VoterSet Founding::founders() const {
+  MutexLock lock(&mutex_);
+  return founders_;
 }
 
 bool Founding::Accepts(NodeId from, uint64_t sender) {

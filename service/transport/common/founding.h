@@ -9,8 +9,9 @@
 // other voters refuses the request, and names its own founding voters in the error.
 //
 // A node that was formatted to join a cluster does not know the founding voters at first. It reads
-// them from the beginning of the log of `__metadata`. Until then it accepts all requests, and other
-// nodes accept its requests.
+// them from the beginning of the log of `__metadata`, or asks the leader that it follows if that
+// beginning is gone. Until then it accepts all requests, and other nodes accept its requests. The
+// present voters may be others, so each node stores the founders (server/peers_file.h).
 //
 // Thread: any.
 
@@ -39,6 +40,8 @@ class Founding {
   uint64_t id() const { return id_.load(); }
   // The voters as text, such as "1@8c1f0c52 2@e2b7d6b4"; empty while they are not known.
   std::string voters() const;
+  // Empty while they are not known.
+  VoterSet founders() const;
 
   // Whether to serve a request of node `from`, whose hash is `id`. The hash 0 is always accepted.
   bool Accepts(NodeId from, uint64_t id);
@@ -59,6 +62,7 @@ class Founding {
   std::atomic<uint64_t> refusals_{0};
   mutable Mutex mutex_;
   std::string voters_ ABSL_GUARDED_BY(mutex_);
+  VoterSet founders_ ABSL_GUARDED_BY(mutex_);
   std::string refused_by_ ABSL_GUARDED_BY(mutex_);
 };
 

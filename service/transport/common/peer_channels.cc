@@ -47,8 +47,20 @@ bool WasUnreachable(const grpc::Status& status) {
 
 }  // namespace
 
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target) {
+  return grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), Arguments());
+}
+
 std::shared_ptr<PeerRoute> PeerChannels::Find(NodeId node, ChannelUse use) {
-  const std::optional<std::string> address = addresses_.Find(node);
+  return RouteTo(node, use, addresses_.Find(node));
+}
+
+std::shared_ptr<PeerRoute> PeerChannels::Find(const ReplicaKey& key, ChannelUse use) {
+  return RouteTo(key.id, use, addresses_.Choose(key));
+}
+
+std::shared_ptr<PeerRoute> PeerChannels::RouteTo(NodeId node, ChannelUse use,
+                                                 const std::optional<std::string>& address) {
   if (!address.has_value()) return nullptr;
   {
     MutexLock lock(&mutex_);
@@ -58,18 +70,24 @@ std::shared_ptr<PeerRoute> PeerChannels::Find(NodeId node, ChannelUse use) {
   }
   auto made = std::make_shared<PeerRoute>();
   made->address = *address;
-  made->channel =
-      grpc::CreateCustomChannel(*address, grpc::InsecureChannelCredentials(), Arguments());
+  made->channel = ConnectAgain(*address);
   // Declared before the lock, so that the dropped routes end after it is released.
   Routes dropped;
   MutexLock lock(&mutex_);
   Routes& routes = routes_[{node, use}];
-  if (routes.size() >= AddressBook::kAddressesMax) dropped.swap(routes);
+  if (routes.size() >= AddressBook::kAddressesMax * AddressBook::kDirectoriesMax) {
+    dropped.swap(routes);
+  }
   return routes.emplace(*address, std::move(made)).first->second;
 }
 
 std::shared_ptr<grpc::Channel> PeerChannels::Get(NodeId node, ChannelUse use) {
   const std::shared_ptr<PeerRoute> route = Find(node, use);
+  return route == nullptr ? nullptr : route->channel;
+}
+
+std::shared_ptr<grpc::Channel> PeerChannels::Get(const ReplicaKey& key, ChannelUse use) {
+  const std::shared_ptr<PeerRoute> route = Find(key, use);
   return route == nullptr ? nullptr : route->channel;
 }
 

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -47,6 +48,9 @@ struct PeerRoute {
   std::atomic<uint64_t> failures{0};
 };
 
+// Returns a channel that shares no connection with any other, so it resolves `target` again.
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target);
+
 class PeerChannels {
  public:
   // `addresses` must outlive this.
@@ -58,6 +62,9 @@ class PeerChannels {
   // connects later, by itself, and resolves a host name again each time that it connects.
   std::shared_ptr<PeerRoute> Find(NodeId node, ChannelUse use);
   std::shared_ptr<grpc::Channel> Get(NodeId node, ChannelUse use);
+  // The same for one data directory of the node (AddressBook::Choose).
+  std::shared_ptr<PeerRoute> Find(const ReplicaKey& key, ChannelUse use);
+  std::shared_ptr<grpc::Channel> Get(const ReplicaKey& key, ChannelUse use);
 
   // Must be called after each call with its status. If the node could not be reached, this is
   // logged, and later calls use the next known address. `answers_before` is
@@ -71,6 +78,9 @@ class PeerChannels {
  private:
   // By address. There may be several, because AddressBook tries the addresses of a node in turn.
   using Routes = std::map<std::string, std::shared_ptr<PeerRoute>>;
+
+  std::shared_ptr<PeerRoute> RouteTo(NodeId node, ChannelUse use,
+                                     const std::optional<std::string>& address);
 
   AddressBook& addresses_;
   Mutex mutex_;

@@ -16,34 +16,49 @@ namespace {
 
 // A call that waits for the answers of replicas. Each replica writes only its own entry.
 struct Search {
-  std::atomic<size_t> left{0};
-  grpc::ServerUnaryReactor* reactor = nullptr;
+  explicit Search(grpc::ServerUnaryReactor* call) : reactor(call) {}
+
+  grpc::ServerUnaryReactor* const reactor;
+  // One more than the open questions, so that the call cannot finish before all have been asked.
+  std::atomic<size_t> left{1};
 
   void Finish() {
     if (--left == 0) reactor->Finish(grpc::Status::OK);
   }
 };
 
+// Writes the leader and the epoch into `entry`. If the replica exists, `judge` gives the error.
+template <typename Entry, typename Judge>
 void Ask(PartitionId id, shard::ShardDirectory& shards, const std::shared_ptr<Search>& search,
-         v1::DiscoverBrokersResponse::Partition* entry) {
-  const bool taken = shards.ForPartition(id).Post(
-      shard::DescribeCall{id, [search, entry](const shard::PartitionDescription& found) {
-                            entry->set_error(ToErrorCode(found.error));
-                            if (found.error == raft::RaftError::kNone) {
-                              EncodeLeader(found.hint.leader, entry);
-                              entry->set_leader_epoch(found.hint.epoch.value());
-                            }
-                            search->Finish();
-                          }});
-  if (taken) return;
+         Entry* entry, Judge judge) {
+  ++search->left;
+  const auto done = [search, entry, judge](const shard::PartitionDescription& found) {
+    entry->set_error(ToErrorCode(found.error));
+    if (found.error == raft::RaftError::kNone) {
+      entry->set_error(judge(found));
+      EncodeLeader(found.hint.leader, entry);
+      entry->set_leader_epoch(found.hint.epoch.value());
+    }
+    search->Finish();
+  };
+  if (shards.ForPartition(id).Post(shard::DescribeCall{id, done})) return;
   entry->set_error(v1::ERROR_CODE_THROTTLING_QUOTA_EXCEEDED);
   search->Finish();
+}
+
+v1::ErrorCode JudgeUpdate(const shard::PartitionDescription& found, const ReplicaKey& voter,
+                          Epoch epoch) {
+  if (epoch < found.hint.epoch) return v1::ERROR_CODE_FENCED_LEADER_EPOCH;
+  if (epoch > found.hint.epoch) return v1::ERROR_CODE_UNKNOWN_LEADER_EPOCH;
+  if (found.role != raft::RoleKind::kLeader) return v1::ERROR_CODE_NOT_LEADER_OR_FOLLOWER;
+  return found.voters.Contains(voter) ? v1::ERROR_CODE_NONE : v1::ERROR_CODE_VOTER_NOT_FOUND;
 }
 
 }  // namespace
 
 void EncodeBroker(const KnownAddress& known, v1::BrokerEntry* message) {
   EncodeIdentity({known.key, known.incarnation}, message->mutable_identity());
+  message->set_version(known.version);
   message->add_endpoints()->set_address(known.address);
 }
 
@@ -56,15 +71,35 @@ std::vector<KnownAddress> DecodeBrokers(
     if (!identity.ok() || address.empty()) continue;
     const Incarnation incarnation = identity->incarnation.value_or(Incarnation(0));
     if (incarnation >= shard::kIncarnationLimit) continue;
-    brokers.push_back({identity->key, incarnation, std::move(address)});
+    brokers.push_back({identity->key, incarnation, std::move(address), entry.version()});
   }
   return brokers;
+}
+
+void EncodeFounders(const VoterSet& founders,
+                    google::protobuf::RepeatedPtrField<v1::ReplicaKey>* message) {
+  for (const Voter& founder : founders) {
+    v1::ReplicaKey* key = message->Add();
+    key->set_node_id(founder.key.id.value());
+    key->set_directory_id(founder.key.directory.ToBytes());
+  }
+}
+
+VoterSet DecodeFounders(const google::protobuf::RepeatedPtrField<v1::ReplicaKey>& message) {
+  std::vector<Voter> founders;
+  for (const v1::ReplicaKey& key : message) {
+    const DirectoryId directory =
+        DirectoryId::FromBytes(key.directory_id()).value_or(DirectoryId());
+    founders.push_back(Voter{ReplicaKey{NodeId(key.node_id()), directory}, ""});
+  }
+  return VoterSet::IsValid(founders) ? VoterSet(std::move(founders)) : VoterSet();
 }
 
 void ExchangeAddresses(const v1::DiscoverBrokersRequest& request, const shard::PeerIdentity& from,
                        AddressBook& addresses, v1::DiscoverBrokersResponse* response) {
   const Incarnation incarnation = from.incarnation.value_or(Incarnation(0));
-  addresses.Learn({from.key, incarnation, PeerAddressOf(request.self().endpoints())});
+  addresses.Learn(
+      {from.key, incarnation, PeerAddressOf(request.self().endpoints()), request.self().version()});
   std::map<NodeId, KnownAddress> theirs;
   for (KnownAddress& known : DecodeBrokers(request.known())) {
     if (known.key.id != from.key.id) addresses.Learn(known);
@@ -80,21 +115,41 @@ void ExchangeAddresses(const v1::DiscoverBrokersRequest& request, const shard::P
 
 void FindLeaders(const v1::DiscoverBrokersRequest& request, shard::ShardDirectory& shards,
                  grpc::ServerUnaryReactor* reactor, v1::DiscoverBrokersResponse* response) {
-  std::vector<std::pair<PartitionId, v1::DiscoverBrokersResponse::Partition*>> sought;
+  const auto search = std::make_shared<Search>(reactor);
   for (const v1::DiscoverBrokersRequest::Topic& topic : request.topics()) {
     v1::DiscoverBrokersResponse::Topic* answer = response->add_topics();
     answer->set_topic_id(topic.topic_id());
     for (const uint32_t partition : topic.partitions()) {
       v1::DiscoverBrokersResponse::Partition* entry = answer->add_partitions();
       entry->set_partition(partition);
-      sought.emplace_back(PartitionId{TopicId(topic.topic_id()), partition}, entry);
+      Ask(PartitionId{TopicId(topic.topic_id()), partition}, shards, search, entry,
+          [](const shard::PartitionDescription&) { return v1::ERROR_CODE_NONE; });
     }
   }
-  const auto search = std::make_shared<Search>();
-  search->reactor = reactor;
-  // One more than there are entries, so that the call cannot finish before all have been asked.
-  search->left = sought.size() + 1;
-  for (const auto& [id, entry] : sought) Ask(id, shards, search, entry);
+  search->Finish();
+}
+
+void AnswerUpdates(const v1::UpdateVoterRequest& request, const ReplicaKey& voter,
+                   bool meant_for_this_node, shard::ShardDirectory& shards,
+                   grpc::ServerUnaryReactor* reactor, v1::UpdateVoterResponse* response) {
+  const auto search = std::make_shared<Search>(reactor);
+  for (const v1::UpdateVoterRequest::Topic& topic : request.topics()) {
+    v1::UpdateVoterResponse::Topic* answer = response->add_topics();
+    answer->set_topic_id(topic.topic_id());
+    for (const v1::UpdateVoterRequest::Partition& partition : topic.partitions()) {
+      v1::UpdateVoterResponse::Partition* entry = answer->add_partitions();
+      entry->set_partition(partition.partition());
+      if (!meant_for_this_node) {
+        entry->set_error(v1::ERROR_CODE_INVALID_VOTER_KEY);
+        continue;
+      }
+      const Epoch epoch(partition.current_leader_epoch());
+      Ask(PartitionId{TopicId(topic.topic_id()), partition.partition()}, shards, search, entry,
+          [voter, epoch](const shard::PartitionDescription& found) {
+            return JudgeUpdate(found, voter, epoch);
+          });
+    }
+  }
   search->Finish();
 }
 

@@ -108,6 +108,12 @@ absl::StatusOr<shard::Envelope> DecodeEnvelope(const v1::Envelope& message,
   return shard::Envelope{message.cluster_id(), *from, *to, Lane(message.lane())};
 }
 
+absl::StatusOr<shard::Envelope> DecodeLanelessEnvelope(v1::Envelope message,
+                                                       const Receiver& receiver) {
+  message.set_lane(0);
+  return DecodeEnvelope(message, receiver);
+}
+
 std::string PeerAddressOf(const google::protobuf::RepeatedPtrField<v1::Endpoint>& endpoints) {
   std::string first;
   for (const v1::Endpoint& endpoint : endpoints) {

@@ -37,6 +37,9 @@ absl::Status CheckFounding(const v1::Envelope& message, const Receiver& receiver
 // other error.
 absl::StatusOr<shard::Envelope> DecodeEnvelope(const v1::Envelope& message,
                                                const Receiver& receiver);
+// The same for a request that belongs to no lane.
+absl::StatusOr<shard::Envelope> DecodeLanelessEnvelope(v1::Envelope message,
+                                                       const Receiver& receiver);
 
 // Returns the address that other nodes should use: that of the listener "peer", or else the first
 // one. Addresses of more than 255 bytes are ignored. The result is empty if no address is left.

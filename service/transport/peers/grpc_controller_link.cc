@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "quorum/v1/log.pb.h"
+#include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "service/transport/common/unary_client.h"
+#include "service/transport/peers/plan_report_codec.h"
 #include "service/transport/peers/registration_codec.h"
 
 namespace quorum::transport {
@@ -36,7 +38,7 @@ void GrpcControllerLink::Register(
   EncodeIdentity(from, envelope->mutable_from());
   EncodeIdentity({leader, std::nullopt}, envelope->mutable_to());
   StartUnary<v1::RegisterBrokerRequest, v1::RegisterBrokerResponse>(
-      calls_, parts_.channels.Get(leader.id, ChannelUse::kControl),
+      calls_, parts_.channels.Get(leader, ChannelUse::kControl),
       "/quorum.v1.ObserverService/RegisterBroker", std::move(request), timeout,
       [done = std::move(done)](const grpc::Status& status,
                                const v1::RegisterBrokerResponse& response) {
@@ -58,12 +60,20 @@ void GrpcControllerLink::ConfirmCatalog(const ReplicaKey& leader, Duration timeo
   topic->set_topic("__metadata");
   topic->add_partitions(kMetadataPartition.index);
   StartUnary<v1::ListOffsetsRequest, v1::ListOffsetsResponse>(
-      calls_, parts_.channels.Get(leader.id, ChannelUse::kControl),
+      calls_, parts_.channels.Get(leader, ChannelUse::kControl),
       "/quorum.v1.LogService/ListOffsets", std::move(request), timeout,
       [done = std::move(done)](const grpc::Status& status,
                                const v1::ListOffsetsResponse& response) {
         done(status.ok() ? ConfirmedOffset(response) : std::nullopt);
       });
+}
+
+void GrpcControllerLink::Report(const ReplicaKey& to, const controller::PlanReport& report,
+                                Duration timeout) {
+  StartUnary<v1::ReportPlansRequest, v1::ReportPlansResponse>(
+      calls_, parts_.channels.Get(to.id, ChannelUse::kControl),
+      "/quorum.v1.NodeService/ReportPlans", EncodePlanReport(self_.cluster_id, report), timeout,
+      [](const grpc::Status&, const v1::ReportPlansResponse&) {});
 }
 
 void GrpcControllerLink::OnNode(const controller::NodeView& node) {
@@ -73,7 +83,7 @@ void GrpcControllerLink::OnNode(const controller::NodeView& node) {
                                 [](const auto& endpoint) { return endpoint.listener == "peer"; });
   const controller::NodeEndpoint& endpoint =
       own == node.endpoints.end() ? node.endpoints.front() : *own;
-  parts_.addresses.Learn({node.key, node.incarnation, endpoint.address});
+  parts_.addresses.LearnRegistered({node.key, node.incarnation, endpoint.address});
 }
 
 }  // namespace quorum::transport

@@ -41,7 +41,10 @@ class GrpcControllerLink : public controller::ControllerLink {
   // Asks by a linearizable ListOffsets.
   void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
                       std::function<void(std::optional<Offset>)> done) override;
+  void Report(const ReplicaKey& to, const controller::PlanReport& report,
+              Duration timeout) override;
   void OnNode(const controller::NodeView& node) override;
+  void OnRetired(const ReplicaKey& key) override { parts_.addresses.Retire(key); }
   void OnRegistrationRefused(const std::string& reason) override {
     LOG(WARNING) << "the cluster refuses to register this node, which will ask again: " << reason;
   }

@@ -13,6 +13,8 @@
 #include "service/base/overloaded.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/peers/answer_codec.h"
+#include "service/transport/peers/discover_brokers.h"
+#include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/fetch_answer_codec.h"
 #include "service/transport/peers/refusal_probe.h"
 #include "service/transport/peers/request_codec.h"
@@ -41,6 +43,13 @@ raft::PeerFailure FailureOf(const grpc::Status& status) {
   const bool broke = status.error_code() == grpc::StatusCode::UNAVAILABLE;
   return broke && status.error_details().empty() ? raft::PeerFailure::kConnectionBroke
                                                  : raft::PeerFailure::kUnknown;
+}
+
+// A copy of a directory may announce a higher start than the original, and so get its messages.
+bool IsFenced(KnownStarts* starts, const shard::PeerIdentity& peer) {
+  if (starts == nullptr || !peer.incarnation.has_value()) return false;
+  return starts->Hear(peer.key.directory, StartId{*peer.incarnation, peer.nonce}, peer.past,
+                      peer.write) == KnownStarts::Verdict::kFenced;
 }
 
 }  // namespace
@@ -88,6 +97,10 @@ void GrpcPeerTransport::Note(const ReplicaKey& asked, const PeerRoute& route,
     channels_.OnMisrouted(asked.id, route, answers_before);
     return;
   }
+  if (answer.responder.key != asked || IsFenced(self_.starts, answer.responder)) {
+    channels_.addresses().Misled(asked, route.address, answers_before);
+    return;
+  }
   channels_.addresses().Answered(asked.id);
   for (const KnownAddress& known : answer.addresses) channels_.addresses().Learn(known);
 }
@@ -133,11 +146,22 @@ void GrpcPeerTransport::ExplainRefusal(NodeId node, const shard::PeerDone& done)
   });
 }
 
+void GrpcPeerTransport::DialBack(const ReplicaKey& voter, Duration timeout,
+                                 std::function<void(bool)> done) {
+  const shard::PeerIdentity from{self_.address.key, self_.address.incarnation};
+  v1::DiscoverBrokersRequest request;
+  EncodeEnvelope(shard::Envelope{self_.cluster_id, from, {voter, std::nullopt}, Lane(0)},
+                 request.mutable_envelope());
+  EncodeBroker(self_.address, request.mutable_self());
+  request.set_dial_back(true);
+  dial_backs_.Ask(voter, Signed(std::move(request)), timeout, std::move(done));
+}
+
 void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) {
   const shard::Envelope& envelope = request.envelope;
   const ReplicaKey& to = envelope.to.key;
   const ChannelUse use = UseOf(request.body);
-  std::shared_ptr<PeerRoute> route = channels_.Find(to.id, use);
+  std::shared_ptr<PeerRoute> route = channels_.Find(to, use);
   const std::shared_ptr<grpc::Channel> channel = route == nullptr ? nullptr : route->channel;
   const auto own_address = [&] {
     return channels_.addresses().Find(envelope.from.key.id).value_or("");

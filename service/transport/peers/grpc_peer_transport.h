@@ -15,12 +15,16 @@
 
 #include <grpcpp/client_context.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
+#include "service/base/known_address.h"
+#include "service/base/known_starts.h"
 #include "service/base/mutex.h"
 #include "service/shard/peer_messages.h"
 #include "service/shard/peer_transport.h"
@@ -28,17 +32,27 @@
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/peer_channels.h"
 #include "service/transport/common/unary_client.h"
+#include "service/transport/peers/dial_back.h"
 
 namespace quorum::transport {
 
 class GrpcPeerTransport : public shard::PeerTransport {
  public:
-  // `channels` and `founding` must outlive this object. If `founding` is null, requests do not name
-  // the founding voters.
-  explicit GrpcPeerTransport(PeerChannels& channels, Founding* founding = nullptr)
-      : channels_(channels), founding_(founding) {}
+  // This process.
+  struct Self {
+    std::string cluster_id;
+    KnownAddress address;
+    // If null, the start of a responder is not checked here.
+    KnownStarts* starts;
+  };
+
+  // The objects that the arguments refer to must outlive this object. If `founding` is null,
+  // requests do not name the founding voters. Only DialBack needs `self`.
+  explicit GrpcPeerTransport(PeerChannels& channels, Founding* founding = nullptr, Self self = {})
+      : channels_(channels), founding_(founding), self_(std::move(self)) {}
 
   void Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) override;
+  void DialBack(const ReplicaKey& voter, Duration timeout, std::function<void(bool)> done) override;
 
   // Cancels all outstanding requests. Later ones fail at once. Returns when no completion runs any
   // more.
@@ -66,10 +80,12 @@ class GrpcPeerTransport : public shard::PeerTransport {
 
   PeerChannels& channels_;
   Founding* const founding_;
+  const Self self_;
   Mutex mutex_;
   // For each node, the address at which a connection broke last. Limited by the size of the
   // cluster.
   std::map<NodeId, std::string> broken_ ABSL_GUARDED_BY(mutex_);
+  DialBackClient dial_backs_{channels_, calls_};
   OutstandingCalls calls_;
 };
 

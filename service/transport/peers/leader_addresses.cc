@@ -33,8 +33,8 @@ std::vector<KnownAddress> LeaderAddresses(const AddressBook& addresses,
       answer.body);
   std::vector<KnownAddress> found;
   for (const ReplicaKey& leader : leaders) {
-    const std::optional<KnownAddress> known = addresses.Describe(leader.id);
-    if (known.has_value() && known->key == leader) found.push_back(*known);
+    const std::optional<KnownAddress> known = addresses.Describe(leader);
+    if (known.has_value()) found.push_back(*known);
   }
   return found;
 }

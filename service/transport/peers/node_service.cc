@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "service/transport/common/call_error.h"
+#include "service/transport/peers/plan_report_codec.h"
 
 namespace quorum::transport {
 
@@ -20,6 +21,23 @@ grpc::ServerUnaryReactor* NodeService::DescribeVoterMargin(
   } else {
     response->set_node_id(self_.value());
     Encode(*margin, response);
+    reactor->Finish(grpc::Status::OK);
+  }
+  return reactor;
+}
+
+grpc::ServerUnaryReactor* NodeService::ReportPlans(grpc::CallbackServerContext* context,
+                                                   const v1::ReportPlansRequest* request,
+                                                   v1::ReportPlansResponse*) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  absl::StatusOr<controller::PlanReport> report = DecodePlanReport(*request);
+  if (request->cluster_id() != cluster_id_) {
+    reactor->Finish(OtherCluster(cluster_id_).ToGrpc());
+  } else if (!report.ok()) {
+    reactor->Finish(
+        grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, std::string(report.status().message())));
+  } else {
+    controller_.TakeReport(*std::move(report));
     reactor->Finish(grpc::Status::OK);
   }
   return reactor;

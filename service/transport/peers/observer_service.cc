@@ -103,6 +103,18 @@ void EncodeBrokers(const controller::CatalogView& catalog, v1::MetadataResponse*
   }
 }
 
+// Returns the sender of a registration. A directory that asks for a node id has no identity yet.
+absl::StatusOr<shard::PeerIdentity> ApplicantOf(const v1::RegisterBrokerRequest& request,
+                                                const Receiver& self) {
+  if (!request.unnamed_directory_id().empty()) {
+    if (request.envelope().cluster_id() == self.cluster_id) return shard::PeerIdentity();
+    return absl::FailedPreconditionError("this node belongs to another cluster");
+  }
+  absl::StatusOr<shard::Envelope> envelope = DecodeLanelessEnvelope(request.envelope(), self);
+  if (!envelope.ok()) return envelope.status();
+  return std::move(envelope->from);
+}
+
 // Returns the number of partitions and batches in a Fetch answer.
 size_t CountEntries(const shard::LaneResponse& response) {
   const auto* answer = std::get_if<shard::FetchAnswer>(&response.body);
@@ -192,10 +204,8 @@ grpc::ServerUnaryReactor* ObserverService::DiscoverBrokers(
     grpc::CallbackServerContext* context, const v1::DiscoverBrokersRequest* request,
     v1::DiscoverBrokersResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  // This request belongs to no lane. The rest of the envelope is checked as for all requests.
-  v1::Envelope head = request->envelope();
-  head.set_lane(0);
-  const absl::StatusOr<shard::Envelope> envelope = DecodeEnvelope(head, self_);
+  const absl::StatusOr<shard::Envelope> envelope =
+      DecodeLanelessEnvelope(request->envelope(), self_);
   if (!envelope.ok()) return Finish(reactor, RefusalOf(envelope.status(), self_));
   if (request->known_size() > static_cast<int>(AddressBook::kNodesMax)) {
     return Finish(reactor, InvalidField("known", "more nodes than a cluster has").ToGrpc());
@@ -206,6 +216,13 @@ grpc::ServerUnaryReactor* ObserverService::DiscoverBrokers(
     return Finish(reactor, InvalidField("topics", "too many for one answer: name fewer").ToGrpc());
   }
   EncodeIdentity({self_.self, incarnation_}, response->mutable_responder());
+  if (request->dial_back()) {
+    dial_backs_.Answer(*request, envelope->from, reactor, response);
+    return reactor;
+  }
+  if (self_.founding != nullptr && request->envelope().founding() == 0) {
+    EncodeFounders(self_.founding->founders(), response->mutable_founders());
+  }
   ExchangeAddresses(*request, envelope->from, parts_.addresses, response);
   FindLeaders(*request, parts_.shards, reactor, response);
   return reactor;
@@ -215,17 +232,18 @@ grpc::ServerUnaryReactor* ObserverService::RegisterBroker(grpc::CallbackServerCo
                                                           const v1::RegisterBrokerRequest* request,
                                                           v1::RegisterBrokerResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  // This request belongs to no lane. The rest of the envelope is checked as for all requests.
-  v1::Envelope head = request->envelope();
-  head.set_lane(0);
-  absl::StatusOr<shard::Envelope> envelope = DecodeEnvelope(head, self_);
-  if (!envelope.ok()) return Finish(reactor, RefusalOf(envelope.status(), self_));
-  controller::BrokerRegistration registration = DecodeRegistration(*request, envelope->from);
+  const absl::StatusOr<shard::PeerIdentity> from = ApplicantOf(*request, self_);
+  if (!from.ok()) return Finish(reactor, RefusalOf(from.status(), self_));
+  controller::BrokerRegistration registration = DecodeRegistration(*request, *from);
   registration.deadline = parts_.clock.Now() + std::min(kRegistrationTimeout, TimeLeft(*context));
   parts_.controller.RegisterBroker(
       std::move(registration), [this, reactor, response](const auto& result) {
         EncodeIdentity({self_.self, incarnation_}, response->mutable_responder());
         EncodeResult(result, response);
+        if (result.hint.leader.has_value()) {
+          const std::optional<KnownAddress> leader = parts_.addresses.Describe(*result.hint.leader);
+          if (leader.has_value()) EncodeAddresses({*leader}, response->mutable_node_endpoints());
+        }
         reactor->Finish(grpc::Status::OK);
       });
   return reactor;

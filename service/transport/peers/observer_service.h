@@ -17,6 +17,7 @@
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/leader_hints.h"
 #include "service/transport/common/workers.h"
+#include "service/transport/peers/dial_back.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/voter_margin.h"
 
@@ -66,6 +67,7 @@ class ObserverService : public ObserverServiceBase {
   const Receiver self_;
   const Incarnation incarnation_;
   const Parts parts_;
+  DialBackServer dial_backs_{self_.cluster_id, parts_.addresses};
   Workers workers_{1};
   // Copies the pieces of snapshots, so that neither a shard nor a Fetch waits for that.
   Workers snapshot_workers_{1};

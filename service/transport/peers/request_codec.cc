@@ -75,6 +75,24 @@ absl::Status DecodeStartFields(const WireEntry& partition, shard::FetchEntry* en
   return absl::OkStatus();
 }
 
+// The fields that concern a change of the voters.
+void EncodeVoterFields(const raft::ReplicaReport& report, WireEntry* partition) {
+  for (const NodeId node : report.reached_by) partition->add_reached_by(node.value());
+  partition->set_holds_restored_image(report.restored);
+}
+
+absl::Status DecodeVoterFields(const WireEntry& partition, raft::ReplicaReport* report) {
+  constexpr int kReachedByMax = 1'000;
+  if (partition.reached_by_size() > kReachedByMax) return Malformed("reached_by");
+  int32_t before = 0;
+  for (const int32_t node : partition.reached_by()) {
+    if (node <= std::exchange(before, node)) return Malformed("reached_by");
+    report->reached_by.push_back(NodeId(node));
+  }
+  report->restored = partition.holds_restored_image();
+  return absl::OkStatus();
+}
+
 void EncodeSnapshotEntry(const shard::SnapshotEntry& entry,
                          v1::FetchSnapshotRequest::Partition* partition) {
   if (const auto* image = std::get_if<ImageId>(&entry.wanted)) {
@@ -117,6 +135,7 @@ void EncodeFetchEntry(const shard::FetchEntry& entry, v1::FetchRequest::Partitio
   partition->set_fetch_offset(entry.fetch_offset.value());
   partition->set_last_fetched_epoch(entry.last_fetched_epoch.value());
   EncodeStartFields(entry, partition);
+  EncodeVoterFields(entry.report, partition);
   switch (entry.known_high_watermark) {
     case KnownHighWatermark::kNotAsked:
       return;
@@ -139,7 +158,8 @@ absl::StatusOr<shard::FetchEntry> DecodeFetchEntry(PartitionId id,
   entry.current_leader_epoch = Epoch(partition.current_leader_epoch());
   entry.fetch_offset = Offset(partition.fetch_offset());
   entry.last_fetched_epoch = Epoch(partition.last_fetched_epoch());
-  const absl::Status status = DecodeStartFields(partition, &entry);
+  absl::Status status = DecodeStartFields(partition, &entry);
+  if (status.ok()) status = DecodeVoterFields(partition, &entry.report);
   if (!status.ok()) return status;
   if (partition.has_high_watermark()) {
     entry.known_high_watermark = KnownHighWatermark::kKnown;

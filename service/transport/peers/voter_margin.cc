@@ -1,21 +1,29 @@
 #include "service/transport/peers/voter_margin.h"
 
 #include <algorithm>
+#include <set>
 
 namespace quorum::transport {
 
-void VoterMargin::Count(const std::vector<std::pair<NodeId, bool>>& voters) {
+void VoterMargin::Count(const std::vector<std::pair<NodeId, bool>>& voters,
+                        const std::vector<ReplicaKey>& assignment) {
   const auto live = static_cast<size_t>(
       std::count_if(voters.begin(), voters.end(), [](const auto& voter) { return voter.second; }));
-  if (live == voters.size()) return;
-  ++short_of_voters;
-  const size_t majority = voters.size() / 2 + 1;
-  if (live > majority) return;
-  ++at_last_majority;
+  const bool is_short = live < std::max(voters.size(), assignment.size());
+  if (is_short) ++short_of_voters;
+  if (live > voters.size() / 2 + 1) return;
+  std::set<NodeId> concerned;
+  for (const auto& [id, is_live] : voters) concerned.insert(id);
+  for (const ReplicaKey& key : assignment) concerned.insert(key.id);
+  // A node that a small partition is leaving must not stop yet, because it may not come back.
+  const bool moves = !assignment.empty() && concerned.size() > assignment.size();
+  if (!is_short && !moves) return;
   for (const auto& [id, is_live] : voters) {
-    ++nodes[id].assigned;
     if (is_live) ++nodes[id].live;
   }
+  if (!is_short) return;
+  ++at_last_majority;
+  for (const NodeId& id : concerned) ++nodes[id].assigned;
 }
 
 void VoterMargin::Add(const VoterMargin& other) {

@@ -3,8 +3,11 @@
 //
 // Only the leader of a partition knows which of its voters are live. So each node counts the
 // partitions that it leads, and the nodes exchange their counts (proto/quorum/v1/node.proto). A
-// partition whose voters are all live is not counted, even if it has a single voter, because it
-// cannot be safer than that.
+// partition whose voters are all live and equal its assignment is not counted, even if it has a
+// single voter, because it cannot be safer than that.
+//
+// The voters alone do not tell whether a partition is whole. When a lost disk is replaced, its
+// voter is removed first. The two voters that remain are both live, and yet one is missing.
 //
 // Thread: plain values; the board from any.
 
@@ -26,21 +29,23 @@ namespace quorum::transport {
 struct VoterMargin {
   // The partitions with no live voter to spare that have a voter on one node.
   struct Node {
-    // Partitions with a voter on this node, live or not.
+    // Partitions that are short of voters, with a voter or an assigned replica on this node.
     uint32_t assigned = 0;
     // Partitions with a live voter on this node.
     uint32_t live = 0;
   };
 
-  // Partitions of which at least one voter is not live.
+  // Partitions of which a voter is not live, or that have fewer live voters than assigned replicas.
   uint32_t short_of_voters = 0;
   // The partitions among them that have lost their majority, or would lose it if one more voter
   // failed.
   uint32_t at_last_majority = 0;
   std::map<NodeId, Node> nodes;
 
-  // Counts one partition. `voters` holds each voter, and whether it is live.
-  void Count(const std::vector<std::pair<NodeId, bool>>& voters);
+  // Counts one partition. `voters` holds each voter, and whether it is live. `assignment` is empty
+  // if the leader knows no plan.
+  void Count(const std::vector<std::pair<NodeId, bool>>& voters,
+             const std::vector<ReplicaKey>& assignment);
   void Add(const VoterMargin& other);
   Node Of(NodeId node) const;
 };

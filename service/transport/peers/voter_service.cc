@@ -1,12 +1,15 @@
 #include "service/transport/peers/voter_service.h"
 
 #include <optional>
+#include <string>
 #include <variant>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/peers/answer_codec.h"
+#include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/leader_addresses.h"
 #include "service/transport/peers/peer_refusal.h"
 #include "service/transport/peers/request_codec.h"
@@ -67,13 +70,32 @@ grpc::ServerUnaryReactor* VoterService::EndQuorumEpoch(grpc::CallbackServerConte
 }
 
 grpc::ServerUnaryReactor* VoterService::UpdateVoter(grpc::CallbackServerContext* context,
-                                                    const v1::UpdateVoterRequest* /*request*/,
-                                                    v1::UpdateVoterResponse* /*response*/) {
-  return Finish(context->DefaultReactor(),
-                CallError(v1::ERROR_REASON_NOT_IMPLEMENTED,
-                          "This version takes the addresses of voters from the catalog and does "
-                          "not write them into voter sets.")
-                    .ToGrpc());
+                                                    const v1::UpdateVoterRequest* request,
+                                                    v1::UpdateVoterResponse* response) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  const absl::StatusOr<shard::Envelope> envelope =
+      DecodeLanelessEnvelope(request->envelope(), self_);
+  if (!envelope.ok()) return Finish(reactor, RefusalOf(envelope.status(), self_));
+  const std::string address = PeerAddressOf(request->endpoints());
+  if (address.empty()) {
+    return Finish(reactor,
+                  InvalidField("endpoints", "needs an address of 1 to 255 bytes").ToGrpc());
+  }
+  int entries = 0;
+  const absl::Status named = DecodeEntries(*request, [&entries](PartitionId, const auto&) {
+    if (++entries <= kUpdatedPartitionsMax) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        absl::StrCat("a request has at most ", kUpdatedPartitionsMax, " entries"));
+  });
+  if (!named.ok()) return Finish(reactor, RefusalOf(named, self_));
+  const shard::PeerIdentity& from = envelope->from;
+  const bool meant = envelope->to.key == self_.self;
+  if (meant) addresses_.Learn({from.key, *from.incarnation, address, request->version()});
+  shard::PeerIdentity responder{self_.self, std::nullopt};
+  if (const auto own = addresses_.Describe(self_.self)) responder.incarnation = own->incarnation;
+  EncodeIdentity(responder, response->mutable_responder());
+  AnswerUpdates(*request, from.key, meant, shards_, reactor, response);
+  return reactor;
 }
 
 }  // namespace quorum::transport

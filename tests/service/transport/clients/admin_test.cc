@@ -398,20 +398,5 @@ TEST_F(DescribeClusterTest, ByTheNodeItselfWhenTheControllerIsGone) {
   EXPECT_EQ(response.nodes_size(), 2);
 }
 
-TEST_F(AdminTest, VotersCannotBeChanged) {
-  grpc::ClientContext first;
-  grpc::ClientContext second;
-  grpc::ClientContext third;
-  v1::AlterQuorumResponse altered;
-  v1::AddVoterResponse added;
-  v1::RemoveVoterResponse removed;
-  EXPECT_EQ(one_.admin().AlterQuorum(&first, {}, &altered).error_code(),
-            grpc::StatusCode::UNIMPLEMENTED);
-  EXPECT_EQ(one_.admin().AddVoter(&second, {}, &added).error_code(),
-            grpc::StatusCode::UNIMPLEMENTED);
-  EXPECT_EQ(one_.admin().RemoveVoter(&third, {}, &removed).error_code(),
-            grpc::StatusCode::UNIMPLEMENTED);
-}
-
 }  // namespace
 }  // namespace quorum::transport

@@ -242,6 +242,28 @@ TEST_F(AppendTest, ForwardedToTheLeader) {
   EXPECT_EQ(response_.leader_id(), 2);
 }
 
+TEST_F(AppendTest, ALeaderThatIsLeavingIsFoundAndRemembered) {
+  one_.catalog.Replan("orders", 0, {1}, {2}, 40);
+  OnAppend(&one_, [](const shard::AppendCall& call) { call.done(NotLeaderResult(0)); });
+  OnAppend(&two_, [](const shard::AppendCall& call) { call.done(Committed(23, 2)); });
+  ASSERT_TRUE(Append(Request()).ok());
+  EXPECT_EQ(one_.hints.Find(Orders(0)).leader, KeyOf(2));
+}
+
+TEST_F(AppendTest, AnAppendOutlastsALeaderThatRefusesWhileItHandsOver) {
+  std::atomic<int> refusals{0};
+  OnAppend(&one_, [&](const shard::AppendCall& call) {
+    shard::AppendResult refusal = NotLeaderResult(1);
+    if (++refusals > 5) refusal.hint = {KeyOf(2), Epoch(4)};
+    call.done(refusal);
+  });
+  OnAppend(&two_, [&](const shard::AppendCall& call) {
+    call.done(refusals > 5 ? Committed(23, 2) : NotLeaderResult(1));
+  });
+  ASSERT_TRUE(Append(Request()).ok());
+  EXPECT_EQ(response_.base_offset(), 23);
+}
+
 TEST_F(AppendTest, OneHopOnly) {
   std::atomic<int> at_two{0};
   OnAppend(&one_, [](const shard::AppendCall& call) { call.done(NotLeaderResult(2)); });

@@ -166,6 +166,33 @@ TEST(CallRouteTest, NothingBeginsAfterTheDeadline) {
   EXPECT_EQ(route.After(AttemptResult::kNotSent, NodeId(3), kDeadline).step, Step::kGiveUp);
 }
 
+TEST(CallRouteTest, WaitsAreShortWhileALeaderMayBeHandingOver) {
+  CallRoute route = MakeRoute();
+  MonoTime now = kStart;
+  Duration wait = Duration::zero();
+  while (now < kStart + std::chrono::milliseconds(700)) {
+    route.Begin(kSelf, now);
+    // The leader refuses and still names itself.
+    CallRoute::Next next = route.After(AttemptResult::kElsewhere, kSelf, now);
+    while (next.step == Step::kHere) next = route.After(AttemptResult::kElsewhere, kSelf, now);
+    ASSERT_EQ(next.step, Step::kWait);
+    wait = next.wait;
+    if (now < kStart + std::chrono::milliseconds(280)) {
+      EXPECT_LE(wait, std::chrono::milliseconds(20));
+    }
+    now += wait;
+  }
+  EXPECT_EQ(wait, std::chrono::milliseconds(100));
+}
+
+TEST(CallRouteTest, AWaitingCallFollowsAMove) {
+  CallRoute route = MakeRoute();
+  route.Begin(std::nullopt, kStart);
+  EXPECT_EQ(route.After(AttemptResult::kElsewhere, std::nullopt, kStart).step, Step::kWait);
+  route.SetReplicas({NodeId(7)});
+  EXPECT_EQ(route.Begin(std::nullopt, kStart).target, NodeId(7));
+}
+
 TEST(CallRouteTest, AWaitEndsAtTheDeadlineAtTheLatest) {
   CallRoute route = MakeRoute();
   (void)route.Begin(NodeId(2), kStart);

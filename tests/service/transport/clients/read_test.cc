@@ -59,6 +59,7 @@ class FakeLog {
   std::vector<shard::ReadCall> held;
   // The number of reads that return records. Later ones fail.
   int reads_left = 1'000'000;
+  raft::RaftError read_error = raft::RaftError::kBrokerNotAvailable;
 
  private:
   void Read(shard::ReadCall read) {
@@ -69,7 +70,7 @@ class FakeLog {
     result.log_start = description_.log_start;
     result.hint = description_.hint;
     result.below_log_start = read.from < description_.log_start;
-    if (reads_left == 0) result.error = raft::RaftError::kBrokerNotAvailable;
+    if (reads_left == 0) result.error = read_error;
     if (!result.below_log_start && result.error == raft::RaftError::kNone) {
       for (const RecordBatch& batch : batches_) {
         if (batch.next_offset() <= read.from || result.batches.size() >= 2) continue;
@@ -79,6 +80,8 @@ class FakeLog {
     }
     const bool news = read.seen_epoch != result.hint.epoch;
     if (!result.batches.empty() && !news) --reads_left;
+    if (result.error == raft::RaftError::kUnknownTopicOrPartition)
+      description_.error = result.error;
     if (result.batches.empty() && !result.below_log_start && !news &&
         result.error == raft::RaftError::kNone) {
       held.push_back(std::move(read));
@@ -198,6 +201,8 @@ TEST_F(ReadTest, ATailThatHasCaughtUpSaysSoAndWaits) {
   FakeLog log(Orders(0), 1);
   Serve(&one_, &log);
   const Stream stream = Tail(&one_, Request(), 3);
+  // The server may still be reading `log`, because the client does not wait for its cancellation.
+  one_.Stop();
   ASSERT_EQ(stream.messages.size(), 3u);
   EXPECT_FALSE(stream.messages[0].progress().caught_up());
   EXPECT_TRUE(stream.messages[1].has_records());
@@ -332,6 +337,101 @@ TEST_F(ReadTest, ATailOfAQuarantinedReplicaIsRelayedToASoundOne) {
 
   request.set_no_forward(true);
   EXPECT_TRUE(HasReason(RpcStatusOf(Tail(&one_, request).status), v1::ERROR_REASON_STORAGE_FAILED));
+}
+
+// Makes a replica be deleted after its first four records were read.
+void DeleteSoon(FakeLog* log) {
+  log->reads_left = 1;
+  log->read_error = raft::RaftError::kUnknownTopicOrPartition;
+}
+
+const std::vector<int64_t> kTenOffsets = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9};
+
+TEST_F(ReadTest, ATailGoesOnElsewhereWhenItsReplicaIsDeleted) {
+  FakeLog leaving(Orders(0), 5);
+  FakeLog staying(Orders(0), 5);
+  DeleteSoon(&leaving);
+  Serve(&one_, &leaving);
+  Serve(&two_, &staying);
+  v1::TailRequest request = Request();
+  request.set_max_records(10);
+  const Stream stream = Tail(&one_, request);
+  EXPECT_TRUE(stream.status.ok()) << stream.status.error_message();
+  EXPECT_EQ(stream.offsets, kTenOffsets);
+}
+
+TEST_F(ReadTest, ATailThatMayNotBeForwardedIsNotToldThatTheTopicIsDeleted) {
+  FakeLog leaving(Orders(0), 5);
+  DeleteSoon(&leaving);
+  Serve(&one_, &leaving);
+  v1::TailRequest request = Request();
+  request.set_no_forward(true);
+  EXPECT_TRUE(HasReason(RpcStatusOf(Tail(&one_, request).status), v1::ERROR_REASON_NOT_LEADER));
+}
+
+TEST_F(ReadTest, ARelayedTailGoesOnWhenThePartitionMovesToTheRelayingNode) {
+  FakeLog joining(Orders(0), 5);
+  FakeLog leaving(Orders(0), 5);
+  DeleteSoon(&leaving);
+  one_.catalog.Replan("orders", 0, {1}, {2}, 40);
+  Serve(&one_, &joining);
+  two_.shards.on_call = [&](shard::ShardCall call) {
+    if (leaving.reads_left == 0) one_.catalog.Replan("orders", 0, {1}, {}, 40);
+    leaving.Serve(std::move(call));
+  };
+  v1::TailRequest request = Request();
+  request.set_max_records(9);
+  const Stream stream = Tail(&one_, request);
+  EXPECT_TRUE(stream.status.ok()) << stream.status.error_message();
+  EXPECT_EQ(leaving.reads_left, 0);
+  EXPECT_EQ(stream.offsets, std::vector<int64_t>(kTenOffsets.begin(), kTenOffsets.end() - 1));
+}
+
+TEST_F(ReadTest, ARelayThatFindsNoOtherReplicaGivesTheTailBack) {
+  FakeLog joining(Orders(0), 5);
+  one_.catalog.Replan("orders", 0, {1}, {2}, 40);
+  Serve(&one_, &joining);
+  ServeNothing(&two_);
+  two_.shards.on_call = [this, nothing = two_.shards.on_call](shard::ShardCall call) {
+    one_.catalog.Replan("orders", 0, {1}, {}, 40);
+    nothing(std::move(call));
+  };
+  v1::TailRequest request = Request();
+  request.set_until_high_watermark(true);
+  const Stream stream = Tail(&one_, request);
+  EXPECT_TRUE(stream.status.ok()) << stream.status.error_message();
+  EXPECT_EQ(stream.offsets, kTenOffsets);
+}
+
+TEST_F(ReadTest, AJoiningReplicaLeavesReadersToALeavingOne) {
+  FakeLog joining(Orders(0), 1);
+  joining.description().role = raft::RoleKind::kUnattached;
+  joining.description().hint = {};
+  FakeLog leaving(Orders(0), 5);
+  leaving.description().voters = VoterSet({{KeyOf(2), ""}});
+  leaving.description().hint.leader = KeyOf(2);
+  for (ClientNode* node : {&one_, &two_}) node->catalog.Replan("orders", 0, {1}, {2}, 40);
+  Serve(&one_, &joining);
+  Serve(&two_, &leaving);
+  v1::TailRequest request = Request();
+  request.set_until_high_watermark(true);
+  EXPECT_EQ(Tail(&one_, request).offsets, kTenOffsets);
+
+  v1::ReadRequest read;
+  read.set_topic("orders");
+  read.set_partition(0);
+  read.set_earliest(true);
+  grpc::ClientContext context;
+  v1::ReadResponse page;
+  ASSERT_TRUE(one_.log().Read(&context, read, &page).ok());
+  EXPECT_EQ(page.high_watermark(), 10);
+
+  v1::ListOffsetsRequest offsets;
+  offsets.set_stale_ok(true);
+  offsets.add_topics()->set_topic("orders");
+  offsets.mutable_topics(0)->add_partitions(0);
+  EXPECT_EQ(ListOffsets(&one_, offsets).topics(0).partitions(0).latest_offset(), 10);
+  EXPECT_EQ(one_.hints.Find(Orders(0)).leader, KeyOf(2));
 }
 
 TEST_F(ReadTest, AReplicaThatFailsInTheMiddleOfATailIsReplaced) {

@@ -89,6 +89,77 @@ TEST(AddressBookTest, TheOnlyAddressIsKeptWhenItFails) {
   EXPECT_EQ(book.Describe(kNode)->incarnation, Incarnation(2));
 }
 
+TEST(AddressBookTest, OfOneProcessTheHighestVersionCounts) {
+  AddressBook book;
+  for (const uint64_t version : {1u, 3u, 2u}) {
+    KnownAddress word = Word(4, absl::StrCat("v:", version));
+    word.version = version;
+    book.Learn(word);
+  }
+  EXPECT_EQ(book.Find(kNode), "v:3");
+  book.Learn(Word(5, "restarted:1"));
+  EXPECT_EQ(book.Find(kNode), "restarted:1");
+}
+
+// Somebody has formatted other directories with the id of a node that runs.
+TEST(AddressBookTest, OtherDirectoriesDoNotTakeTheCallsOfTheRegisteredOne) {
+  AddressBook book;
+  book.LearnRegistered(Word(1, "right:1"));
+  for (uint64_t other = 2; other < 10; ++other) book.Learn(Word(9, "wrong:1", other));
+  book.Failed(kNode, "right:1", 0);
+  EXPECT_EQ(book.Find(kNode), "right:1");
+  EXPECT_THAT(book.List(), ElementsAre(Word(1, "right:1")));
+  EXPECT_EQ(book.Choose(Word(0, "", 9).key), "wrong:1") << "this node's catalog may be old";
+  EXPECT_EQ(book.ListOthers().size(), AddressBook::kDirectoriesMax);
+  book.LearnRegistered(Word(9, "wrong:1", 9));
+  EXPECT_EQ(book.Find(kNode), "wrong:1");
+}
+
+TEST(AddressBookTest, WithoutTheCatalogEachDirectoryIsTried) {
+  AddressBook book;
+  book.Learn(Word(1, "new:1", 2));
+  book.Learn(Word(70, "lost:1"));
+  book.Failed(kNode, "lost:1", 0);
+  EXPECT_EQ(book.Find(kNode), "new:1");
+}
+
+// C-203
+TEST(AddressBookTest, ARetiredDirectoryIsDroppedPermanently) {
+  AddressBook book;
+  book.LearnRegistered(Word(7, "old:1"));
+  book.Retire(Word(7, "").key);
+  EXPECT_EQ(book.Find(kNode), std::nullopt);
+  book.Learn(Word(1, "new:1", 2));
+  book.Learn(Word(8, "returned:1"));
+  EXPECT_THAT(book.ListOthers(), ElementsAre(Word(1, "new:1", 2)));
+}
+
+TEST(AddressBookTest, AnAnswerOfTheSuccessorTurnsOnlyTheLostDirectory) {
+  AddressBook book;
+  book.Learn(Word(1, "a:1"));
+  book.Learn(Word(2, "shared:1"));
+  book.Learn(Word(1, "b:1", 2));
+  book.Learn(Word(2, "shared:1", 2));
+  book.Misled(Word(0, "").key, "shared:1", 0);
+  EXPECT_EQ(book.Choose(Word(0, "").key), "a:1");
+  EXPECT_EQ(book.Choose(Word(0, "", 2).key), "shared:1");
+}
+
+TEST(AddressBookTest, AnUnknownOrFailingAddressIsAMiss) {
+  AddressBook book;
+  const ReplicaKey key = Word(0, "").key;
+  EXPECT_EQ(book.Choose(key), std::nullopt);
+  EXPECT_TRUE(book.TakeMiss());
+  book.Learn(Word(1, "a:1"));
+  EXPECT_EQ(book.Choose(key), "a:1");
+  EXPECT_FALSE(book.TakeMiss());
+  book.Failed(kNode, "a:1", 0);
+  EXPECT_TRUE(book.TakeMiss());
+  book.Retire(key);
+  EXPECT_EQ(book.Choose(key), std::nullopt);
+  EXPECT_FALSE(book.TakeMiss()) << "nobody knows where a retired directory is";
+}
+
 TEST(AddressBookTest, OtherSourcesDoNotChangeThisNodesAddress) {
   AddressBook book;
   book.SetSelf(Word(3, "self:1"));

@@ -28,6 +28,21 @@ void FakeCatalog::Add(uint64_t id, const std::string& name, uint32_t partitions,
   topics_[name] = std::move(topic);
 }
 
+void FakeCatalog::Replan(const std::string& name, uint32_t index,
+                         const std::vector<int32_t>& assigned, const std::vector<int32_t>& leaving,
+                         int64_t version) {
+  controller::PartitionView plan;
+  plan.created = true;
+  plan.plan_version = Offset(version);
+  for (const int32_t node : assigned) plan.assignment.push_back(KeyOf(node));
+  for (const int32_t node : leaving) plan.leaving.push_back(KeyOf(node));
+  if (!leaving.empty()) plan.reason = controller::MoveReason::kDrain;
+  MutexLock lock(&mutex_);
+  const auto view = std::make_shared<controller::TopicView>(*topics_.at(name));
+  view->partitions.at(index) = plan;
+  topics_[name] = view;
+}
+
 void FakeCatalog::Remove(const std::string& name) {
   MutexLock lock(&mutex_);
   topics_.erase(name);

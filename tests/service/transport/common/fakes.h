@@ -78,6 +78,9 @@ class FakeCatalog : public controller::CatalogView {
   void Add(uint64_t id, const std::string& name, uint32_t partitions,
            const std::vector<int32_t>& nodes, const CleanupPolicy& policy = {});
   void Remove(const std::string& name);
+  // Gives one partition a new plan. It is moving if some nodes are leaving.
+  void Replan(const std::string& name, uint32_t index, const std::vector<int32_t>& assigned,
+              const std::vector<int32_t>& leaving, int64_t version);
   // The next `lookups` lookups by id find only the topics that exist now.
   void Lag(int lookups);
   int lag() const;
@@ -120,6 +123,10 @@ class FakeController : public controller::ControllerApi {
   std::vector<controller::TopicAlteration> alterations;
   std::vector<controller::ClusterUpgrade> upgrades;
   std::vector<controller::BrokerRegistration> registrations;
+  std::vector<controller::QuorumAlteration> plans;
+  std::vector<controller::DrainRequest> drains;
+  std::vector<controller::RemovalRequest> node_removals;
+  std::vector<controller::PlanReport> reports;
 
   void CreateTopic(controller::TopicCreation creation, controller::ControllerDone done) override {
     creations.push_back(std::move(creation));
@@ -144,6 +151,20 @@ class FakeController : public controller::ControllerApi {
     registrations.push_back(std::move(registration));
     done(result);
   }
+  void AlterQuorum(controller::QuorumAlteration alteration,
+                   controller::ControllerDone done) override {
+    plans.push_back(std::move(alteration));
+    done(result);
+  }
+  void DrainNode(controller::DrainRequest request, controller::ControllerDone done) override {
+    drains.push_back(request);
+    done(result);
+  }
+  void RemoveNode(controller::RemovalRequest request, controller::ControllerDone done) override {
+    node_removals.push_back(request);
+    done(result);
+  }
+  void TakeReport(controller::PlanReport report) override { reports.push_back(std::move(report)); }
   // Returns a new block of ids each time. Only the error comes from `result`.
   void AllocateProducerIds(controller::ProducerIdAllocation allocation,
                            controller::ControllerDone done) override {

@@ -78,6 +78,10 @@ shard::FetchEntry RandomFetchEntry(Prng* prng, PartitionId partition) {
   entry.refill = static_cast<raft::Refill>(prng->Below(4));
   if (prng->Chance(300'000)) entry.report.log = RandomDigest(prng);
   if (prng->Chance(300'000)) entry.report.image = RandomImage(prng);
+  for (int32_t node = 1; node <= 3; ++node) {
+    if (prng->Chance(200'000)) entry.report.reached_by.push_back(NodeId(node));
+  }
+  entry.report.restored = prng->Chance(300'000);
   entry.known_high_watermark = static_cast<KnownHighWatermark>(prng->Below(3));
   if (entry.known_high_watermark == KnownHighWatermark::kKnown) {
     entry.high_watermark = Offset(RandomPosition(prng));
@@ -167,6 +171,8 @@ void PrintFetch(const shard::FetchBatch& batch, std::ostream& out) {
     if (entry.loading.has_value()) out << " loading " << *entry.loading;
     if (entry.report.log.has_value()) out << " digest " << *entry.report.log;
     if (entry.report.image.has_value()) out << PrintImage(*entry.report.image);
+    for (const NodeId node : entry.report.reached_by) out << " reached by " << node;
+    if (entry.report.restored) out << " restored";
   }
 }
 

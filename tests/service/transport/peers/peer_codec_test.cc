@@ -410,6 +410,13 @@ TEST(PeerCodecTest, AMalformedReportFailsTheFetch) {
       [](auto& p) { p.set_refill(static_cast<v1::FetchRequest::Partition::Refill>(4)); },
       [](auto& p) { p.mutable_log_digest()->set_offset(0); },
       [](auto& p) { p.mutable_held_image()->clear_digest(); },
+      [](auto& p) { p.add_reached_by(0); },
+      [](auto& p) {
+        for (const int32_t node : {5, 5}) p.add_reached_by(node);
+      },
+      [](auto& p) {
+        for (int32_t node = 5; node <= 1'005; ++node) p.add_reached_by(node);
+      },
   };
   ExpectEachRefused(EncodeFetch(RandomEnvelope(&prng), batch), changes,
                     [](const auto& message) { return Decode(message, TestReceiver()); });

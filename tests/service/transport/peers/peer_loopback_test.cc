@@ -341,16 +341,6 @@ TEST_F(PeerLoopbackTest, BytesThatAreNoFetchAreRefused) {
   EXPECT_EQ(status.error_code(), grpc::StatusCode::INVALID_ARGUMENT);
 }
 
-TEST_F(PeerLoopbackTest, MethodsThatAreNotImplementedSaySo) {
-  const auto voter = v1::VoterService::NewStub(Channel());
-  grpc::ClientContext context;
-  v1::UpdateVoterResponse response;
-  const grpc::Status status = voter->UpdateVoter(&context, {}, &response);
-  EXPECT_EQ(status.error_code(), grpc::StatusCode::UNIMPLEMENTED);
-  EXPECT_TRUE(HasReason(RpcStatusOf(status), v1::ERROR_REASON_NOT_IMPLEMENTED));
-  EXPECT_EQ(status.error_message().back(), '.');
-}
-
 TEST_F(PeerLoopbackTest, PiecesAboveFourGibTravelOnAConnectionOfTheirOwn) {
   constexpr uint64_t kFar = uint64_t{1} << 40;
   const ImageId image{ImageKind::kUpload, Offset(70), 2 * kFar, DigestOf("image")};

@@ -15,9 +15,11 @@ Voters VotersOf(const std::vector<bool>& live) {
   return voters;
 }
 
-VoterMargin MarginOf(const std::vector<bool>& live) {
+VoterMargin MarginOf(const std::vector<bool>& live, const std::vector<int32_t>& assigned = {}) {
+  std::vector<ReplicaKey> assignment;
+  for (const int32_t id : assigned) assignment.push_back({NodeId(id), DirectoryId{1, 1}});
   VoterMargin margin;
-  margin.Count(VotersOf(live));
+  margin.Count(VotersOf(live), assignment);
   return margin;
 }
 
@@ -46,6 +48,40 @@ TEST(VoterMarginTest, TwoOfFiveVotersMayFailAndOneOfFour) {
   EXPECT_EQ(MarginOf({true, true, true, true, false}).short_of_voters, 1u);
   EXPECT_EQ(MarginOf({true, true, true, false, false}).at_last_majority, 1u);
   EXPECT_EQ(MarginOf({true, true, true, false}).at_last_majority, 1u);
+}
+
+TEST(VoterMarginTest, APartitionIsShortBetweenTheRemovalOfAVoterAndTheAdditionOfTheNext) {
+  const VoterMargin margin = MarginOf({true, true}, {1, 2, 3});
+  EXPECT_EQ(margin.short_of_voters, 1u);
+  EXPECT_EQ(margin.at_last_majority, 1u);
+  EXPECT_EQ(margin.Of(NodeId(1)).live, 1u);
+  EXPECT_EQ(margin.Of(NodeId(3)).assigned, 1u);
+  EXPECT_EQ(margin.Of(NodeId(3)).live, 0u);
+}
+
+TEST(VoterMarginTest, AGrowingPartitionIsShortButMayLoseANode) {
+  const VoterMargin margin = MarginOf({true, true, true}, {1, 2, 3, 4, 5});
+  EXPECT_EQ(margin.short_of_voters, 1u);
+  EXPECT_EQ(margin.at_last_majority, 0u);
+  EXPECT_TRUE(margin.nodes.empty());
+}
+
+TEST(VoterMarginTest, AMoveOfThreeLiveVotersCountsNowhere) {
+  for (const size_t voters : {3u, 4u}) {
+    const VoterMargin margin = MarginOf(std::vector<bool>(voters, true), {1, 2, 4});
+    EXPECT_EQ(margin.short_of_voters, 0u);
+    EXPECT_TRUE(margin.nodes.empty());
+  }
+}
+
+TEST(VoterMarginTest, ASmallPartitionHoldsItsVotersOnlyWhileItMoves) {
+  EXPECT_TRUE(MarginOf({true, true}, {2, 1}).nodes.empty());
+  for (const VoterMargin& margin : {MarginOf({true}, {2}), MarginOf({true, true}, {2})}) {
+    EXPECT_EQ(margin.short_of_voters, 0u);
+    EXPECT_EQ(margin.at_last_majority, 0u);
+    EXPECT_EQ(margin.Of(NodeId(1)).live, 1u);
+    EXPECT_EQ(margin.Of(NodeId(1)).assigned, 0u);
+  }
 }
 
 TEST(VoterMarginTest, SumsAreSentAndReadBack) {
