@@ -6,15 +6,12 @@
 
 #include "service/server/discovery.h"
 
-#include <grpcpp/create_channel.h>
-#include <grpcpp/security/credentials.h>
-
-#include <chrono>
-#include <optional>
+#include <algorithm>
 #include <utility>
 
 #include "service/base/check.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/common/peer_channels.h"
 #include "service/transport/common/unary_client.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/envelope_codec.h"
@@ -26,6 +23,11 @@ constexpr Duration kTimeout = std::chrono::milliseconds(1000);
 // The limit for attempts to introduce this node to one address. Without it, a node that no longer
 // exists would be asked endlessly, because it stays in the lists of the others.
 constexpr int kIntroductionsMax = 40;
+// The known addresses in one pass. Strangers can add any number of them, and must not keep the
+// bootstrap nodes from being asked.
+constexpr size_t kKnownPerPass = 8;
+// After so many passes the pause has reached its maximum.
+constexpr int kDoublings = 6;
 
 std::optional<ReplicaKey> KeyOf(int32_t node, const std::string& directory_bytes) {
   const std::optional<DirectoryId> directory = DirectoryId::FromBytes(directory_bytes);
@@ -39,6 +41,18 @@ void AddPeer(const std::optional<ReplicaKey>& key, std::vector<ReplicaKey>* peer
     if (peer == *key) return;
   }
   peers->push_back(*key);
+}
+
+// The best address of each node, and then the older ones.
+std::vector<std::string> BestFirst(const std::vector<KnownAddress>& known) {
+  std::vector<std::string> best;
+  std::vector<std::string> older;
+  for (size_t i = 0; i < known.size(); ++i) {
+    const bool is_best = i == 0 || known[i - 1].key.id != known[i].key.id;
+    (is_best ? best : older).push_back(known[i].address);
+  }
+  best.insert(best.end(), older.begin(), older.end());
+  return best;
 }
 
 }  // namespace
@@ -64,24 +78,38 @@ bool FindsItsWay(const shard::PartitionDescription& metadata) {
   return metadata.hears_leader && !metadata.voters.empty();
 }
 
-Discovery::Discovery(std::string cluster_id, KnownAddress self, std::vector<std::string> bootstrap,
-                     Parts parts)
+VoterSet FoundersIn(const VoterSet& first, Offset log_start) {
+  return log_start == Offset(0) && first.plan_version() == Offset(0) ? first : VoterSet();
+}
+
+Discovery::Discovery(std::string cluster_id, KnownAddress self,
+                     const std::vector<std::string>& bootstrap, uint64_t seed, Parts parts)
     : cluster_id_(std::move(cluster_id)),
       self_(std::move(self)),
-      bootstrap_(std::move(bootstrap)),
       parts_(std::move(parts)),
-      tries_(bootstrap_.size()) {}
-
-const std::shared_ptr<grpc::Channel>& Discovery::ChannelTo(const std::string& address) {
-  std::shared_ptr<grpc::Channel>& channel = channels_[address];
-  if (channel == nullptr) {
-    grpc::ChannelArguments arguments;
-    arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1'000);
-    arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1'000);
-    arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-    channel = grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+      prng_(seed) {
+  for (const std::string& address : bootstrap) {
+    if (address != self_.address && unheard_.emplace(address, 0).second) {
+      bootstrap_.push_back(address);
+    }
   }
-  return channel;
+}
+
+void Discovery::Observe(const shard::PartitionDescription& metadata) {
+  parts_.founding.Learn(FoundersIn(metadata.first_voters, metadata.log_start));
+  {
+    MutexLock lock(&mutex_);
+    // A quarantined replica learns of no later leader, so its knowledge does not count.
+    const bool lost = metadata.quarantine.has_value() || !FindsItsWay(metadata);
+    if (lost && !lost_) {
+      passes_ = 0;
+      pass_.clear();
+      ask_at_ = MonoTime::min();
+    }
+    lost_ = lost;
+    leader_ = lost ? std::nullopt : metadata.hint.leader;
+  }
+  parts_.wake();
 }
 
 v1::DiscoverBrokersRequest Discovery::MakeRequest() const {
@@ -101,35 +129,81 @@ v1::DiscoverBrokersRequest Discovery::MakeRequest() const {
   return request;
 }
 
-const std::string* Discovery::Next(bool finds_its_way) {
-  MutexLock lock(&mutex_);
-  if (asking_) return nullptr;
-  for (size_t i = 0; i < bootstrap_.size(); ++i) {
-    const size_t place = next_++ % bootstrap_.size();
-    const std::string& address = bootstrap_[place];
-    if (finds_its_way && (heard_.count(address) > 0 || tries_[place] >= kIntroductionsMax)) {
-      continue;
+std::optional<std::string> Discovery::NextOfPass() {
+  if (pass_.empty()) {
+    pass_.assign(bootstrap_.begin(), bootstrap_.end());
+    const std::vector<std::string> known = BestFirst(parts_.addresses.ListOthers());
+    for (size_t i = 0; i < std::min(known.size(), kKnownPerPass); ++i) {
+      const std::string& address = known[next_known_++ % known.size()];
+      if (std::find(pass_.begin(), pass_.end(), address) == pass_.end()) pass_.push_back(address);
     }
-    ++tries_[place];
-    asking_ = true;
-    return &address;
+    if (pass_.empty()) return std::nullopt;
   }
-  return nullptr;
+  std::string address = std::move(pass_.front());
+  pass_.pop_front();
+  if (pass_.empty()) passes_ = std::min(passes_ + 1, kDoublings);
+  return address;
 }
 
-void Discovery::Ask(bool finds_its_way) {
-  const std::string* address = Next(finds_its_way);
-  if (address == nullptr) return;
+// Each bootstrap node is asked after the start in any case. It learns this node's address, and this
+// node learns whether other voters founded it.
+std::optional<std::string> Discovery::NextIntroduction() {
+  const auto least =
+      std::min_element(unheard_.begin(), unheard_.end(),
+                       [](const auto& a, const auto& b) { return a.second < b.second; });
+  if (least == unheard_.end() || least->second >= kIntroductionsMax) return std::nullopt;
+  passes_ = std::max(passes_, std::min(least->second, kDoublings));
+  return least->first;
+}
+
+std::optional<std::string> Discovery::Next() {
+  if (lost_) return NextOfPass();
+  // Only the leader whose log this node holds may name the founders. A bootstrap node may belong to
+  // another cluster of the same name. The other reasons get their turn too, because the leader may
+  // not know the founders either.
+  const bool wants_founders = parts_.founding.id() == 0 && leader_ != self_.key;
+  if (wants_founders && leader_.has_value() && prng_.Below(2) == 0) {
+    passes_ = std::min(passes_ + 1, kDoublings);
+    return parts_.addresses.Choose(*leader_);
+  }
+  if (parts_.addresses.TakeMiss()) return NextOfPass();
+  return NextIntroduction();
+}
+
+MonoTime Discovery::Round() {
+  std::optional<std::string> address;
+  {
+    MutexLock lock(&mutex_);
+    const MonoTime now = parts_.clock.Now();
+    if (asking_) return kNever;
+    if (now < ask_at_) return ask_at_;
+    // Calls to a dead node fail about once a second, which must not count as a new search.
+    if (ask_at_ < now - 4 * kPauseMax) passes_ = 0;
+    address = Next();
+    if (!address.has_value()) return kNever;
+    asking_ = true;
+  }
+  // A new connection, because the name may lead to another machine by now.
   transport::StartUnary<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>(
-      calls_, ChannelTo(*address), "/quorum.v1.ObserverService/DiscoverBrokers", MakeRequest(),
-      kTimeout,
+      calls_, transport::ConnectAgain(*address), "/quorum.v1.ObserverService/DiscoverBrokers",
+      MakeRequest(), kTimeout,
       [this, asked = *address](const grpc::Status& status,
                                const v1::DiscoverBrokersResponse& response) {
         OnStatus(status, asked);
         if (status.ok()) OnAnswer(response, asked);
-        MutexLock lock(&mutex_);
-        asking_ = false;
+        EndQuestion();
       });
+  return kNever;
+}
+
+void Discovery::EndQuestion() {
+  {
+    MutexLock lock(&mutex_);
+    asking_ = false;
+    const Duration pause = std::min(kPauseMin * (1 << passes_), kPauseMax);
+    ask_at_ = parts_.clock.Now() + prng_.Between(pause / 2, pause);
+  }
+  parts_.wake();
 }
 
 void Discovery::OnStatus(const grpc::Status& status, const std::string& asked) {
@@ -137,19 +211,34 @@ void Discovery::OnStatus(const grpc::Status& status, const std::string& asked) {
       transport::HasReason(transport::RpcStatusOf(status), v1::ERROR_REASON_INCONSISTENT_FOUNDING);
   if (refused) parts_.founding.OnRefused(status.error_message());
   MutexLock lock(&mutex_);
+  const auto unheard = unheard_.find(asked);
+  if (unheard == unheard_.end()) return;
   if (status.ok() || refused) {
-    heard_.insert(asked);
-  } else if (heard_.count(asked) == 0) {
-    LOG_FIRST_N(WARNING, 10) << "the bootstrap node at " << asked
-                             << " does not answer: " << status.error_message();
+    unheard_.erase(unheard);
+    return;
   }
+  unheard->second = std::min(unheard->second + 1, kIntroductionsMax);
+  LOG_FIRST_N(WARNING, 10) << "the bootstrap node at " << asked
+                           << " does not answer: " << status.error_message();
 }
 
 void Discovery::OnAnswer(const v1::DiscoverBrokersResponse& response, const std::string& asked) {
-  Discovered found = ReadDiscovered(response, asked);
-  // The list may also name this node itself.
-  if (NodeId(response.responder().node_id()) != self_.key.id) parts_.founding.OnServed();
+  const Discovered found = ReadDiscovered(response, asked);
+  const v1::PeerIdentity& responder = response.responder();
+  // The address may also lead to this node itself.
+  if (NodeId(responder.node_id()) != self_.key.id) parts_.founding.OnServed();
   for (const KnownAddress& known : found.addresses) parts_.addresses.Learn(known);
+  std::optional<ReplicaKey> leader;
+  {
+    MutexLock lock(&mutex_);
+    leader = leader_;
+  }
+  if (leader.has_value()) {
+    if (leader == KeyOf(responder.node_id(), responder.directory_id())) {
+      parts_.founding.Learn(transport::DecodeFounders(response.founders()));
+    }
+    return;
+  }
   std::vector<ReplicaKey> peers;
   for (const ReplicaKey& peer : found.peers) {
     if (peer.id != self_.key.id) peers.push_back(peer);

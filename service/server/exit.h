@@ -29,6 +29,7 @@ inline constexpr char kBadFlag[] = "BAD_FLAG";
 inline constexpr char kBadConfig[] = "BAD_CONFIG";
 inline constexpr char kPortInUse[] = "PORT_IN_USE";
 inline constexpr char kTraceFile[] = "TRACE_FILE";
+inline constexpr char kLossNotAccepted[] = "LOSS_NOT_ACCEPTED";
 using storage::kFenced;
 // With storage::kExitDamage: a sync has taken so long that the disk counts as lost.
 inline constexpr char kDiskStuck[] = "DISK_STUCK";

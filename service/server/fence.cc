@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/controller/catalog_api.h"
 #include "service/server/exit.h"
 #include "storage/directory/acked_floor.h"
 #include "storage/directory/data_directory.h"
@@ -18,11 +19,11 @@ void EndOfFenced(const std::string& data_dir, const std::string& reason, bool fo
         kFenced,
         reason.empty() ? "A newer process of this data directory has registered." : reason));
   }
-  const std::string why = absl::StrCat(
-      "The cluster has refused ", data_dir,
-      " permanently: it has forgotten votes or records that it had acknowledged, because it was "
-      "copied, restored from an older image, or founded a second time. Empty it and run "
-      "`quorumd format --join`.");
+  // A controller of format level 0 gives no reason.
+  const std::string why =
+      absl::StrCat("The cluster has refused ", data_dir,
+                   " permanently: ", reason.empty() ? controller::kForgetfulDirectory : reason,
+                   ". Empty it and run `quorumd format --join`.");
   const std::optional<storage::StoreError> error =
       storage::AckedFloor::Fence(storage::FloorPath(data_dir), why);
   LOG_IF(ERROR, error.has_value())

@@ -47,6 +47,11 @@ bool IsPartitionOrEmpty(const char*, const std::string& text) {
 
 bool IsDumpFormat(const char*, const std::string& text) { return text == "text" || text == "json"; }
 
+bool IsRackOrEmpty(const char*, const std::string& text) {
+  return text.size() <= 255 &&
+         std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c <= '~'; });
+}
+
 bool IsClusterIdOrEmpty(const char*, const std::string& text) { return text.size() <= 255; }
 
 }  // namespace
@@ -65,7 +70,8 @@ DEFINE_string(cluster_id, "",
 DEFINE_validator(cluster_id, &quorum::server::IsClusterIdOrEmpty);
 QUORUM_NUMBER_FLAG(node_id, 0, 0, 2147483647,
                    "[stable] Number of the node in its cluster, 1 or above. 0 means that it is "
-                   "not set.");
+                   "not set: format --join then leaves it to the cluster, which generates it at "
+                   "the first start, and serve takes it from the data directory.");
 
 // --- format ---
 DEFINE_string(directory_id, "",
@@ -98,6 +104,11 @@ DEFINE_string(format, "text",
               "[stable] dump, verify: text (key=value) or json (one object per line).");
 DEFINE_validator(format, &quorum::server::IsDumpFormat);
 
+// --- recover ---
+QUORUM_NUMBER_FLAG(accept_loss, 0, 0, 1000000000,
+                   "[unsafe] recover apply: the number that quorumctl recover plan has printed. "
+                   "It confirms that so many partitions may lose acknowledged records.");
+
 // --- serve: addresses ---
 DEFINE_string(listen_address, "127.0.0.1:7101",
               "[stable] HOST:PORT to which the gRPC server binds. By default only this machine "
@@ -109,7 +120,8 @@ DEFINE_string(advertised_address, "",
 DEFINE_validator(advertised_address, &quorum::server::IsAddressOrEmpty);
 DEFINE_string(bootstrap, "",
               "[stable] Addresses of other nodes, separated by commas. A node that joins finds "
-              "its cluster through them. A founder knows the other founders already.");
+              "its cluster through them. A founder knows the other founders already, and a "
+              "node that restarts knows the addresses that the others had.");
 DEFINE_validator(bootstrap, &quorum::server::IsAddressList);
 DEFINE_string(http_address, "",
               "[stable] HOST:PORT of the pages /metrics, /livez, /readyz and /stoppable. "
@@ -185,6 +197,32 @@ QUORUM_NUMBER_FLAG(
     "[advanced] The catalog is compacted after its log has grown by at least so many bytes. The "
     "value of the controller counts. A node reads 4 MiB at its start in a fraction of a second.");
 
+// --- serve: placement ---
+DEFINE_string(rack, "",
+              "[stable] The failure domain of this node, such as its rack or zone: at most 255 "
+              "printable ASCII characters, no spaces. The replicas of a partition are spread over "
+              "the racks. Default: the node is a domain of its own.");
+DEFINE_validator(rack, &quorum::server::IsRackOrEmpty);
+QUORUM_NUMBER_FLAG(metadata_voters, 3, 1, 15,
+                   "[stable] The catalog gets more voters while it has fewer than this and nodes "
+                   "are free. The value of the controller counts. With 3, one node may fail.");
+QUORUM_NUMBER_FLAG(move_after_ms, 1800000, 0, 31536000000,
+                   "[stable] The replicas of a node move to other nodes when it has been silent "
+                   "for so long; 0: never. The value of the controller counts. Half an hour is "
+                   "longer than a reboot.");
+QUORUM_NUMBER_FLAG(balance_after_ms, 60000, 0, 31536000000,
+                   "[stable] Replicas move to nodes and racks that have too few when all nodes "
+                   "have been alive for so long; 0: never. The value of the controller counts. "
+                   "In a minute, nodes that are added together have all started.");
+QUORUM_NUMBER_FLAG(leader_return_after_ms, 60000, 0, 31536000000,
+                   "[stable] This node takes back the partitions whose preferred leader it is so "
+                   "long after all its replicas have caught up; 0: never. A minute keeps "
+                   "leaderships away from a node that crashes again and again.");
+QUORUM_NUMBER_FLAG(moves_max, 500, 1, 10000,
+                   "[advanced] The controller begins no move of its own while so many partitions "
+                   "move. The value of the controller counts. 500 keep a network busy, and the "
+                   "most urgent partitions still finish first.");
+
 // --- serve: time ---
 QUORUM_NUMBER_FLAG(election_timeout_ms, 1000, 20, 600000,
                    "[stable] How long a voter waits before it asks for an election: a random "
@@ -222,6 +260,11 @@ QUORUM_NUMBER_FLAG(shutdown_timeout_ms, 10000, 0, 600000,
                    "A value below 2000 counts as 2000. Most of the time is for finding new "
                    "leaders for the partitions that this node leads. 10000 is below the grace "
                    "period that orchestrators give.");
+QUORUM_NUMBER_FLAG(replace_after_ms, 60000, 0, 31536000000,
+                   "[stable] An empty directory takes over its node id only after the earlier "
+                   "directory of that node has been silent for so long. The earlier one is then "
+                   "refused permanently. The value of the controller counts. With 60000, a wrong "
+                   "--node-id does not replace a node that only restarts.");
 DEFINE_bool(await_voters, true,
             "[stable] If one more stopped node would cost a partition its majority, a node "
             "with a voter of this partition is not ready after its start, and its health name "
@@ -249,10 +292,12 @@ using storage::StoreError;
 
 constexpr char kVerbs[] = R"(quorumd: a node of a Quorum cluster; replicated logs over gRPC.
 
-usage: quorumd [serve] --data-dir=DIR --cluster-id=NAME --node-id=N [FLAGS]
-       quorumd format --data-dir=DIR --cluster-id=NAME --node-id=N (--initial-voters=... | --join)
+usage: quorumd [serve] --data-dir=DIR --cluster-id=NAME [--node-id=N] [FLAGS]
+       quorumd format --data-dir=DIR --cluster-id=NAME --node-id=N --initial-voters=...
+       quorumd format --data-dir=DIR --cluster-id=NAME [--node-id=N] --join
        quorumd dump (node | quorum-state | log) --data-dir=DIR [--partition=TOPICID:INDEX]
        quorumd verify --data-dir=DIR
+       quorumd recover (inspect | apply PLAN --accept-loss=N) --data-dir=DIR
 
   quorumd format --data-dir=d1 --cluster-id=demo --node-id=1 \
     --directory-id=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 \
@@ -278,7 +323,6 @@ std::optional<StoreError> Missing(const char* flag) {
 std::optional<StoreError> CheckIdentityFlags() {
   if (FLAGS_data_dir.empty()) return Missing("--data-dir");
   if (FLAGS_cluster_id.empty()) return Missing("--cluster-id");
-  if (FLAGS_node_id == 0) return Missing("--node-id");
   return std::nullopt;
 }
 
@@ -392,6 +436,12 @@ std::optional<StoreError> LoadServeConfig(ServeConfig* config) {
   config->snapshot_memory = static_cast<size_t>(FLAGS_snapshot_memory);
   config->fold_memory = static_cast<size_t>(FLAGS_fold_memory);
   config->metadata_segment_bytes = static_cast<uint64_t>(FLAGS_metadata_segment_bytes);
+  config->rack = FLAGS_rack;
+  config->metadata_voters = static_cast<uint32_t>(FLAGS_metadata_voters);
+  config->move_after = std::chrono::milliseconds(FLAGS_move_after_ms);
+  config->balance_after = std::chrono::milliseconds(FLAGS_balance_after_ms);
+  config->leader_return_after = std::chrono::milliseconds(FLAGS_leader_return_after_ms);
+  config->moves_max = static_cast<size_t>(FLAGS_moves_max);
   config->scrub_rate = static_cast<uint64_t>(FLAGS_scrub_rate);
   config->scrub_period = std::chrono::milliseconds(FLAGS_scrub_period_ms);
   config->fetch_bytes_max = static_cast<size_t>(FLAGS_fetch_bytes_max);
@@ -401,6 +451,7 @@ std::optional<StoreError> LoadServeConfig(ServeConfig* config) {
   config->disk_stuck_exit_after = std::chrono::milliseconds(FLAGS_disk_stuck_exit_after_ms);
   config->shutdown_timeout = std::chrono::milliseconds(FLAGS_shutdown_timeout_ms);
   config->await_voters = FLAGS_await_voters;
+  config->replace_after = std::chrono::milliseconds(FLAGS_replace_after_ms);
   config->trace_file = FLAGS_trace_file;
   config->seed = FLAGS_seed;
   return CheckServe(*config);
@@ -422,6 +473,7 @@ std::optional<StoreError> LoadFormatConfig(FormatConfig* config) {
   request.directory_given = !FLAGS_directory_id.empty();
   if (request.directory_given) request.directory = *DirectoryId::Parse(FLAGS_directory_id);
   if (FLAGS_join) return std::nullopt;
+  if (FLAGS_node_id == 0) return Missing("--node-id");
   std::string why;
   request.initial_voters = ParseInitialVoters(FLAGS_initial_voters, &why);
   if (!request.initial_voters.has_value()) {
@@ -466,6 +518,13 @@ std::optional<StoreError> LoadVerifyConfig(VerifyConfig* config) {
   if (FLAGS_data_dir.empty()) return Missing("--data-dir");
   config->data_dir = FLAGS_data_dir;
   config->format = FormatFlag();
+  return std::nullopt;
+}
+
+std::optional<StoreError> LoadRecoverConfig(RecoverConfig* config) {
+  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
+  config->data_dir = FLAGS_data_dir;
+  config->accept_loss = static_cast<uint64_t>(FLAGS_accept_loss);
   return std::nullopt;
 }
 

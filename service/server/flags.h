@@ -22,6 +22,8 @@ std::optional<storage::StoreError> LoadFormatConfig(FormatConfig* config);
 // `subject` is the word after the verb: node, quorum-state or log.
 std::optional<storage::StoreError> LoadDumpConfig(const std::string& subject, DumpConfig* config);
 std::optional<storage::StoreError> LoadVerifyConfig(VerifyConfig* config);
+// Leaves `plan_file` alone.
+std::optional<storage::StoreError> LoadRecoverConfig(RecoverConfig* config);
 
 // True for --check-config: check the configuration, but do not run the verb.
 bool CheckConfigOnly();

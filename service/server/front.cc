@@ -60,7 +60,7 @@ struct Front::Impl {
         observer_service(ReceiverOf(parts), parts.node.incarnation,
                          {parts.shards, parts.catalog, parts.controller, parts.hints, parts.clock,
                           parts.channels.addresses()}),
-        node_service(parts.node.cluster_id, parts.node.node, parts.margins),
+        node_service(parts.node.cluster_id, parts.node.node, parts.margins, parts.controller),
         log_service(client_parts),
         admin_service(client_parts),
         health_service(NodeHealth::Names()),

@@ -34,19 +34,23 @@ constexpr Duration kNameWait = std::chrono::seconds(10);
 // The number of replicas that the health page names. The log names all of them.
 constexpr size_t kNamedMax = 10;
 
-// Counts the replicas for which `counts` is true. Reads the catalog in pages.
+// Counts the assigned replicas for which `counts` is true. With `all`, the replicas of the catalog
+// and those that leave their partitions count too. Reads the catalog in pages.
 template <typename Counts>
-size_t CountReplicas(const controller::CatalogView& view, bool internal, const Counts& counts) {
+size_t CountReplicas(const controller::CatalogView& view, bool all, const Counts& counts) {
   constexpr size_t kPage = 1'000;
   size_t count = 0;
   std::string after;
   for (;;) {
     const auto topics = view.ListTopics(after, kPage);
     for (const auto& topic : topics) {
-      if (topic->internal && !internal) continue;
+      if (topic->internal && !all) continue;
       for (const controller::PartitionView& partition : topic->partitions) {
         const auto& keys = partition.assignment;
         count += static_cast<size_t>(std::count_if(keys.begin(), keys.end(), counts));
+        if (!all) continue;
+        const auto& old = partition.leaving;
+        count += static_cast<size_t>(std::count_if(old.begin(), old.end(), counts));
       }
     }
     if (topics.size() < kPage) return count;
@@ -60,11 +64,12 @@ size_t CountAssigned(const controller::CatalogView& view, const ReplicaKey& self
   return CountReplicas(view, false, [&self](const ReplicaKey& key) { return key == self; });
 }
 
-// True if the catalog still names voters of this node id on another disk.
+// True if the catalog still names replicas of this node id on another disk.
 bool ReplacesADisk(const controller::CatalogView& view, const ReplicaKey& self) {
-  return CountReplicas(view, true, [&self](const ReplicaKey& key) {
-           return key.id == self.id && key != self;
-         }) > 0;
+  const auto is_earlier = [&self](const ReplicaKey& key) {
+    return key.id == self.id && key != self;
+  };
+  return CountReplicas(view, true, is_earlier) > 0;
 }
 
 }  // namespace
@@ -155,6 +160,7 @@ void HealthWatch::AddMargin(MonoTime now, HealthInputs* inputs) {
   heard.margin.Add(voters.margin);
   cluster_margin_.Set(heard.margin);
   if (!self_.await_voters) return;
+  inputs->replacing = voters.replacing;
   const bool settled = settled_at_.has_value() && now >= *settled_at_;
   inputs->margin = settled ? JudgeMargin(heard, voters) : std::nullopt;
 }

@@ -23,7 +23,22 @@ int CheckedOnly() {
   return kExitStopped;
 }
 
+int RunRecover(const std::vector<std::string>& words) {
+  const bool inspects = words.size() == 1 && words[0] == "inspect";
+  if (!inspects && (words.size() != 2 || words[0] != "apply")) {
+    return Report(storage::ConfigError(
+        kUsage, "recover takes \"inspect\", or \"apply\" and a plan file; see quorumd --help."));
+  }
+  RecoverConfig config;
+  if (auto error = LoadRecoverConfig(&config)) return Report(*error);
+  if (CheckConfigOnly()) return CheckedOnly();
+  if (inspects) return RunInspect(config);
+  config.plan_file = words[1];
+  return RunApply(config);
+}
+
 int Run(const CommandLine& line) {
+  if (line.verb == "recover") return RunRecover(line.arguments);
   const bool wants_argument = line.verb == "dump";
   if (line.arguments.size() != (wants_argument ? 1 : 0)) {
     return Report(storage::ConfigError(

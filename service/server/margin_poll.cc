@@ -1,6 +1,8 @@
 #include "service/server/margin_poll.h"
 
+#include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
 
 #include "service/transport/common/unary_client.h"
@@ -16,6 +18,10 @@ void MarginPoll::Ask(const std::vector<NodeId>& nodes) {
   std::vector<NodeId> free;
   {
     MutexLock lock(&mutex_);
+    for (auto known = answers_.begin(); known != answers_.end();) {
+      const bool removed = std::find(nodes.begin(), nodes.end(), known->first) == nodes.end();
+      known = removed && !known->second.asking ? answers_.erase(known) : std::next(known);
+    }
     for (const NodeId& node : nodes) {
       Answer& answer = answers_[node];
       if (answer.asking) continue;

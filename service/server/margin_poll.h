@@ -28,7 +28,8 @@ class MarginPoll {
   MarginPoll(std::string cluster_id, const Clock& clock, transport::PeerChannels& channels)
       : cluster_id_(std::move(cluster_id)), clock_(clock), channels_(channels) {}
 
-  // Asks each of `nodes`, except those whose last question is still open. Returns at once.
+  // Asks each of `nodes`, except those whose last question is still open, and forgets all other
+  // nodes. Returns at once.
   void Ask(const std::vector<NodeId>& nodes);
 
   struct Heard {

@@ -190,6 +190,34 @@ void AddStarts(const NodeStats& stats, Page* page) {
   page->Row(uint64_t{kFormatLevelMax});
 }
 
+// Voters that change (docs/voters.md).
+void AddVoters(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_voter_changes_total",
+                "Voters that leaders of this node have added or removed.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::voters_added)), {{"change", "added"}});
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::voters_removed)), {{"change", "removed"}});
+  page->Gauge("quorum_partitions_moving",
+              "Partitions of the cluster whose voters are not yet those of their assignment.");
+  page->Row(uint64_t{stats.moving_partitions});
+  page->Gauge("quorum_waiting_plans",
+              "Partitions led by this node whose next change of the voters waits, by reason.");
+  for (size_t i = 0; i < kPlanWaits.size(); ++i) {
+    const auto waiting = [i](const ShardStats& s) -> auto& { return s.waiting_plans[i]; };
+    page->Row(Sum(stats, waiting), {{"reason", kPlanWaits[i].second}});
+  }
+  page->Gauge("quorum_joining_replicas", "Replicas that are assigned and do not vote yet.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::joining)));
+  page->Gauge("quorum_draining", "1 if the replicas of this node must move to other nodes.");
+  page->Row(stats.draining ? 1.0 : 0.0);
+  page->Gauge("quorum_drained", "1 if this node is draining and has no replica left.");
+  page->Row(stats.drained ? 1.0 : 0.0);
+  page->Gauge("quorum_stoppable", "1 if no partition loses its majority when this node stops.");
+  page->Row(stats.stoppable ? 1.0 : 0.0);
+  page->Gauge("quorum_has_met_cluster",
+              "0 if the data directory was made to join a cluster, and holds nothing of one yet.");
+  page->Row(stats.has_met_cluster ? 1.0 : 0.0);
+}
+
 uint64_t DiskRoomNumber(shard::DiskRoom room) {
   switch (room) {
     case shard::DiskRoom::kPlenty:
@@ -246,7 +274,7 @@ void AddState(const NodeStats& stats, Page* page) {
   page->Row(Sum(
       stats, [](const ShardStats& s) -> auto& { return s.quarantined; }));
   page->Gauge("quorum_partitions_short_of_voters",
-              "Partitions of the cluster with fewer live voters than voters.");
+              "Partitions of the cluster with fewer live voters than voters or assigned replicas.");
   page->Row(uint64_t{stats.margin.short_of_voters});
   page->Gauge("quorum_partitions_at_last_majority",
               "Partitions of the cluster that would lose their majority with one more node.");
@@ -354,6 +382,24 @@ void AddPartitions(const NodeStats& stats, Page* page) {
       page);
 }
 
+void AddPartitionVoters(const NodeStats& stats, Page* page) {
+  using Known = std::optional<double>;
+  AddPartitionGauge(
+      stats, "quorum_partition_voters", "The number of voters, by this replica's log.",
+      [](const PartitionFacts& facts) -> Known {
+        if (facts.voters == 0) return std::nullopt;
+        return static_cast<double>(facts.voters);
+      },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_assigned_replicas", "The number of voters that the catalog wants.",
+      [](const PartitionFacts& facts) -> Known {
+        if (!facts.assigned.has_value()) return std::nullopt;
+        return static_cast<double>(*facts.assigned);
+      },
+      page);
+}
+
 double Seconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
 }
@@ -401,7 +447,11 @@ std::string MetricsPage(const NodeStats& stats) {
   AddDisk(stats, &page);
   AddStarts(stats, &page);
   AddState(stats, &page);
-  if (!stats.partitions.empty()) AddPartitions(stats, &page);
+  AddVoters(stats, &page);
+  if (!stats.partitions.empty()) {
+    AddPartitions(stats, &page);
+    AddPartitionVoters(stats, &page);
+  }
   AddProcess(stats, &page);
   return page.Text();
 }

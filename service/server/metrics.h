@@ -43,6 +43,13 @@ struct NodeStats {
   bool ready = false;
   // The sum over all partitions of the cluster whose leaders have reported.
   transport::VoterMargin margin;
+  // By this node's copy of the catalog: the partitions whose voters change, and this node's state.
+  uint32_t moving_partitions = 0;
+  bool draining = false;
+  bool drained = false;
+  bool stoppable = false;
+  // False only for a directory that was formatted with --join and has read nothing of a cluster.
+  bool has_met_cluster = false;
   // Log lines and connections that were dropped because there was no room for them.
   uint64_t dropped_log_lines = 0;
   uint64_t dropped_connections = 0;

@@ -69,6 +69,10 @@ void NodeHealth::JudgeServing(const HealthInputs& inputs, std::vector<std::strin
 
 void NodeHealth::JudgeStart(const HealthInputs& inputs, std::vector<std::string>* why) const {
   if (was_ready_) return;
+  if (inputs.replacing > 0) {
+    why->push_back(absl::StrCat("replicas that have not taken the vote of the replaced disk yet: ",
+                                inputs.replacing, "; `quorumctl status` says why"));
+  }
   if (!inputs.margin.has_value()) {
     why->push_back(kMarginUnknown);
   } else if (inputs.margin->assigned > 0) {

@@ -17,6 +17,10 @@
 // it its majority. Once a node has been ready, the state of other nodes does not count any more.
 // Otherwise one lost disk would make all nodes unready, and clients would find no node at all.
 //
+// A replica that joins a partition does not count until it votes, because a node must not become
+// unready by being given more work. There is one exception: a node with a new disk becomes ready
+// only when it has taken the votes of the old one, so that "ready" tells that the repair is over.
+//
 //   ""  liveness     the loops run
 //   startup          the data directory is open and served
 //   readiness        the node serves and is sound, and the next node may be restarted
@@ -55,7 +59,7 @@ struct HealthInputs {
   // Voters that have not been in step with their leader yet.
   size_t catching_up = 0;
   // Replicas that load a snapshot, and replicas below their promised end. They cannot take over
-  // from their leaders, so the node is not ready.
+  // from their leaders, so the node is not ready. Replicas that join a partition are left out.
   size_t loading = 0;
   size_t refilling = 0;
   // How long the worst voter has been behind its leader.
@@ -67,13 +71,16 @@ struct HealthInputs {
   // The faults of this node, one sentence each. A node with a fault is not ready.
   std::vector<std::string> faults;
   // The number of partitions that would lose their majority with one more node. `assigned` counts
-  // those that have a voter on this node id, `rests_on_this` those that lose their majority when
-  // this process stops. Absent while the leader of a partition here has not reported.
+  // those that have a voter or an assigned replica on this node id, `rests_on_this` those that lose
+  // their majority when this process stops. Absent while the leader of a partition here has not
+  // reported.
   struct Margin {
     uint32_t assigned = 0;
     uint32_t rests_on_this = 0;
   };
   std::optional<Margin> margin = Margin();
+  // Replicas that have not taken the vote of an earlier disk of this node yet.
+  size_t replacing = 0;
 };
 
 class NodeHealth {

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "service/base/check.h"
 
 namespace quorum::server {
@@ -67,11 +69,52 @@ void NodeObserver::OnTrace(PartitionId partition, const raft::TraceEvent& event)
       Add(&stats_.refused_answers, 1);
       LogRefusal(partition, event);
       break;
+    case raft::TraceKind::kVoterChange:
+      NoteVoterChange(partition, event);
+      break;
+  }
+}
+
+void NodeObserver::NoteVoterChange(PartitionId partition, const raft::TraceEvent& event) {
+  // Without a peer, the record only notes the version of a plan.
+  if (!event.peer.has_value()) return;
+  const bool added = absl::string_view(event.reason) == "added";
+  Add(added ? &stats_.voters_added : &stats_.voters_removed, 1);
+  if (!AllowLine()) return;
+  LOG(INFO) << Prefix(partition, event) << " voter " << event.reason << ": node " << event.peer->id
+            << " (directory " << event.peer->directory << ")";
+}
+
+void NodeObserver::NoteWaitingPlans(const std::vector<WaitingPlan>& plans) {
+  const MonoTime now = clock_.Now();
+  const auto before = std::exchange(waiting_plans_, {});
+  for (const WaitingPlan& plan : plans) {
+    const auto known = before.find(plan.partition);
+    const bool same = known != before.end() && known->second.first == plan.kind;
+    MonoTime since = same ? known->second.second : now;
+    if (since != kNever && now - since >= kPlanPatience && AllowLine()) {
+      LOG(WARNING) << Prefix(plan.partition) << " the change of the voters waits: " << plan.text;
+      since = kNever;
+    }
+    waiting_plans_[plan.partition] = {plan.kind, since};
+  }
+  for (size_t i = 0; i < kPlanWaits.size(); ++i) {
+    const auto is_of_kind = [i](const WaitingPlan& plan) {
+      return plan.kind == kPlanWaits[i].first;
+    };
+    stats_.waiting_plans[i] =
+        static_cast<uint64_t>(std::count_if(plans.begin(), plans.end(), is_of_kind));
   }
 }
 
 void NodeObserver::OnQuarantine(PartitionId partition, const std::string& reason) {
   quarantined_.Update([&](std::vector<QuarantinedReplica>* replicas) {
+    // A damaged replica may be superseded too, and that reason replaces the first one.
+    for (QuarantinedReplica& replica : *replicas) {
+      if (replica.partition != partition) continue;
+      replica.reason = reason;
+      return;
+    }
     replicas->push_back(QuarantinedReplica{partition, reason});
   });
 }
@@ -129,6 +172,7 @@ void NodeObserver::EndQuarantine(PartitionId partition) {
   Add(&stats_.refills, 1);
   // The gauge rises before the quarantine ends, so that the node never looks sound in between.
   Add(&stats_.refilling, 1);
+  NoteRefill(partition);
   high_watermarks_.erase(partition);
   std::string reason;
   quarantined_.Update([&](std::vector<QuarantinedReplica>* replicas) {
@@ -178,6 +222,9 @@ void NodeObserver::OnScrubbed(size_t bytes, Duration behind) {
 void NodeObserver::Forget(const std::function<bool(PartitionId)>& open) {
   replicas_changed_ = false;
   absl::erase_if(high_watermarks_, [&open](const auto& entry) { return !open(entry.first); });
+  for (auto id = refilled_.begin(); id != refilled_.end();) {
+    id = open(*id) ? std::next(id) : refilled_.erase(id);
+  }
   for (auto alarm = alarms_.begin(); alarm != alarms_.end();) {
     if (open(alarm->first)) {
       ++alarm;

@@ -10,8 +10,10 @@
 
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -21,6 +23,7 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/raft/trace.h"
+#include "service/raft/voter_plan.h"
 #include "service/server/partition_facts.h"
 #include "service/server/shard_stats.h"
 #include "service/server/trace_file.h"
@@ -75,6 +78,22 @@ class NodeObserver : public shard::ShardObserver {
   // class may not know the names of their topics yet when a process starts. Any thread.
   std::vector<QuarantinedReplica> Quarantined() const { return quarantined_.Get(); }
 
+  // A plan that waits for one reason for this long gets a line in the log.
+  static constexpr Duration kPlanPatience = std::chrono::seconds(10);
+  struct WaitingPlan {
+    PartitionId partition;
+    raft::PlanWait::Kind kind;
+    // For people.
+    std::string text;
+  };
+  // Takes all plans that wait now, of the partitions that the shard leads.
+  void NoteWaitingPlans(const std::vector<WaitingPlan>& plans);
+
+  // True if a refill of the replica has begun since it was opened.
+  bool WasRefilled(PartitionId partition) const { return refilled_.count(partition) > 0; }
+  // For a replica that is below its promised end at the start of the process.
+  void NoteRefill(PartitionId partition) { refilled_.insert(partition); }
+
   // Forgets the partitions for which `open` is false.
   void Forget(const std::function<bool(PartitionId)>& open);
   // True if a replica was opened or closed since the last Forget.
@@ -91,6 +110,7 @@ class NodeObserver : public shard::ShardObserver {
   bool AllowRefusalLine();
   void LogEvent(PartitionId partition, const raft::TraceEvent& event);
   void LogRefusal(PartitionId partition, const raft::TraceEvent& event);
+  void NoteVoterChange(PartitionId partition, const raft::TraceEvent& event);
 
   ShardStats& stats_;
   const Clock& clock_;
@@ -101,6 +121,9 @@ class NodeObserver : public shard::ShardObserver {
   Board<std::vector<QuarantinedReplica>> quarantined_;
   // The alarms that are up, by their index in kAlarms. Bounded by the replicas of the shard.
   std::set<std::pair<PartitionId, size_t>> alarms_;
+  // Why each plan waits, and since when; kNever once it is logged.
+  std::map<PartitionId, std::pair<raft::PlanWait::Kind, MonoTime>> waiting_plans_;
+  std::set<PartitionId> refilled_;
   bool replicas_changed_ = false;
 };
 

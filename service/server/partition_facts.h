@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -32,6 +33,10 @@ struct PartitionFacts {
   Offset log_start = {};
   // The size of the adopted image.
   uint64_t image_bytes = 0;
+  // The size of the latest voter set in this replica's log.
+  size_t voters = 0;
+  // The size of the assignment; absent while the replica knows no plan.
+  std::optional<size_t> assigned = std::nullopt;
 };
 
 // A replica that neither votes nor serves.

@@ -17,6 +17,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -39,7 +40,10 @@
 #include "service/server/loop_thread.h"
 #include "service/server/metrics.h"
 #include "service/server/node_health.h"
+#include "service/server/node_id.h"
+#include "service/server/peers_file.h"
 #include "service/server/shard_pool.h"
+#include "service/server/signals.h"
 #include "service/server/stop_guard.h"
 #include "service/server/stop_reasons.h"
 #include "service/server/topic_names.h"
@@ -93,6 +97,7 @@ struct Server::Node {
   std::optional<StoreError> Listen();
   std::optional<StoreError> StartPages();
   void StartThreads();
+  MonoTime KeepFiles();
   MonoTime KeepHouse();
   void UpdateHealth();
   void LookForLeader();
@@ -122,14 +127,19 @@ struct Server::Node {
   storage::RecoveredStore store_state;
   // Does not change once the shards run.
   TopicNames early_names;
+  // The data directory held something of a cluster at the start. Constant once the shards run.
+  bool met_cluster_before = false;
 
   transport::Founding founding;
   transport::AddressBook addresses;
   transport::PeerChannels channels{addresses};
   transport::LeaderHints hints;
+  // Used only by files_thread, once that runs.
+  std::optional<PeersFile> peers_file;
   std::unique_ptr<transport::GrpcPeerTransport> peers;
   std::unique_ptr<transport::GrpcControllerLink> link;
   Waker controller_waker;
+  Waker discovery_waker;
   // Outlives the shards, which hold callbacks of its calls.
   std::unique_ptr<controller::NodeController> controller;
   std::unique_ptr<ShardPool> shards;
@@ -146,9 +156,6 @@ struct Server::Node {
 
   std::atomic<bool> caught_up{false};
   std::atomic<bool> catalog_failed{false};
-  std::atomic<bool> leader_known{false};
-  // The replica of `__metadata` is being refilled, and has not read its voters again yet.
-  std::atomic<bool> voters_forgotten{false};
   std::atomic<bool> draining{false};
   FencedNotice fenced;
   bool stopped = false;
@@ -163,12 +170,13 @@ struct Server::Node {
   std::unique_ptr<LoopThread> watchdog_thread;
   std::unique_ptr<LoopThread> disk_space_thread;
   std::unique_ptr<LoopThread> housekeeping_thread;
+  std::unique_ptr<LoopThread> discovery_thread;
   std::unique_ptr<LoopThread> files_thread;
 };
 
 std::optional<StoreError> Server::Node::OpenStore() {
   if (!config.trace_file.empty()) {
-    if (auto error = TraceFile::Open(config.trace_file, &clock, config.node, &trace)) return error;
+    if (auto error = TraceFile::Open(config.trace_file, &clock, &trace)) return error;
   }
   storage::StoreOptions options;
   options.directory = config.data_dir;
@@ -180,10 +188,16 @@ std::optional<StoreError> Server::Node::OpenStore() {
   options.start_nonce = DrawSeed();
   options.reader_threads = static_cast<int>(config.reader_threads);
   options.images.fold_memory = config.fold_memory;
+  options.obtain_node_id = [this](storage::NodeIdentity* node) {
+    const auto pause = [](Duration time) {
+      if (WaitForStopSignal(time)) EndOfStop();
+    };
+    return ObtainNodeId(config.bootstrap, pause, node);
+  };
   if (auto error = storage::RocksStore::Open(options, &store)) return error;
   store_state = store->recovered();
   store->KeepFreeOfImages(FloorOfImages(config.disk_free_min));
-  if (trace != nullptr) trace->SetIncarnation(identity().incarnation);
+  if (trace != nullptr) trace->SetProcess(identity().node, identity().incarnation);
   return std::nullopt;
 }
 
@@ -191,12 +205,17 @@ void Server::Node::MakeTransport() {
   addresses.SetSelf(own_address());
   for (const storage::RecoveredReplica& replica : store_state.replicas) {
     if (replica.partition != kMetadataPartition) continue;
-    founding.Learn(replica.voters.First());
+    founding.Learn(FoundersIn(replica.voters.First(), replica.log_start));
     for (const Voter& voter : replica.voters.Latest()) {
       addresses.Learn({voter.key, Incarnation(0), voter.endpoint});
     }
   }
-  peers = std::make_unique<transport::GrpcPeerTransport>(channels, &founding);
+  peers_file.emplace(config.data_dir, identity().directory, founding, addresses);
+  peers_file->Load();
+  peers = std::make_unique<transport::GrpcPeerTransport>(
+      channels, &founding,
+      transport::GrpcPeerTransport::Self{identity().cluster_id, own_address(),
+                                         store_state.starts.get()});
   link = std::make_unique<transport::GrpcControllerLink>(
       receiver(), transport::GrpcControllerLink::Parts{
                       channels, addresses,
@@ -269,15 +288,23 @@ void Server::Node::MakeController() {
   controller_config.software_version = kSoftwareVersion;
   controller_config.fetch_timeout = config.raft.fetch_timeout;
   controller_config.request_timeout = config.raft.request_timeout;
+  controller_config.replace_after = config.replace_after;
   controller_config.metadata_segment_bytes = config.metadata_segment_bytes;
+  controller_config.rack = config.rack;
+  controller_config.metadata_voters = config.metadata_voters;
+  controller_config.move_after = config.move_after;
+  controller_config.balance_after = config.balance_after;
+  controller_config.leader_return_after = config.leader_return_after;
+  controller_config.moves_max = config.moves_max;
   controller = std::make_unique<controller::NodeController>(
       controller_config,
       controller::ControllerSeams{clock, *shards, *peers, *link, *store_state.starts},
       [this] { controller_waker.Wake(); });
   discovery = std::make_unique<Discovery>(
-      identity().cluster_id, own_address(), config.bootstrap,
-      Discovery::Parts{addresses, founding,
-                       [this](std::vector<ReplicaKey> known) { Introduce(std::move(known)); }});
+      identity().cluster_id, own_address(), config.bootstrap, config.seed,
+      Discovery::Parts{clock, addresses, founding,
+                       [this](std::vector<ReplicaKey> known) { Introduce(std::move(known)); },
+                       [this] { discovery_waker.Wake(); }});
 }
 
 void Server::Node::MakeHealth() {
@@ -299,12 +326,16 @@ std::string Server::Node::NameTopic(TopicId id) const {
 
 void Server::Node::OpenReplicas() {
   for (const storage::RecoveredReplica& replica : store_state.replicas) {
+    if (replica.election.epoch > Epoch(0) || !replica.voters.Latest().empty()) {
+      met_cluster_before = true;
+    }
     if (replica.partition != kMetadataPartition) continue;
     early_names = ReadTopicNames(replica, clock, store->reader(), store->images());
   }
   shards->Open(store_state.replicas);
   controller::LocalReplicas local;
   local.catalog_position = store_state.catalog_position;
+  local.recoveries = store_state.recoveries;
   for (const storage::RecoveredReplica& replica : store_state.replicas) {
     if (replica.tombstone) {
       local.tombstones[replica.partition] = replica.election;
@@ -343,13 +374,21 @@ void Server::Node::StartThreads() {
                                                    [this] { return disk_space->Round(); });
   housekeeping_thread = std::make_unique<LoopThread>("housekeeping", &clock, &housekeeping_waker,
                                                      [this] { return KeepHouse(); });
+  discovery_thread = std::make_unique<LoopThread>("discovery", &clock, &discovery_waker,
+                                                  [this] { return discovery->Round(); });
   // This needs a thread of its own, because it blocks if the disk does not answer.
-  files_thread = std::make_unique<LoopThread>("files", &clock, &files_waker, [this] {
-    if (clock.Now() < look_at_files_at) return look_at_files_at;
+  files_thread =
+      std::make_unique<LoopThread>("files", &clock, &files_waker, [this] { return KeepFiles(); });
+}
+
+MonoTime Server::Node::KeepFiles() {
+  peers_file->Save();
+  if (clock.Now() >= look_at_files_at) {
     health_watch->NoteLostFiles(store->LostFiles());
     disk_use.Set(store->MeasureUse());
-    return look_at_files_at = clock.Now() + kFilesPeriod;
-  });
+    look_at_files_at = clock.Now() + kFilesPeriod;
+  }
+  return clock.Now() + kHousekeepingPeriod;
 }
 
 MonoTime Server::Node::KeepHouse() {
@@ -374,7 +413,7 @@ void Server::Node::UpdateHealth() {
   inputs.draining = draining;
   if (!health_watch->Update(std::move(inputs))) return;
   const auto after = std::chrono::duration_cast<std::chrono::milliseconds>(now - started);
-  LOG(INFO) << "ready node=" << config.node << " replicas=" << shards->replica_count()
+  LOG(INFO) << "ready node=" << identity().node << " replicas=" << shards->replica_count()
             << " after_ms=" << after.count();
 }
 
@@ -387,24 +426,9 @@ void Server::Node::Introduce(std::vector<ReplicaKey> known) {
 }
 
 void Server::Node::LookForLeader() {
-  shard::DescribeCall call{kMetadataPartition, [this](const shard::PartitionDescription& found) {
-                             founding.Learn(found.first_voters);
-                             voters_forgotten =
-                                 found.voters.empty() && found.promised_end.has_value();
-                             // A quarantined replica learns of no later leader, so its knowledge
-                             // does not count.
-                             leader_known = !found.quarantine.has_value() && FindsItsWay(found);
-                           }};
-  (void)shards->ForPartition(kMetadataPartition).Post(std::move(call));
-  discovery->Ask(leader_known);
-  if (!voters_forgotten || !config.bootstrap.empty()) return;
-  // A founder needs no bootstrap list, so it knows nobody if it restarts in a refill. But leaders
-  // announce themselves to their voters, with their addresses.
-  std::vector<ReplicaKey> known;
-  for (const KnownAddress& node : addresses.List()) {
-    if (node.key.id != config.node) known.push_back(node.key);
-  }
-  if (!known.empty()) Introduce(std::move(known));
+  const auto done = [this](const shard::PartitionDescription& found) { discovery->Observe(found); };
+  (void)shards->ForPartition(kMetadataPartition)
+      .Post(shard::DescribeCall{kMetadataPartition, done});
 }
 
 void Server::Node::HandOver(StopGuard* guard) {
@@ -447,6 +471,14 @@ NodeStats Server::Node::Stats() const {
     }
   }
   stats.margin = health_watch->margin();
+  stats.stoppable = health.stoppable();
+  stats.has_met_cluster = met_cluster_before || controller->view().Position() > Offset(0);
+  stats.moving_partitions = controller->view().Counts().moving;
+  for (const controller::NodeView& node : controller->view().Nodes()) {
+    if (node.key != self()) continue;
+    stats.draining = node.draining;
+    stats.drained = node.drained();
+  }
   stats.dropped_log_lines = DroppedLogLines();
   stats.dropped_connections = transport::DroppedConnections();
   for (const PartitionFacts& facts : shards->facts()) {
@@ -510,13 +542,17 @@ void Server::Stop() {
   node.controller_thread.reset();
   node.health_watch->Shutdown();
   node.link->Shutdown();
+  node.discovery_thread.reset();
   node.discovery->Shutdown();
   node.shards->Stop();
   node.peers->Shutdown();
   pages_stop.reset();
   guard.WaitFor([] { return "the disk"; });
   node.disk_space_thread.reset();
-  node.files_thread.reset();
+  if (node.files_thread != nullptr) {
+    node.files_thread.reset();
+    node.peers_file->Save();
+  }
   node.store.reset();
   node.watchdog_thread.reset();
 }

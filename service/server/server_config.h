@@ -23,6 +23,7 @@ namespace quorum::server {
 struct ServeConfig {
   std::string data_dir;
   std::string cluster_id;
+  // 0: the id of the directory. If that has none, the cluster generates it.
   NodeId node;
   // HOST:PORT to which the gRPC server binds.
   std::string listen_address;
@@ -63,6 +64,17 @@ struct ServeConfig {
   // The `segment.bytes` of `__metadata`.
   uint64_t metadata_segment_bytes = uint64_t{4} << 20;
 
+  // See controller::ControllerConfig.
+  std::string rack;
+  uint32_t metadata_voters = 3;
+  Duration move_after = std::chrono::minutes(30);
+  Duration balance_after = std::chrono::seconds(60);
+  Duration leader_return_after = std::chrono::seconds(60);
+  size_t moves_max = 500;
+
+  // See ControllerConfig.
+  Duration replace_after = std::chrono::milliseconds(60'000);
+
   // If a sync takes longer, the process ends.
   Duration disk_stuck_exit_after = std::chrono::milliseconds(60'000);
   Duration shutdown_timeout = std::chrono::milliseconds(10'000);
@@ -89,6 +101,13 @@ struct DumpConfig {
   Offset from;
   uint64_t batches_max = UINT64_MAX;
   bool records = false;
+};
+
+struct RecoverConfig {
+  std::string data_dir;
+  // Only for apply. The number must be that of the partitions in the plan.
+  std::string plan_file;
+  uint64_t accept_loss = 0;
 };
 
 struct VerifyConfig {

@@ -43,8 +43,15 @@ struct Gauges {
   uint64_t catching_up = 0;
   uint64_t loading = 0;
   uint64_t refilling = 0;
+  uint64_t joining = 0;
+  uint64_t loading_members = 0;
   Duration lag = Duration::zero();
 };
+
+bool ReplacesADisk(const raft::VoterPlan& plan, const ReplicaKey& self) {
+  const auto is_earlier = [&self](const ReplicaKey& key) { return key.id == self.id; };
+  return plan.Assigns(self) && std::any_of(plan.leaving.begin(), plan.leaving.end(), is_earlier);
+}
 
 }  // namespace
 
@@ -89,9 +96,12 @@ struct ShardPool::Runner {
     return stats.replicas != counted || shard.step_count() != counted_steps || stats.lag_ms > 0;
   }
   void CountGauges();
-  void Count(const raft::Replica& replica, bool is_catalog, Gauges* gauges) const;
+  void Count(PartitionId id, const raft::Replica& replica, Gauges* gauges) const;
+  bool IsOutsider(PartitionId id, const raft::Replica& replica) const;
   PartitionFacts FactsOf(PartitionId id, const raft::Replica& replica) const;
   void CountVoters(MonoTime now);
+  void CountLed(PartitionId id, const raft::Replica& replica, Voters* seen,
+                std::vector<NodeObserver::WaitingPlan>* waiting) const;
 
   const Clock& clock;
   const size_t facts_max;
@@ -120,13 +130,15 @@ void ShardPool::Runner::CountGauges() {
   std::vector<PartitionFacts> shown;
   const bool shows_facts = stats.replicas <= facts_max;
   shard.ForEach([&](PartitionId id, const raft::Replica& replica) {
-    Count(replica, id == kMetadataPartition, &gauges);
+    Count(id, replica, &gauges);
     if (shows_facts) shown.push_back(FactsOf(id, replica));
   });
   for (size_t i = 0; i < gauges.roles.size(); ++i) stats.roles[i] = gauges.roles[i];
   stats.quarantined = gauges.quarantined;
   stats.loading = gauges.loading;
+  stats.loading_members = gauges.loading_members;
   stats.refilling = gauges.refilling;
+  stats.joining = gauges.joining;
   // Readiness also waits for the count of the voters, so that count must not wait for its period.
   if (stats.catching_up > 0 && gauges.catching_up == 0) count_voters_at = gauges_at;
   // This order matters: a reader that finds a new replica in `in_step` must find the others that
@@ -143,7 +155,17 @@ void ShardPool::Runner::CountGauges() {
   counted_steps = shard.step_count();
 }
 
-void ShardPool::Runner::Count(const raft::Replica& replica, bool is_catalog, Gauges* gauges) const {
+// True if the replica joins or leaves its partition, so that the partition does not rely on it. The
+// log alone cannot tell that: a voter is blank too when it is refilled, or when it was down while
+// its partition was created. A node relies on its own replica of the catalog in any case.
+bool ShardPool::Runner::IsOutsider(PartitionId id, const raft::Replica& replica) const {
+  if (replica.is_voter() || id == kMetadataPartition) return false;
+  if (replica.election().promised_end.has_value() && observer.WasRefilled(id)) return false;
+  const raft::VoterPlan* plan = shard.FindPlan(id);
+  return plan == nullptr || plan->version > Offset(0);
+}
+
+void ShardPool::Runner::Count(PartitionId id, const raft::Replica& replica, Gauges* gauges) const {
   const auto* role = std::find(kRoles.begin(), kRoles.end(), replica.role());
   ++gauges->roles[static_cast<size_t>(role - kRoles.begin())];
   const bool quarantined = replica.quarantine().has_value();
@@ -152,12 +174,15 @@ void ShardPool::Runner::Count(const raft::Replica& replica, bool is_catalog, Gau
   const bool counts = replica.is_voter() && !quarantined;
   const bool behind = counts && !replica.was_in_step();
   if (behind) ++gauges->catching_up;
-  // A blank replica knows no voters yet, so these two count without regard to its vote.
-  const bool loading = !quarantined && replica.loading().has_value();
-  const bool refilling = !quarantined && replica.election().promised_end.has_value();
-  if (loading) ++gauges->loading;
+  if (!quarantined && replica.loading().has_value()) ++gauges->loading;
+  const bool member = !quarantined && !IsOutsider(id, replica);
+  const bool loading = member && replica.loading().has_value();
+  const bool refilling = member && replica.election().promised_end.has_value();
+  if (loading) ++gauges->loading_members;
   if (refilling) ++gauges->refilling;
-  if (!behind && !loading && !refilling && !is_catalog) ++gauges->in_step;
+  const raft::VoterPlan* plan = replica.is_voter() || refilling ? nullptr : shard.FindPlan(id);
+  if (plan != nullptr && plan->Assigns(self)) ++gauges->joining;
+  if (!behind && !loading && !refilling && id != kMetadataPartition) ++gauges->in_step;
   if (counts) gauges->lag = std::max(gauges->lag, replica.Lag(clock.Now()));
 }
 
@@ -172,17 +197,37 @@ PartitionFacts ShardPool::Runner::FactsOf(PartitionId id, const raft::Replica& r
   row.log_start = replica.log().start();
   row.image_bytes = shard.FindStart(id)->image.size;
   row.lag = replica.Lag(clock.Now());
+  row.voters = replica.voters().Latest().size();
+  if (const raft::VoterPlan* plan = shard.FindPlan(id)) row.assigned = plan->assignment.size();
   return row;
+}
+
+void ShardPool::Runner::CountLed(PartitionId id, const raft::Replica& replica, Voters* seen,
+                                 std::vector<NodeObserver::WaitingPlan>* waiting) const {
+  const raft::VoterPlan* plan = shard.FindPlan(id);
+  if (plan == nullptr) return seen->margin.Count(shard.HeardVoters(id), {});
+  seen->margin.Count(shard.HeardVoters(id), plan->assignment);
+  // A description is costly, and most partitions never have a second plan.
+  if (plan->version == Offset(0) && replica.voters().Latest().plan_version() == Offset(0)) return;
+  shard::PartitionDescription found = shard.DescribePlan(id);
+  if (!found.plan_wait.has_value()) return;
+  waiting->push_back({id, found.plan_wait->kind, std::move(found.plan_wait_text)});
 }
 
 void ShardPool::Runner::CountVoters(MonoTime now) {
   Voters seen;
+  std::vector<NodeObserver::WaitingPlan> waiting;
   shard.ForEach([&](PartitionId id, const raft::Replica& replica) {
-    if (!replica.is_voter() || replica.quarantine().has_value()) return;
+    if (replica.quarantine().has_value()) return;
     const auto& leader = replica.election().leader;
+    if (!replica.is_voter()) {
+      const raft::VoterPlan* plan = shard.FindPlan(id);
+      if (plan != nullptr && leader.has_value() && ReplacesADisk(*plan, self)) ++seen.replacing;
+      return;
+    }
     // Until a leader has committed in its epoch, it has not heard from all voters.
     if (replica.is_ready_leader()) {
-      seen.margin.Count(shard.HeardVoters(id));
+      CountLed(id, replica, &seen, &waiting);
     } else if (leader.has_value() && *leader != self) {
       seen.leaders.insert(leader->id);
     } else {
@@ -190,6 +235,7 @@ void ShardPool::Runner::CountVoters(MonoTime now) {
     }
   });
   voters.Set(std::move(seen));
+  observer.NoteWaitingPlans(waiting);
   count_voters_at = now + WalkPeriod(stats.replicas);
 }
 
@@ -228,7 +274,11 @@ void ShardPool::Open(const std::vector<storage::RecoveredReplica>& replicas) {
   std::vector<std::vector<storage::RecoveredReplica>> parts(runners_.size());
   for (const storage::RecoveredReplica& replica : replicas) {
     const Lane lane = shard::LaneOf(replica.partition, lane_count_);
-    parts[lane.value() % runners_.size()].push_back(replica);
+    const size_t index = lane.value() % runners_.size();
+    parts[index].push_back(replica);
+    if (!replica.tombstone && replica.election.promised_end.has_value()) {
+      runners_[index]->observer.NoteRefill(replica.partition);
+    }
   }
   for (size_t i = 0; i < runners_.size(); ++i) runners_[i]->shard.Open(parts[i]);
 }
@@ -295,7 +345,7 @@ ShardPool::Standing ShardPool::standing() const {
     const ShardStats& stats = runner->stats;
     standing.in_step += stats.in_step.load();
     standing.catching_up += stats.catching_up.load();
-    standing.loading += stats.loading.load();
+    standing.loading += stats.loading_members.load();
     standing.refilling += stats.refilling.load();
     standing.lag = std::max<Duration>(standing.lag, std::chrono::milliseconds(stats.lag_ms.load()));
   }
@@ -327,6 +377,7 @@ ShardPool::Voters ShardPool::voters() const {
     all.margin.Add(part.margin);
     all.leaders.insert(part.leaders.begin(), part.leaders.end());
     all.leaderless += part.leaderless;
+    all.replacing += part.replacing;
   }
   return all;
 }

@@ -89,6 +89,7 @@ class ShardPool : public shard::ShardDirectory {
     size_t in_step = 0;
     size_t catching_up = 0;
     Duration lag = Duration::zero();
+    // Without the replicas that join a partition.
     size_t loading = 0;
     size_t refilling = 0;
   };
@@ -105,6 +106,9 @@ class ShardPool : public shard::ShardDirectory {
     std::set<NodeId> leaders;
     // The number of voters here that know no leader.
     size_t leaderless = 0;
+    // The replicas that must take the vote of an earlier disk of this node, and have not yet. Only
+    // those that know a leader count, because the others may wait permanently.
+    size_t replacing = 0;
   };
   Voters voters() const;
   // The facts of every replica, about a second old. Empty if there are too many replicas.

@@ -13,6 +13,7 @@
 
 #include "service/raft/errors.h"
 #include "service/raft/trace.h"
+#include "service/raft/voter_plan.h"
 #include "service/shard/client_calls.h"
 #include "service/shard/shard_config.h"
 
@@ -45,6 +46,19 @@ inline constexpr std::array<std::pair<shard::Alarm, const char*>, 5> kAlarms = {
     {shard::Alarm::kFoldFailed, "fold_failed"},
     {shard::Alarm::kImageMissing, "image_missing"},
     {shard::Alarm::kNoRoom, "no_room"},
+}};
+
+// Each reason why a plan waits, with its name in /metrics.
+inline constexpr std::array<std::pair<raft::PlanWait::Kind, const char*>, 9> kPlanWaits = {{
+    {raft::PlanWait::Kind::kLeaderIsNew, "leader_is_new"},
+    {raft::PlanWait::Kind::kCatalogBehind, "catalog_behind"},
+    {raft::PlanWait::Kind::kChangeUncommitted, "change_uncommitted"},
+    {raft::PlanWait::Kind::kCatchingUp, "catching_up"},
+    {raft::PlanWait::Kind::kUnreachable, "unreachable"},
+    {raft::PlanWait::Kind::kUnfit, "unfit"},
+    {raft::PlanWait::Kind::kNoSpareMajority, "no_spare_majority"},
+    {raft::PlanWait::Kind::kHandingOver, "handing_over"},
+    {raft::PlanWait::Kind::kStuck, "stuck"},
 }};
 
 using Counter = std::atomic<uint64_t>;
@@ -89,6 +103,9 @@ struct ShardStats {
   Counter folded_bytes{0};
   Counter downloaded_bytes{0};
   Counter scrubbed_bytes{0};
+  // Voters that leaders here have added and removed. A change counts when it is appended.
+  Counter voters_added{0};
+  Counter voters_removed{0};
 
   // --- Gauges ---
   Counter replicas{0};
@@ -108,6 +125,13 @@ struct ShardStats {
   // Neither is in step.
   Counter loading{0};
   Counter refilling{0};
+  // Replicas that a plan has assigned and that are no voters yet. They count as in step, because no
+  // partition relies on them.
+  Counter joining{0};
+  // The replicas that load a snapshot, without those that join.
+  Counter loading_members{0};
+  // The plans that leaders here do not follow at the moment, in the order of kPlanWaits.
+  std::array<Counter, kPlanWaits.size()> waiting_plans{};
   // The number of replicas with each alarm, in the order of kAlarms.
   std::array<Counter, kAlarms.size()> alarms{};
   // How far the scrub is behind its plan.

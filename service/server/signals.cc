@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "service/base/check.h"
@@ -35,6 +36,13 @@ int WaitForStopSignal() {
   int signal = 0;
   CHECK_EQ(sigwait(&signals, &signal), 0);
   return signal;
+}
+
+bool WaitForStopSignal(Duration limit) {
+  constexpr long kNanosPerSecond = 1'000'000'000;
+  const sigset_t signals = StopSignals();
+  const timespec time{limit.count() / kNanosPerSecond, limit.count() % kNanosPerSecond};
+  return sigtimedwait(&signals, nullptr, &time) > 0;
 }
 
 void ExitAtNextStopSignal() {

@@ -5,6 +5,8 @@
 
 #pragma once
 
+#include "service/base/time.h"
+
 namespace quorum::server {
 
 // Only WaitForStopSignal receives SIGTERM and SIGINT. A write to a broken pipe returns an error
@@ -13,6 +15,8 @@ void BlockStopSignals();
 
 // Returns the number of the signal.
 int WaitForStopSignal();
+// The same, but returns false if none has come within `limit`.
+bool WaitForStopSignal(Duration limit);
 
 // From now on, such a signal ends the process at once, with exit code 0. That is safe: acknowledged
 // records are synced, and the other nodes elect new leaders by themselves.

@@ -30,24 +30,26 @@ class TraceFile {
   // Appends to the file at `path`, and makes it if it is missing. Returns TRACE_FILE if it cannot
   // be opened. `clock` outlives the file.
   static std::optional<storage::StoreError> Open(const std::string& path, const Clock* clock,
-                                                 NodeId node, std::unique_ptr<TraceFile>* file);
+                                                 std::unique_ptr<TraceFile>* file);
   ~TraceFile();
   TraceFile(const TraceFile&) = delete;
   TraceFile& operator=(const TraceFile&) = delete;
 
-  // Call it once, before the first Write.
-  void SetIncarnation(Incarnation incarnation) { incarnation_ = incarnation; }
+  // Call it once, before the first Write. The node id may be known only after the file was opened.
+  void SetProcess(NodeId node, Incarnation incarnation) {
+    node_ = node;
+    incarnation_ = incarnation;
+  }
 
   // If a line cannot be written, it is lost. Only the first such loss is logged.
   void Write(PartitionId partition, const raft::TraceEvent& event);
 
  private:
-  TraceFile(int descriptor, const Clock* clock, NodeId node)
-      : descriptor_(descriptor), clock_(*clock), node_(node) {}
+  TraceFile(int descriptor, const Clock* clock) : descriptor_(descriptor), clock_(*clock) {}
 
   const int descriptor_;
   const Clock& clock_;
-  const NodeId node_;
+  NodeId node_;
   Incarnation incarnation_;
   Mutex mutex_;
   bool failed_ ABSL_GUARDED_BY(mutex_) = false;

@@ -19,4 +19,10 @@ int RunDump(const DumpConfig& config);
 // Checks all data in a directory. Changes nothing.
 int RunVerify(const VerifyConfig& config);
 
+// Prints what a recovery from a lost majority must know of a directory. Changes nothing.
+int RunInspect(const RecoverConfig& config);
+
+// Carries out a recovery plan on a directory, in one atomic write. It may be repeated.
+int RunApply(const RecoverConfig& config);
+
 }  // namespace quorum::server

@@ -1,14 +1,28 @@
 #include "service/server/discovery.h"
 
 #include <gmock/gmock.h>
+#include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
+#include <chrono>
+#include <fstream>
+#include <memory>
+#include <optional>
 #include <string>
+#include <thread>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "quorum/v1/observer.grpc.pb.h"
 #include "service/base/ids.h"
 #include "service/base/known_address.h"
 #include "service/base/voter_set.h"
+#include "service/server/peers_file.h"
 #include "service/transport/common/address_book.h"
+#include "service/transport/listener/grpc_server.h"
+#include "service/transport/peers/discover_brokers.h"
+#include "tests/service/server/fake_clock.h"
 
 namespace quorum::server {
 namespace {
@@ -90,6 +104,160 @@ TEST(FindsItsWayTest, ItNeedsALeaderThatAnswersAndKnownVoters) {
   EXPECT_TRUE(FindsItsWay(metadata));
   metadata.hears_leader = false;
   EXPECT_FALSE(FindsItsWay(metadata));
+}
+
+constexpr ReplicaKey kSelf{NodeId(1), kFirst};
+constexpr ReplicaKey kPeer{NodeId(2), kSecond};
+constexpr ReplicaKey kOther{NodeId(3), kThird};
+
+VoterSet Only(const ReplicaKey& key) { return VoterSet({Voter{key, ""}}); }
+
+TEST(FoundersInTest, OnlyTheFirstSetOfAWholeLogNamesThem) {
+  EXPECT_EQ(FoundersIn(Only(kPeer), Offset(0)), Only(kPeer));
+  EXPECT_TRUE(FoundersIn(Only(kPeer), Offset(9)).empty());
+  EXPECT_TRUE(FoundersIn(Only(kPeer).WithPlanVersion(Offset(5)), Offset(0)).empty());
+}
+
+// Node 2. It names node 3 as the founder.
+class Peer : public v1::ObserverService::Service {
+ public:
+  grpc::Status DiscoverBrokers(grpc::ServerContext*, const v1::DiscoverBrokersRequest*,
+                               v1::DiscoverBrokersResponse* response) override {
+    ++asked;
+    response->mutable_responder()->set_node_id(2);
+    response->mutable_responder()->set_directory_id(kSecond.ToBytes());
+    transport::EncodeFounders(Only(kOther), response->mutable_founders());
+    return grpc::Status::OK;
+  }
+
+  std::atomic<int> asked{0};
+};
+
+// Node 1 has no bootstrap list, and knows the address of node 2.
+class DiscoveryTest : public testing::Test {
+ protected:
+  DiscoveryTest() {
+    transport::GrpcServerOptions options;
+    options.address = "127.0.0.1:0";
+    server_ = *transport::GrpcServer::Start(options, {&peer_});
+    addresses_.Learn({kPeer, Incarnation(1), absl::StrCat("127.0.0.1:", server_->port())});
+  }
+
+  // The replica follows `leader` in a log that no longer names the founders.
+  void Follow(const std::optional<ReplicaKey>& leader) {
+    shard::PartitionDescription metadata;
+    metadata.hears_leader = leader.has_value();
+    metadata.hint.leader = leader;
+    metadata.voters = metadata.first_voters = Only(leader.value_or(kPeer));
+    metadata.log_start = Offset(100);
+    discovery_.Observe(metadata);
+  }
+
+  // Lets the pause end, runs a round that must ask, and waits for the answer. Returns the next
+  // pause.
+  Duration AskOnce() {
+    clock_.Advance(Discovery::kPauseMax);
+    const int before = wakes_;
+    discovery_.Round();
+    while (wakes_ == before) std::this_thread::yield();
+    return discovery_.Round() - clock_.Now();
+  }
+
+  // Runs a round that must not ask. Shutdown would wait for the end of a question.
+  void ExpectNoQuestion() {
+    clock_.Advance(Discovery::kPauseMax);
+    const int before = wakes_;
+    discovery_.Round();
+    discovery_.Shutdown();
+    EXPECT_EQ(wakes_, before);
+  }
+
+  FakeClock clock_;
+  Peer peer_;
+  std::unique_ptr<transport::GrpcServer> server_;
+  transport::AddressBook addresses_;
+  transport::Founding founding_;
+  std::atomic<int> wakes_{0};
+  std::atomic<int> introductions_{0};
+  Discovery discovery_{
+      "c",
+      {kSelf, Incarnation(1), "self:1"},
+      {},
+      1,
+      {clock_, addresses_, founding_, [this](const std::vector<ReplicaKey>&) { ++introductions_; },
+       [this] { ++wakes_; }}};
+};
+
+TEST_F(DiscoveryTest, AsksKnownAddressesWithRisingPausesWhileNoLeaderIsHeard) {
+  Follow(std::nullopt);
+  EXPECT_LT(AskOnce(), 2 * Discovery::kPauseMin);
+  for (int i = 0; i < 6; ++i) AskOnce();
+  const Duration longest = AskOnce();
+  EXPECT_GE(longest, Discovery::kPauseMax / 2);
+  EXPECT_LT(longest, Discovery::kPauseMax);
+  EXPECT_EQ(peer_.asked, 8);
+  EXPECT_EQ(introductions_, 8);
+  EXPECT_EQ(founding_.id(), 0u) << "only its leader may name the founders";
+
+  founding_.Learn(Only(kPeer));
+  Follow(kPeer);
+  Follow(std::nullopt);
+  EXPECT_LT(AskOnce(), 2 * Discovery::kPauseMin) << "a new search begins quickly";
+  Follow(kPeer);
+  ExpectNoQuestion();
+}
+
+TEST_F(DiscoveryTest, AsksOnceWhenAnAddressIsMissing) {
+  founding_.Learn(Only(kPeer));
+  Follow(kPeer);
+  EXPECT_EQ(addresses_.Choose(kOther), std::nullopt);
+  AskOnce();
+  EXPECT_EQ(peer_.asked, 1);
+  EXPECT_EQ(introductions_, 0) << "the replica needs no help";
+  ExpectNoQuestion();
+}
+
+TEST_F(DiscoveryTest, LearnsTheFoundersFromItsLeaderIfTheLogLacksThem) {
+  Follow(kPeer);
+  EXPECT_EQ(founding_.id(), 0u);
+  while (founding_.id() == 0 && peer_.asked < 3) {
+    EXPECT_EQ(addresses_.Choose(kOther), std::nullopt);
+    AskOnce();
+  }
+  EXPECT_EQ(founding_.founders(), Only(kOther));
+}
+
+class PeersFileTest : public testing::Test {
+ protected:
+  PeersFileTest() {
+    transport::Founding founding;
+    founding.Learn(Only(kOther));
+    saved_.SetSelf({kSelf, Incarnation(1), "self:1"});
+    saved_.Learn({kPeer, Incarnation(3), "older:1"});
+    saved_.Learn({kPeer, Incarnation(4), "newer:1", 2});
+    saved_.Learn({ReplicaKey{NodeId(2), kThird}, Incarnation(1), "successor:1"});
+    PeersFile(folder_, kFirst, founding, saved_).Save();
+  }
+
+  const std::string folder_ = testing::TempDir();
+  transport::AddressBook saved_;
+  transport::Founding founding_;
+  transport::AddressBook addresses_;
+};
+
+TEST_F(PeersFileTest, KeepsTheFoundersAndTheOrderOfAddresses) {
+  PeersFile(folder_, kFirst, founding_, addresses_).Load();
+  EXPECT_EQ(founding_.founders(), Only(kOther));
+  EXPECT_EQ(addresses_.ListOthers(), saved_.ListOthers());
+  EXPECT_EQ(addresses_.Find(NodeId(2)), "successor:1");
+}
+
+TEST_F(PeersFileTest, AFileOfAnotherDirectoryOrWithDamageIsIgnored) {
+  PeersFile(folder_, kSecond, founding_, addresses_).Load();
+  std::fstream(folder_ + "/peers", std::ios::in | std::ios::out).seekp(-8, std::ios::end).put('x');
+  PeersFile(folder_, kFirst, founding_, addresses_).Load();
+  EXPECT_EQ(founding_.id(), 0u);
+  EXPECT_THAT(addresses_.List(), IsEmpty());
 }
 
 }  // namespace

@@ -142,10 +142,21 @@ TEST_F(FlagsTest, TheLastSettingCounts) {
 
 TEST_F(FlagsTest, IdentityIsRequired) {
   EXPECT_TRUE(LoadServeConfig(&serve_).has_value());
-  ASSERT_EQ(Parse({"--data-dir=d", "--cluster-id=c"}), "");
+  ASSERT_EQ(Parse({"--data-dir=d"}), "");
   const auto error = LoadServeConfig(&serve_);
   ASSERT_TRUE(error.has_value());
   EXPECT_EQ(error->reason, kBadFlag);
+  EXPECT_TRUE(absl::StrContains(error->message, "--cluster-id")) << error->message;
+}
+
+TEST_F(FlagsTest, OnlyAFounderNeedsANodeId) {
+  ASSERT_EQ(Parse({"--data-dir=d", "--cluster-id=c", "--join"}), "");
+  EXPECT_FALSE(LoadServeConfig(&serve_).has_value());
+  EXPECT_FALSE(LoadFormatConfig(&format_).has_value());
+  EXPECT_EQ(format_.request.node, NodeId(0));
+  ASSERT_EQ(Parse({"--nojoin", absl::StrCat("--initial-voters=1@h:1:", kDirectory)}), "");
+  const auto error = LoadFormatConfig(&format_);
+  ASSERT_TRUE(error.has_value());
   EXPECT_TRUE(absl::StrContains(error->message, "--node-id")) << error->message;
 }
 
@@ -317,6 +328,24 @@ INSTANTIATE_TEST_SUITE_P(
                     TextCase{"directory-id", "00000000-0000-0000-0000-000000000000"},
                     TextCase{"partition", "orders:0"}, TextCase{"partition", "0:0"},
                     TextCase{"partition", "1"}, TextCase{"format", "xml"}));
+
+TEST_F(FlagsTest, ThePlacementOfReplicasHasRanges) {
+  for (const char* bad :
+       {"--rack=two words", "--metadata-voters=0", "--metadata-voters=16", "--moves-max=0",
+        "--move-after-ms=-1", "--balance-after-ms=-1", "--leader-return-after-ms=-1"}) {
+    EXPECT_EQ(Serve({bad}), "BAD_FLAG") << bad;
+  }
+  EXPECT_EQ(Serve({"--rack=" + std::string(256, 'r')}), "BAD_FLAG");
+  ASSERT_EQ(Serve({"--rack=eu-1a", "--metadata-voters=5", "--moves-max=7", "--move-after-ms=0",
+                   "--balance-after-ms=2", "--leader-return-after-ms=3"}),
+            "");
+  EXPECT_EQ(serve_.rack, "eu-1a");
+  EXPECT_EQ(serve_.metadata_voters, 5u);
+  EXPECT_EQ(serve_.moves_max, 7u);
+  EXPECT_EQ(serve_.move_after, Duration::zero());
+  EXPECT_EQ(serve_.balance_after, std::chrono::milliseconds(2));
+  EXPECT_EQ(serve_.leader_return_after, std::chrono::milliseconds(3));
+}
 
 TEST_F(FlagsTest, TheBudgetsOfSnapshotsAndOfTheScrubHaveRanges) {
   ASSERT_EQ(Serve({}), "");

@@ -111,6 +111,28 @@ TEST_F(MetricsTest, PartitionsHaveRowsWhileThereAreFew) {
       << "this replica knows no high watermark";
 }
 
+TEST_F(MetricsTest, VoterChangesAndWaitingPlansHaveARowPerKind) {
+  Add(&first_.voters_added, 2);
+  Add(&second_.voters_added, 1);
+  second_.waiting_plans[kPlanWaits.size() - 1] = 4;
+  stats_.moving_partitions = 7;
+  stats_.draining = true;
+  PartitionFacts growing;
+  growing.voters = 2;
+  growing.assigned = 3;
+  stats_.partitions = {{"orders", growing}, {"blank", PartitionFacts()}};
+  EXPECT_EQ(Row("quorum_voter_changes_total{change=\"added\"}"), "3");
+  EXPECT_EQ(Row("quorum_voter_changes_total{change=\"removed\"}"), "0");
+  EXPECT_EQ(Row("quorum_waiting_plans{reason=\"stuck\"}"), "4");
+  EXPECT_EQ(Row("quorum_partitions_moving"), "7");
+  EXPECT_EQ(Row("quorum_draining"), "1");
+  EXPECT_EQ(Row("quorum_drained"), "0");
+  const std::string labels = "{topic=\"orders\",partition=\"0\"}";
+  EXPECT_EQ(Row("quorum_partition_voters" + labels), "2");
+  EXPECT_EQ(Row("quorum_partition_assigned_replicas" + labels), "3");
+  EXPECT_EQ(Row("quorum_partition_voters{topic=\"blank\",partition=\"0\"}"), "");
+}
+
 TEST_F(MetricsTest, SyncsAreCountedByFile) {
   stats_.writer.syncs = 9;
   stats_.writer.floor_syncs = 4;

@@ -187,6 +187,17 @@ TEST_F(NodeHealthTest, ANodeThatWasReadyStaysReadyIfOthersFail) {
   EXPECT_EQ(health_.WhyNotStoppable(), "");
 }
 
+TEST_F(NodeHealthTest, ANewDiskServesButIsReadyOnlyWithTheVotesOfTheOldOne) {
+  HealthInputs inputs = Settled();
+  inputs.replacing = 2;
+  EXPECT_FALSE(health_.Update(inputs));
+  EXPECT_NE(health_.WhyNotReady().find("the replaced disk yet: 2;"), std::string::npos);
+  EXPECT_TRUE(said_.at("quorum.v1.LogService"));
+  EXPECT_TRUE(health_.Update(Settled()));
+  health_.Update(inputs);
+  EXPECT_TRUE(health_.ready()) << "a partition that is healed later does not count";
+}
+
 TEST_F(NodeHealthTest, OnlyChangesArePublished) {
   health_.Update(Settled());
   const int first = messages_;

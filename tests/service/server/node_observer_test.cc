@@ -35,9 +35,9 @@ class NodeObserverTest : public testing::Test {
     outputs.hints = &hints_;
     const std::string path = TracePath();
     std::remove(path.c_str());
-    const auto error = TraceFile::Open(path, &clock_, NodeId(1), &trace_);
+    const auto error = TraceFile::Open(path, &clock_, &trace_);
     EXPECT_FALSE(error.has_value());
-    trace_->SetIncarnation(Incarnation(4));
+    trace_->SetProcess(NodeId(1), Incarnation(4));
     outputs.trace = trace_.get();
     observer_ = std::make_unique<NodeObserver>(&stats_, &clock_, std::move(outputs));
   }
@@ -104,6 +104,42 @@ TEST_F(NodeObserverTest, OtherEventsHaveTheirCounters) {
   EXPECT_EQ(stats_.appended_bytes, 100u);
   EXPECT_EQ(stats_.replicas, 12u);
   EXPECT_EQ(stats_.refusals[RefusalIndex(raft::RaftError::kThrottled)], 1u);
+}
+
+TEST_F(NodeObserverTest, AVoterChangeIsCountedAndLoggedUnlessItOnlyNotesAPlan) {
+  raft::TraceEvent event;
+  event.kind = raft::TraceKind::kVoterChange;
+  event.reason = "plan confirmed";
+  EXPECT_EQ(LogOf([&] { observer_->OnTrace(kPartition, event); }), "");
+  event.peer = kLeader;
+  event.reason = "added";
+  const std::string log = LogOf([&] { observer_->OnTrace(kPartition, event); });
+  EXPECT_NE(log.find("voter added: node 3 (directory "), std::string::npos) << log;
+  EXPECT_EQ(stats_.voters_added, 1u);
+  EXPECT_EQ(stats_.voters_removed, 0u);
+  event.reason = "removed";
+  observer_->OnTrace(kPartition, event);
+  EXPECT_EQ(stats_.voters_removed, 1u);
+}
+
+TEST_F(NodeObserverTest, APlanThatWaitsForLongIsLoggedOncePerReason) {
+  const auto note = [this](size_t kind) {
+    return LogOf([&] {
+      observer_->NoteWaitingPlans({{kPartition, kPlanWaits[kind].first, "a test"}});
+    });
+  };
+  for (const size_t kind : {3u, 4u}) {
+    EXPECT_EQ(note(kind), "");
+    EXPECT_EQ(stats_.waiting_plans[kind], 1u);
+    clock_.Advance(NodeObserver::kPlanPatience);
+    EXPECT_NE(note(kind).find("[p=orders:2] the change of the voters waits: a test"),
+              std::string::npos);
+    clock_.Advance(NodeObserver::kPlanPatience);
+    EXPECT_EQ(note(kind), "");
+  }
+  EXPECT_EQ(stats_.waiting_plans[3], 0u);
+  observer_->NoteWaitingPlans({});
+  EXPECT_EQ(stats_.waiting_plans[4], 0u);
 }
 
 TEST_F(NodeObserverTest, IgnoredMessagesAreCountedAndTheLogNamesThePeers) {
@@ -212,7 +248,7 @@ TEST_F(NodeObserverTest, TheTraceHasOneObjectPerLine) {
 TEST(TraceFileTest, APathThatCannotBeOpenedIsBadConfiguration) {
   const FakeClock clock;
   std::unique_ptr<TraceFile> trace;
-  const auto error = TraceFile::Open("/does/not/exist/trace", &clock, NodeId(1), &trace);
+  const auto error = TraceFile::Open("/does/not/exist/trace", &clock, &trace);
   ASSERT_TRUE(error.has_value());
   EXPECT_EQ(error->exit_code, storage::kExitBadConfig);
   EXPECT_EQ(error->reason, kTraceFile);

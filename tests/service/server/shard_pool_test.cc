@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <functional>
 #include <optional>
 #include <set>
 #include <utility>
@@ -35,6 +36,9 @@ class NoTransport : public shard::PeerTransport {
  public:
   void Send(shard::LaneRequest, Duration, shard::PeerDone done) override {
     done(raft::PeerFailure::kUnknown);
+  }
+  void DialBack(const ReplicaKey&, Duration, std::function<void(bool)> done) override {
+    done(false);
   }
 };
 

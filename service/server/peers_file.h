@@ -1,0 +1,49 @@
+// PeersFile: the file `peers` of a data directory. It holds the voters that founded the cluster,
+// and the known addresses of the other nodes.
+//
+// A node that restarts without a bootstrap list needs the addresses, because voter sets hold none,
+// and it may be unable to read its copy of the catalog before it has found a leader. It needs the
+// founders to refuse nodes of another cluster (transport/common/founding.h), and its log no longer
+// names them once the voters have changed and the log was trimmed.
+//
+// Other nodes can tell both again, so a missing or damaged file is no error.
+//
+// Thread: one at a time. Both methods block on the disk.
+
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "service/base/ids.h"
+#include "service/transport/common/address_book.h"
+#include "service/transport/common/founding.h"
+
+namespace quorum::server {
+
+class PeersFile {
+ public:
+  // `founding` and `addresses` must outlive this object.
+  PeersFile(std::string data_dir, DirectoryId directory, transport::Founding& founding,
+            transport::AddressBook& addresses)
+      : data_dir_(std::move(data_dir)),
+        directory_(directory),
+        founding_(founding),
+        addresses_(addresses) {}
+
+  // Passes the content of the file on to `founding` and `addresses`.
+  void Load();
+  // Writes their knowledge, unless the file holds it already. A failure is logged.
+  void Save();
+
+ private:
+  const std::string data_dir_;
+  const DirectoryId directory_;
+  transport::Founding& founding_;
+  transport::AddressBook& addresses_;
+  // The content of the file.
+  std::string stored_;
+  bool failing_ = false;
+};
+
+}  // namespace quorum::server
