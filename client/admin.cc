@@ -67,6 +67,32 @@ Result<typename Response::Topic> OnlyTopic(Result<Response> result, size_t parti
   return std::move(*response.mutable_topics(0));
 }
 
+template <typename Request, typename Response>
+Result<std::vector<v1::VoterChangeResult>> ChangeVoters(const std::shared_ptr<ClientCore>& core,
+                                                        const std::vector<VoterChange>& changes,
+                                                        Wait wait, CallOptions options) {
+  std::vector<v1::VoterChangeResult> results;
+  if (changes.empty()) return results;
+  Request request;
+  for (const VoterChange& change : changes) {
+    v1::VoterChange* entry = request.add_changes();
+    entry->set_topic(change.partition.topic);
+    entry->set_partition(change.partition.index);
+    entry->mutable_voter()->set_node_id(change.node.value());
+  }
+  auto steps = StepsOf<Request, Response>();
+  // A timeout of 0 tells the server not to wait for the voters.
+  SetTimeout(&request, Duration(0));
+  if (wait == Wait::kCommitted) steps.set_timeout = &SetTimeout<Request>;
+  const auto result = Call<Request, Response>(
+      core, CallSettings{CallKind::kChange, std::nullopt, std::move(options)}, std::move(request),
+      std::move(steps));
+  if (!result.ok()) return result.error();
+  results.assign(result.value().results().begin(), result.value().results().end());
+  if (results.size() != changes.size()) return Incomplete();
+  return results;
+}
+
 }  // namespace
 
 Admin::Admin(const QuorumClient& client) : core_(client.core()) {}
@@ -267,6 +293,63 @@ Result<uint32_t> Admin::UpgradeCluster(const std::vector<NodeId>& without,
       core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   return result.value().format_level();
+}
+
+Result<int64_t> Admin::AlterQuorum(const std::vector<Reassignment>& changes, bool validate_only,
+                                   CallOptions options) const {
+  v1::AlterQuorumRequest request;
+  request.set_validate_only(validate_only);
+  for (const Reassignment& change : changes) {
+    const int topics = request.topics_size();
+    const bool same = topics > 0 && request.topics(topics - 1).topic() == change.partition.topic;
+    auto* topic = same ? request.mutable_topics(topics - 1) : request.add_topics();
+    topic->set_topic(change.partition.topic);
+    auto* asked = topic->add_partitions();
+    asked->set_partition(change.partition.index);
+    for (const NodeId node : change.replicas)
+      asked->add_target_replicas()->set_node_id(node.value());
+    if (change.expected_version.has_value()) {
+      asked->set_expected_plan_version(*change.expected_version);
+    }
+  }
+  const auto result = Change<v1::AlterQuorumRequest, v1::AlterQuorumResponse>(
+      core_, std::move(request), std::move(options));
+  if (!result.ok()) return result.error();
+  return result.value().plan_version();
+}
+
+Result<std::vector<v1::VoterChangeResult>> Admin::AddVoters(const std::vector<VoterChange>& changes,
+                                                            Wait wait, CallOptions options) const {
+  return ChangeVoters<v1::AddVoterRequest, v1::AddVoterResponse>(core_, changes, wait,
+                                                                 std::move(options));
+}
+
+Result<std::vector<v1::VoterChangeResult>> Admin::RemoveVoters(
+    const std::vector<VoterChange>& changes, Wait wait, CallOptions options) const {
+  return ChangeVoters<v1::RemoveVoterRequest, v1::RemoveVoterResponse>(core_, changes, wait,
+                                                                       std::move(options));
+}
+
+Result<uint32_t> Admin::DrainNode(NodeId node, Drain drain, CallOptions options) const {
+  v1::DrainNodeRequest request;
+  request.set_node_id(node.value());
+  request.set_reduce(drain == Drain::kMoveOrReduce);
+  request.set_cancel(drain == Drain::kCancel);
+  const auto result = Change<v1::DrainNodeRequest, v1::DrainNodeResponse>(core_, std::move(request),
+                                                                          std::move(options));
+  if (!result.ok()) return result.error();
+  // An absent number must not look like a drained node.
+  if (!result.value().has_replica_count()) return Incomplete();
+  return result.value().replica_count();
+}
+
+Result<v1::RemoveNodeResponse> Admin::RemoveNode(NodeId node, bool lost,
+                                                 CallOptions options) const {
+  v1::RemoveNodeRequest request;
+  request.set_node_id(node.value());
+  request.set_lost(lost);
+  return Change<v1::RemoveNodeRequest, v1::RemoveNodeResponse>(core_, std::move(request),
+                                                               std::move(options));
 }
 
 Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& partition, NodeId node,

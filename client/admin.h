@@ -82,6 +82,37 @@ enum class View {
   kAnyNode,
 };
 
+// A new assignment of a partition.
+struct Reassignment {
+  PartitionName partition;
+  // The nodes that must be its voters in the end, the preferred leader first. No node twice.
+  std::vector<NodeId> replicas;
+  // The `plan_version` that the partition must still have; empty: any.
+  std::optional<int64_t> expected_version = {};
+};
+
+// A node that is added to the voters of a partition, or removed from them.
+struct VoterChange {
+  PartitionName partition;
+  NodeId node;
+};
+
+// When a change of voters returns.
+enum class Wait {
+  // The new voter sets are committed. A server waits 30 s for that at most.
+  kCommitted,
+  // The new assignments are committed, and the leaders will follow them.
+  kAccepted,
+};
+
+enum class Drain {
+  kMove,
+  // A partition gets one voter less if no other node can take the replica.
+  kMoveOrReduce,
+  // The node gets replicas again. Moves that have begun go on.
+  kCancel,
+};
+
 class Admin {
  public:
   explicit Admin(const QuorumClient& client);
@@ -166,6 +197,34 @@ class Admin {
   // when that has begun. Errors: VOTER_NOT_FOUND, REFILL_REFUSED, FORMAT_LEVEL_TOO_LOW.
   Result<v1::RefillReplicaResponse> RefillReplica(const PartitionName& partition, NodeId node,
                                                   CallOptions options = {}) const;
+
+  // Gives partitions other replicas, all of them or none. Returns the highest plan version of the
+  // partitions, or 0 with `validate_only`. The voters change afterwards: `moving` of DescribeQuorum
+  // is false once they have. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE, NODE_UNFIT,
+  // PLAN_CHANGED, PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  Result<int64_t> AlterQuorum(const std::vector<Reassignment>& changes, bool validate_only = false,
+                              CallOptions options = {}) const;
+
+  // Each makes all changes or none, and returns one result for each, in the same order. The changes
+  // may go on after REQUEST_TIMED_OUT. Errors: DUPLICATE_VOTER or VOTER_NOT_FOUND, and those of
+  // AlterQuorum.
+  Result<std::vector<v1::VoterChangeResult>> AddVoters(const std::vector<VoterChange>& changes,
+                                                       Wait wait = Wait::kCommitted,
+                                                       CallOptions options = {}) const;
+  Result<std::vector<v1::VoterChangeResult>> RemoveVoters(const std::vector<VoterChange>& changes,
+                                                          Wait wait = Wait::kCommitted,
+                                                          CallOptions options = {}) const;
+
+  // Begins to move all replicas away from the node, and returns how many it still has.
+  // DescribeCluster shows when it is drained. Errors: UNKNOWN_NODE, NOT_ENOUGH_NODES,
+  // FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  Result<uint32_t> DrainNode(NodeId node, Drain drain = Drain::kMove,
+                             CallOptions options = {}) const;
+
+  // Makes the cluster forget the node. It must have no replicas, unless it is permanently `lost`.
+  // Errors: UNKNOWN_NODE, NODE_IN_USE, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  Result<v1::RemoveNodeResponse> RemoveNode(NodeId node, bool lost = false,
+                                            CallOptions options = {}) const;
 
   // Like ListOffsets. Each entry also has `timestamp_offset`, the offset of the first batch that
   // was appended at or after this time, in milliseconds since 1970 UTC.

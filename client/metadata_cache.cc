@@ -52,13 +52,16 @@ void MetadataCache::NoteReachable(const std::string& address) {
 std::string MetadataCache::LeaderAddress(const PartitionName& partition) const {
   const auto leader = leaders_.find(partition);
   if (leader == leaders_.end()) return "";
-  if (!leader->second.address.empty()) return leader->second.address;
+  const std::string& hinted = leader->second.address;
+  if (!hinted.empty() && avoid_until_.count(hinted) == 0) return hinted;
   const auto node = nodes_.find(leader->second.node);
-  return node == nodes_.end() ? "" : node->second;
+  return node == nodes_.end() ? hinted : node->second;
 }
 
 bool MetadataCache::LacksLeaderAddress(const PartitionName& partition) const {
-  return leaders_.count(partition) > 0 && LeaderAddress(partition).empty();
+  if (leaders_.count(partition) == 0) return false;
+  const std::string address = LeaderAddress(partition);
+  return address.empty() || avoid_until_.count(address) > 0;
 }
 
 std::vector<std::string> MetadataCache::Candidates(const std::optional<PartitionName>& partition,

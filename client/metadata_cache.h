@@ -46,7 +46,8 @@ class MetadataCache {
   // The known leader's address; empty if the leader or its address is not known.
   std::string LeaderAddress(const PartitionName& partition) const;
 
-  // True if the leader is known by its id only. DescribeCluster then tells the address.
+  // True if the leader is known by its id only, or if its address has failed, because the node may
+  // have a new one. DescribeCluster then tells the address.
   bool LacksLeaderAddress(const PartitionName& partition) const;
 
   // All known addresses, each once, the best first: the leader of `partition` if one is given, the

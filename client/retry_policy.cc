@@ -20,6 +20,9 @@ bool IsTransient(CallKind kind, v1::ErrorReason reason) {
       // The time of one attempt was over before the append reached the log, so it may be sent
       // again. A change may have been made.
       return kind == CallKind::kIdempotent;
+    case v1::ERROR_REASON_PARTITION_CREATING:
+      // A new partition is created within moments, and nothing was changed.
+      return kind == CallKind::kChange;
     case v1::ERROR_REASON_REPLICA_BEHIND:
     case v1::ERROR_REASON_STORAGE_FAILED:
       // This node cannot read the partition; another one can.

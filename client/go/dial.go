@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 	_ "google.golang.org/grpc/health" // Makes the health checks that ServiceConfig asks for.
 	"google.golang.org/grpc/keepalive"
@@ -40,8 +41,13 @@ func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	}
 	list := manual.NewBuilderWithScheme("quorum")
 	list.InitialState(state)
+	// By default, gRPC tries an address that was dead for long only every two minutes.
+	reconnect := grpc.ConnectParams{Backoff: backoff.DefaultConfig}
+	reconnect.Backoff.MaxDelay = time.Second
+	reconnect.MinConnectTimeout = 20 * time.Second
 	return grpc.NewClient("quorum:///nodes", append([]grpc.DialOption{
 		grpc.WithResolvers(list),
+		grpc.WithConnectParams(reconnect),
 		grpc.WithDefaultServiceConfig(ServiceConfig),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		// If a node hangs, calls to it fail after 15 seconds, so that they can go to another node.

@@ -13,6 +13,11 @@ std::string LiveOf(const ClusterDescription::Node& node, bool has_colour) {
   return node.live() ? "yes" : Coloured("no", Colour::kRed, has_colour);
 }
 
+const char* StateOf(const ClusterDescription::Node& node) {
+  if (node.drained()) return "drained";
+  return node.draining() ? "draining" : "active";
+}
+
 std::string AddressesOf(const ClusterDescription::Node& node) {
   std::string addresses;
   for (const v1::Endpoint& endpoint : node.endpoints()) {
@@ -38,13 +43,18 @@ ExitCode RunVerb(const ClusterDescribe&, Session& session) {
   }
   Table table({{"NODE", Table::Align::kRight},
                {"LIVE"},
+               {"STATE"},
+               {"RACK"},
+               {"REPLICAS", Table::Align::kRight},
                {"ADDRESS"},
                {"VERSION"},
                {"MAX LEVEL", Table::Align::kRight},
                {"DIRECTORY"}});
   for (const auto& node : cluster.nodes()) {
     table.AddRow({absl::StrCat(node.node_id()), LiveOf(node, session.streams.out_has_colour),
-                  AddressesOf(node), node.software_version(),
+                  StateOf(node), Printable(node.rack()),
+                  Cell(node.has_replica_count(), node.replica_count()), AddressesOf(node),
+                  node.software_version(),
                   Cell(node.has_format_level_max(), node.format_level_max()), node.directory_id()});
   }
   const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
@@ -53,7 +63,11 @@ ExitCode RunVerb(const ClusterDescribe&, Session& session) {
                       << (controller.empty() ? "-" : controller) << "  epoch "
                       << (epoch.empty() ? "-" : epoch) << "  topics " << cluster.topic_count()
                       << "  partitions " << cluster.partition_count() << "  format level "
-                      << cluster.format_level() << "\n\n"
+                      << cluster.format_level()
+                      << (cluster.moving_partition_count() == 0
+                              ? ""
+                              : absl::StrCat("  moving ", cluster.moving_partition_count()))
+                      << "\n\n"
                       << table.ToString();
   return ExitCode::kDone;
 }

@@ -107,6 +107,34 @@ struct QuorumDescribe {
   bool stale_ok = false;
 };
 
+struct QuorumAlter {
+  Target target;
+  // The preferred leader first. Empty: end the moves, and keep the present voters.
+  std::vector<NodeId> replicas;
+  bool wait = false;
+  bool dry_run = false;
+};
+
+// `quorum add-voter` or `quorum remove-voter`.
+struct ChangeVoter {
+  Target target;
+  NodeId node;
+  bool add = true;
+  bool wait = true;
+};
+
+struct NodeDrain {
+  NodeId node;
+  bool wait = false;
+  bool reduce = false;
+  bool cancel = false;
+};
+
+struct NodeRemove {
+  NodeId node;
+  bool lost = false;
+};
+
 struct ClusterDescribe {};
 
 struct Elect {
@@ -203,6 +231,13 @@ struct Restore {
   std::optional<uint64_t> replace_id;
 };
 
+struct RecoverPlan {
+  // The files that `quorumd recover inspect` has printed.
+  std::vector<std::string> inspections;
+  std::vector<DirectoryId> lost;
+  std::string plan_file;
+};
+
 struct Completion {
   // bash or zsh.
   std::string shell;
@@ -217,7 +252,8 @@ using Command =
     std::variant<TopicCreate, TopicDelete, TopicList, TopicDescribe, Append, Tail, Offsets,
                  QuorumDescribe, ClusterDescribe, Elect, ElectAll, Status, TopicAlter, TopicTrim,
                  ClusterUpgrade, ReplicaRefill, ReadRange, ShowTable, SnapshotUpload,
-                 SnapshotDownload, Backup, Verify, Restore, Completion, Suggest>;
+                 SnapshotDownload, Backup, Verify, Restore, RecoverPlan, QuorumAlter, ChangeVoter,
+                 NodeDrain, NodeRemove, Completion, Suggest>;
 
 // The output format.
 enum class Format { kTable, kJson, kRaw };

@@ -25,7 +25,7 @@ class Formatter : public CLI::Formatter {
 
   std::string make_subcommand(const CLI::App* sub) const override {
     const std::string text = sub->get_description();
-    return absl::StrCat("  ", sub->get_name(), std::string(12 - sub->get_name().size(), ' '),
+    return absl::StrCat("  ", sub->get_name(), std::string(14 - sub->get_name().size(), ' '),
                         text.substr(0, text.find('\n')), "\n");
   }
 };
@@ -89,6 +89,7 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
   DefineReading();
   DefineSnapshots();
   DefineBackups();
+  DefineRecovery();
   DefineClusterVerbs();
   DefineHelpers();
 }
@@ -175,6 +176,8 @@ void Definitions::DefineClusterVerbs() {
   AddTarget(describe)->required();
   describe->add_flag("--stale-ok", words_.stale_ok,
                      "Accept the view of any node, which may be old");
+  DefineVoterChanges(quorum);
+  DefineNodeVerbs();
   CLI::App* cluster = AddVerb(&app_, "cluster", kClusterHelp, nullptr);
   AddVerb(cluster, "describe", kClusterDescribeHelp,
           [](const Words&, const CLI::App&) -> MadeCommand { return ClusterDescribe{}; });

@@ -34,10 +34,12 @@ struct Words {
   std::string since;
   std::string path;
   std::string name;
+  std::string assignment;
   std::vector<std::string> config;
   std::vector<int32_t> nodes;
   std::vector<std::string> values;
   std::vector<std::string> headers;
+  std::vector<std::string> directories;
   uint32_t partitions = 0;
   uint32_t replicas = 0;
   uint64_t topic_id = 0;
@@ -61,6 +63,12 @@ struct Words {
   bool all = false;
   bool linearizable = false;
   bool replace = false;
+  bool wait = false;
+  bool no_wait = false;
+  bool dry_run = false;
+  bool cancel = false;
+  bool reduce = false;
+  bool lost = false;
 };
 
 // A command, or the reason why these words do not make one.
@@ -89,8 +97,11 @@ class Definitions {
   void DefineHelpers();
   void DefineCleanup(CLI::App* topic);
   void DefineUpkeep(CLI::App* cluster);
+  void DefineVoterChanges(CLI::App* quorum);
+  void DefineNodeVerbs();
   void DefineSnapshots();
   void DefineBackups();
+  void DefineRecovery();
   // Adds a verb below `parent`. `make` turns it into a command.
   CLI::App* AddVerb(CLI::App* parent, const std::string& name, const char* help, MakeCommand make);
   CLI::Option* AddName(CLI::App* verb, const std::string& help);

@@ -54,6 +54,12 @@ MadeCommand MakeRestore(const Words& words, const CLI::App&) {
                  Given(words.topic_id)};
 }
 
+MadeCommand MakeRecoverPlan(const Words& words, const CLI::App&) {
+  RecoverPlan command{words.values, {}, words.path};
+  for (const std::string& id : words.directories) command.lost.push_back(*DirectoryId::Parse(id));
+  return command;
+}
+
 }  // namespace
 
 std::map<std::string, std::string> ConfigOf(const Words& words) {
@@ -176,6 +182,18 @@ void Definitions::DefineBackups() {
                    "Delete the topic of the same name if it has this topic id")
       ->check(IsTopicId())
       ->excludes("--replace");
+}
+
+void Definitions::DefineRecovery() {
+  CLI::App* recover = AddVerb(&app_, "recover", kRecoverHelp, nullptr);
+  CLI::App* plan = AddVerb(recover, "plan", kRecoverPlanHelp, MakeRecoverPlan);
+  plan->add_option("INSPECTION", words_.values, "One file for each surviving directory")
+      ->required();
+  plan->add_option("--lost", words_.directories,
+                   "The id of a directory that is gone permanently; may be repeated")
+      ->allow_extra_args(false)
+      ->check(Checks(DirectoryId::Parse, "a directory id"));
+  AddPath(plan, "--to", "The file to write the plan to");
 }
 
 }  // namespace quorum::client::quorumctl

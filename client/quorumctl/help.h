@@ -25,7 +25,7 @@ Exit codes:
   0  done; for append: committed
   1  any other failure
   2  wrong command line
-  3  no such topic, partition, replica, key or snapshot; nothing was changed
+  3  no such topic, partition, replica, node, key or snapshot; nothing was changed
   4  no node could be reached and nothing was sent, or a read got no answer in time
   5  refused: the append or change was not done and never will be
   6  unknown: the append or change may have been done; check that before you repeat it
@@ -134,10 +134,73 @@ Examples:
   quorumctl offsets orders
 )";
 
-inline constexpr char kQuorumHelp[] = R"(Describe the quorums of partitions.
+inline constexpr char kQuorumHelp[] = R"(Describe or change the voters of partitions.
 
 Examples:
   quorumctl quorum describe orders:0
+  quorumctl quorum alter orders:0 --replicas=1,2,4 --wait
+)";
+
+inline constexpr char kQuorumAlterHelp[] = R"(Move partitions to other nodes.
+
+Examples:
+  quorumctl quorum alter orders:0 --replicas=1,2,4
+  quorumctl quorum alter orders --replicas=1,2,3,4,5 --wait
+  quorumctl quorum alter orders:0 --cancel
+
+The leader changes one voter at a time, and the partition serves meanwhile. A later change replaces
+a move that is not finished. --cancel keeps the voters of this moment, which may be more or fewer
+than before the move. --wait has no limit unless --timeout is given. If the time ends first, the
+exit code is 6 and the move goes on.
+)";
+
+inline constexpr char kAddVoterHelp[] = R"(Add one voter to partitions.
+
+Examples:
+  quorumctl quorum add-voter orders:0 --node=4
+  quorumctl quorum add-voter orders --node=4 --timeout=1h
+
+The node loads the log first, and votes only when it has caught up. If the time-out ends before
+that, the exit code is 6 and the change goes on.
+)";
+
+inline constexpr char kRemoveVoterHelp[] = R"(Remove one voter from partitions.
+
+Examples:
+  quorumctl quorum remove-voter orders:0 --node=3
+
+A leader hands over before it is removed. The node then deletes its replica. If the time-out ends
+before the change is committed, the exit code is 6 and the change goes on.
+)";
+
+inline constexpr char kNodeHelp[] = R"(Take nodes out of the cluster.
+
+Examples:
+  quorumctl node drain 4 --wait
+  quorumctl node remove 4
+)";
+
+inline constexpr char kNodeDrainHelp[] = R"(Move all replicas and leaders away from a node.
+
+Examples:
+  quorumctl node drain 4 --wait
+  quorumctl node drain 3 --reduce --wait --timeout=1h
+  quorumctl node drain 4 --cancel
+
+The node must keep running until it is drained; then it may stop permanently. The command is refused
+if the other nodes cannot hold its replicas, unless --reduce allows smaller voter sets. --wait has
+no limit unless --timeout is given. If the time ends first, the exit code is 6 and the drain goes
+on. Repeating the command is harmless.
+)";
+
+inline constexpr char kNodeRemoveHelp[] = R"(Make the cluster forget a node.
+
+Examples:
+  quorumctl node remove 4
+  quorumctl node remove 2 --lost
+
+The node's data directory can never join the cluster again. A node with replicas must be drained
+first. Use --lost only for a node that is down and whose disk is permanently gone.
 )";
 
 inline constexpr char kQuorumDescribeHelp[] = R"(Show leader, watermark, voters and observers.
@@ -191,6 +254,10 @@ STATE is leaderless, last-majority (the second number), short-of-voters, behind 
 than 1000 records) or well. A voter is live if its leader has heard from it in the last 3 seconds.
 A question mark means that the leader has not heard from the node in its epoch. LAG is the largest
 number of records that a voter lacks.
+
+STATE is moving while the voters change and enough of them are live. A partition that lacks an
+assigned voter is short of voters until that voter has caught up. Lines below the table say what
+moves, why, and what it waits for.
 
 STATE can also be restoring (the records of a restore have not arrived) or alarm (the log cannot be
 shortened; quorum describe says why). A voter that is loading or refilling is not live. START is
@@ -311,6 +378,22 @@ Examples:
   quorumctl verify backups/monday
 
 The command needs no cluster. The exit code is 1 if the backup is incomplete or damaged.
+)";
+
+inline constexpr char kRecoverHelp[] = R"(Continue after the majority of the voters is lost.
+
+Examples:
+  quorumctl recover plan node1.inspection --lost=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 --to=plan
+)";
+
+inline constexpr char kRecoverPlanHelp[] = R"(Compare the survivors, and write a recovery plan.
+
+Examples:
+  quorumctl recover plan node1.inspection --lost=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 --to=plan
+
+Stop all nodes, and run quorumd recover inspect on each surviving directory. This command needs no
+cluster and changes nothing. It shows from where on acknowledged records may be lost. Then run
+quorumd recover apply on each surviving directory. The exit code is 5 if there is no plan.
 )";
 
 inline constexpr char kRestoreHelp[] = R"(Create topics from a backup.

@@ -6,6 +6,7 @@
 #include "absl/strings/strip.h"
 #include "client/quorumctl/colour.h"
 #include "client/quorumctl/entries.h"
+#include "client/quorumctl/moves.h"
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
 
@@ -60,6 +61,25 @@ std::string StartOf(const PartitionQuorum& partition) {
   return text;
 }
 
+// The lines about a change of the voters; none if the partition does not move.
+std::string MoveOf(const PartitionQuorum& partition) {
+  if (!partition.moving()) return "";
+  std::string text =
+      absl::StrCat("moving: ", RouteOf(partition), "  plan version ", partition.plan_version(),
+                   partition.move_reason().empty() ? "" : "  because ",
+                   Printable(partition.move_reason()), "\n");
+  if (partition.has_pending_change()) {
+    const auto& change = partition.pending_change();
+    const bool add = change.kind() == v1::DescribeQuorumResponse::PendingChange::KIND_ADD;
+    absl::StrAppend(&text, "pending: ", add ? "add" : "remove", " node ",
+                    change.replica().node_id(), " at offset ", change.offset(), "\n");
+  }
+  if (partition.has_plan_wait()) {
+    absl::StrAppend(&text, "waits: ", Printable(partition.plan_wait().text()), "\n");
+  }
+  return text;
+}
+
 void AddReplica(const PartitionQuorum& partition, const ReplicaState& replica, const char* kind,
                 Table* table) {
   const bool lag_known = partition.has_log_end_offset() && replica.has_log_end_offset();
@@ -84,7 +104,8 @@ std::string OnePartition(const std::string& topic, const PartitionQuorum& partit
       fact(partition.has_high_watermark(), partition.high_watermark()), "  log ",
       fact(partition.has_log_start_offset(), partition.log_start_offset()), " to ",
       fact(partition.has_log_end_offset(), partition.log_end_offset()),
-      partition.stale() ? "  (stale: not the leader's view)" : "", "\n", StartOf(partition), "\n");
+      partition.stale() ? "  (stale: not the leader's view)" : "", "\n", StartOf(partition),
+      MoveOf(partition), "\n");
   Table table({{"NODE", Align::kRight},
                {"KIND"},
                {"ROLE"},
@@ -114,6 +135,7 @@ std::string ManyPartitions(const TopicQuorums& topic, bool has_colour) {
                {"VOTERS"},
                {"OBSERVERS"},
                {"ERROR"}});
+  std::string moves;
   for (const PartitionQuorum& partition : topic.partitions()) {
     const std::string error = partition.has_error()
                                   ? ErrorFromStatus(partition.error()).ReasonName()
@@ -126,8 +148,9 @@ std::string ManyPartitions(const TopicQuorums& topic, bool has_colour) {
                   Cell(partition.has_log_end_offset(), partition.log_end_offset()),
                   NodesOf(partition.current_voters()), NodesOf(partition.observers()),
                   Coloured(error, Colour::kRed, has_colour)});
+    if (partition.moving()) absl::StrAppend(&moves, MoveLine(topic.topic(), partition), "\n");
   }
-  return table.ToString();
+  return absl::StrCat(table.ToString(), moves.empty() ? "" : "\n", moves);
 }
 
 }  // namespace

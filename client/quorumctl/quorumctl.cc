@@ -31,6 +31,7 @@ int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
                   line.timeout,
                   line.format == Format::kJson,
                   line.format == Format::kRaw};
+  if (line.timeout_given) session.wait_limit = line.timeout;
   const ExitCode code = std::visit(
       [&session](const auto& command) { return RunVerb(command, session); }, line.command);
   streams.out.flush();

@@ -67,6 +67,11 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
       return absl::StrCat("see the existing topic: ", look);
     case v1::ERROR_REASON_NOT_ENOUGH_NODES:
       return "ask for fewer --replicas, or see which nodes are live: quorumctl cluster describe";
+    case v1::ERROR_REASON_UNKNOWN_NODE:
+    case v1::ERROR_REASON_NODE_UNFIT:
+      return "see the nodes and their states: quorumctl cluster describe";
+    case v1::ERROR_REASON_NODE_IN_USE:
+      return "move its replicas away first: quorumctl node drain NODE --wait";
     default:
       return absl::StrCat("see the current state: ", look);
   }

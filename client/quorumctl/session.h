@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <istream>
+#include <optional>
 #include <ostream>
 #include <string>
 
@@ -46,6 +47,8 @@ struct Session {
   bool json = false;
   // Bare values, without titles or other columns.
   bool raw = false;
+  // How long --wait may take; empty if the user gave no time-out.
+  std::optional<Duration> wait_limit = {};
 
   // The options for a call: the time-out, and progress if `err` is a terminal.
   CallOptions Call() const;

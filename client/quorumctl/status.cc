@@ -5,6 +5,7 @@
 
 #include "client/quorumctl/colour.h"
 #include "client/quorumctl/entries.h"
+#include "client/quorumctl/moves.h"
 #include "client/quorumctl/status_rows.h"
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
@@ -90,6 +91,16 @@ std::string CountIfAny(const Look& look, State state, const char* name) {
   return count == 0 ? "" : absl::StrCat(count, " ", name, ", ");
 }
 
+// " (silent: 2, 3)"; empty if the controller hears all nodes, or if nobody knows.
+std::string NameSilent(const ClusterDescription& cluster) {
+  std::string names;
+  for (const auto& node : cluster.nodes()) {
+    if (!node.has_live() || node.live()) continue;
+    absl::StrAppend(&names, names.empty() ? "" : ", ", node.node_id());
+  }
+  return names.empty() ? "" : absl::StrCat(" (silent: ", names, ")");
+}
+
 std::string Summary(const Look& look) {
   const ClusterDescription& cluster = look.cluster;
   // Only a controller knows which nodes are alive.
@@ -102,11 +113,12 @@ std::string Summary(const Look& look) {
       "partitions with fewer live voters than assigned: ", CountShort(look),
       "  would lose their majority with one more node: ", Count(look, State::kAtLastMajority),
       "\ncluster ", cluster.cluster_id(), "  nodes ", known ? absl::StrCat(live) : "?", " of ",
-      cluster.nodes_size(), " live  controller ", controller.empty() ? "-" : controller,
-      "  partitions ", look.rows.size(), ": ", Count(look, State::kLeaderless), " leaderless, ",
-      CountShort(look), " short of voters, ", CountIfAny(look, State::kRestoring, "restoring"),
-      CountIfAny(look, State::kAlarm, "with an alarm"), Count(look, State::kBehind), " behind, ",
-      Count(look, State::kWell), " well\n");
+      cluster.nodes_size(), " live", NameSilent(cluster), "  controller ",
+      controller.empty() ? "-" : controller, "  partitions ", look.rows.size(), ": ",
+      Count(look, State::kLeaderless), " leaderless, ", CountShort(look), " short of voters, ",
+      CountIfAny(look, State::kRestoring, "restoring"),
+      CountIfAny(look, State::kAlarm, "with an alarm"), CountIfAny(look, State::kMoving, "moving"),
+      Count(look, State::kBehind), " behind, ", Count(look, State::kWell), " well\n");
 }
 
 Colour ColourOf(State state) {
@@ -119,6 +131,7 @@ Colour ColourOf(State state) {
     case State::kAlarm:
     case State::kBehind:
       return Colour::kYellow;
+    case State::kMoving:
     case State::kWell:
       return Colour::kNone;
   }
@@ -155,6 +168,35 @@ std::string RowsTable(const Look& look, size_t rows_max, bool has_colour) {
   return text;
 }
 
+// One line for each node that is drained or held, and for each partition that moves, in any state.
+// At most `lines_max` of them, and one for the remainder.
+std::vector<std::string> MoveLines(const Look& look, size_t lines_max) {
+  std::vector<std::string> lines;
+  for (const auto& node : look.cluster.nodes()) {
+    std::string line = DrainLine(node);
+    if (!line.empty()) lines.push_back(std::move(line));
+  }
+  for (const StatusRow& row : look.rows) {
+    if (row.quorum.moving()) lines.push_back(MoveLine(row.partition.topic, row.quorum));
+  }
+  if (lines.size() <= lines_max) return lines;
+  const size_t more = lines.size() - lines_max;
+  lines.resize(lines_max);
+  lines.push_back(absl::StrCat("and ", more, " more"));
+  return lines;
+}
+
+// Fits a terminal of `screen` lines, of which the moves get a third. 0 means no limit.
+std::string TextOf(const Look& look, size_t screen, bool has_colour) {
+  const std::vector<std::string> moves = MoveLines(look, screen == 0 ? SIZE_MAX : screen / 3);
+  const size_t other = kOtherLines + (moves.empty() ? 0 : 1 + moves.size());
+  const size_t rows_max = screen == 0 ? SIZE_MAX : screen - std::min(screen - 1, other);
+  std::string text = absl::StrCat(Summary(look), "\n", RowsTable(look, rows_max, has_colour),
+                                  moves.empty() ? "" : "\n");
+  for (const std::string& line : moves) absl::StrAppend(&text, line, "\n");
+  return text;
+}
+
 std::string JsonOf(const Look& look) {
   Json partitions = Json::array();
   for (const StatusRow& row : look.rows) {
@@ -167,6 +209,8 @@ std::string JsonOf(const Look& look) {
   Json json;
   json["partitionsShortOfVoters"] = CountShort(look);
   json["partitionsAtLastMajority"] = Count(look, State::kAtLastMajority);
+  json["partitionsMoving"] = std::count_if(
+      look.rows.begin(), look.rows.end(), [](const StatusRow& row) { return row.quorum.moving(); });
   json["cluster"] = ToJson(look.cluster);
   json["partitions"] = std::move(partitions);
   return Line(json);
@@ -180,12 +224,9 @@ ExitCode ShowOnce(const Status& command, Session& session) {
   if (!look.ok()) {
     return session.Fail(CallKind::kRead, "status", look.error(), "quorumctl cluster describe");
   }
-  const size_t screen = session.streams.out_rows;
-  const size_t rows_max = screen == 0 ? SIZE_MAX : screen - std::min(screen - 1, kOtherLines);
   session.streams.out << (session.json ? JsonOf(look.value())
-                                       : absl::StrCat(Summary(look.value()), "\n",
-                                                      RowsTable(look.value(), rows_max,
-                                                                session.streams.out_has_colour)))
+                                       : TextOf(look.value(), session.streams.out_rows,
+                                                session.streams.out_has_colour))
                       << std::flush;
   const auto& rows = look.value().rows;
   const bool leaderless = !rows.empty() && rows.front().state == StatusRow::State::kLeaderless;

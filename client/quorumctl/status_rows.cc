@@ -27,7 +27,7 @@ StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
   if (all_heard) row.lag = lag;
   if (quorum.has_error() || !quorum.has_leader_id()) {
     row.state = StatusRow::State::kLeaderless;
-  } else if (heard < voters) {
+  } else if (heard < std::max(voters, quorum.target_replicas_size())) {
     const int majority = voters / 2 + 1;
     row.state =
         heard > majority ? StatusRow::State::kShortOfVoters : StatusRow::State::kAtLastMajority;
@@ -35,6 +35,8 @@ StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
     row.state = StatusRow::State::kRestoring;
   } else if (!quorum.alarm().empty()) {
     row.state = StatusRow::State::kAlarm;
+  } else if (quorum.moving()) {
+    row.state = StatusRow::State::kMoving;
   } else if (!all_heard || lag > kLagMax) {
     row.state = StatusRow::State::kBehind;
   }
@@ -68,6 +70,8 @@ std::string StateName(const StatusRow& row) {
       return "restoring";
     case StatusRow::State::kAlarm:
       return "alarm";
+    case StatusRow::State::kMoving:
+      return "moving";
     case StatusRow::State::kBehind:
       return "behind";
     case StatusRow::State::kWell:

@@ -19,14 +19,17 @@ struct StatusRow {
   enum class State {
     // No leader is known, so nothing can be appended.
     kLeaderless,
-    // The leader does not hear from some voters. If it loses one more, it has no majority.
+    // The leader does not hear from some voters, or fewer voters are live than assigned. If it
+    // loses one more, it has no majority.
     kAtLastMajority,
-    // The leader does not hear from some voters. It can lose one more.
+    // The same, but the leader can lose one more.
     kShortOfVoters,
     // The records of a restore have not arrived, so nothing can be appended or read.
     kRestoring,
     // The start of the log cannot move.
     kAlarm,
+    // The voters are changing, and enough of them are live.
+    kMoving,
     // A voter lacks too many records.
     kBehind,
     kWell,

@@ -19,6 +19,10 @@ ExitCode RunVerb(const Append& command, Session& session);
 ExitCode RunVerb(const Tail& command, Session& session);
 ExitCode RunVerb(const Offsets& command, Session& session);
 ExitCode RunVerb(const QuorumDescribe& command, Session& session);
+ExitCode RunVerb(const QuorumAlter& command, Session& session);
+ExitCode RunVerb(const ChangeVoter& command, Session& session);
+ExitCode RunVerb(const NodeDrain& command, Session& session);
+ExitCode RunVerb(const NodeRemove& command, Session& session);
 ExitCode RunVerb(const ClusterDescribe& command, Session& session);
 ExitCode RunVerb(const Elect& command, Session& session);
 ExitCode RunVerb(const ElectAll& command, Session& session);
@@ -34,6 +38,7 @@ ExitCode RunVerb(const SnapshotDownload& command, Session& session);
 ExitCode RunVerb(const Backup& command, Session& session);
 ExitCode RunVerb(const Verify& command, Session& session);
 ExitCode RunVerb(const Restore& command, Session& session);
+ExitCode RunVerb(const RecoverPlan& command, Session& session);
 ExitCode RunVerb(const Completion& command, Session& session);
 ExitCode RunVerb(const Suggest& command, Session& session);
 

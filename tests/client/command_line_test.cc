@@ -340,7 +340,7 @@ TEST_F(CommandLineTest, Help_ShowsExamplesBeforeOptionsAndTheExitCodes) {
   ASSERT_NE(options, std::string::npos);
   EXPECT_LT(examples, options);
   EXPECT_THAT(outcome.out, HasSubstr("  5  refused"));
-  EXPECT_THAT(outcome.out, HasSubstr("  append      Append records to a partition"));
+  EXPECT_THAT(outcome.out, HasSubstr("  append        Append records to a partition"));
 }
 
 TEST_F(CommandLineTest, HelpOfAVerb_ShowsItsExamples) {

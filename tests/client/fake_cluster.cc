@@ -80,6 +80,44 @@ v1::DescribeQuorumResponse::Partition QuorumOf(uint32_t index) {
   return quorum;
 }
 
+void DescribeStock(const v1::DescribeQuorumRequest::Topic& asked,
+                   v1::DescribeQuorumResponse::Topic* topic) {
+  for (const uint32_t index : {0u, 1u}) {
+    if (asked.partitions_size() > 0 && asked.partitions(0) != index) continue;
+    auto* quorum = topic->add_partitions();
+    *quorum = QuorumOf(0);
+    quorum->set_partition(index);
+    for (const int32_t id : {1, 2}) quorum->add_target_replicas()->set_node_id(id);
+    quorum->add_target_replicas()->set_node_id(index == 0 ? 4 : 3);
+    if (index != 0) continue;
+    quorum->set_plan_version(57);
+    quorum->set_moving(true);
+    quorum->set_move_reason("a node is drained");
+    quorum->mutable_plan_wait()->set_text("the last change is not committed");
+    auto* change = quorum->mutable_pending_change();
+    change->set_kind(v1::DescribeQuorumResponse::PendingChange::KIND_REMOVE);
+    change->mutable_replica()->set_node_id(5);
+    change->set_offset(4999);
+  }
+}
+
+const FakeError kNoSuchNode{google::rpc::NOT_FOUND, "UNKNOWN_NODE", "there is no node 9"};
+
+// Answers AddVoter or RemoveVoter with this assignment. Node 2 is refused.
+auto Assigns(const std::vector<int32_t>& nodes) {
+  return [nodes](grpc::ServerContext*, const auto& request, auto* answer) {
+    for (const v1::VoterChange& change : request.changes()) {
+      if (change.voter().node_id() == 2) {
+        return ToStatus({google::rpc::ALREADY_EXISTS, "DUPLICATE_VOTER", "orders:0 has node 2"});
+      }
+      v1::VoterChangeResult* result = answer->add_results();
+      result->set_partition(change.partition());
+      for (const int32_t id : nodes) result->add_voters()->set_node_id(id);
+    }
+    return grpc::Status::OK;
+  };
+}
+
 v1::DescribeClusterResponse Cluster() {
   v1::DescribeClusterResponse cluster;
   cluster.set_cluster_id("golden");
@@ -94,6 +132,9 @@ v1::DescribeClusterResponse Cluster() {
     node->set_directory_id(DirectoryOf(id));
     node->set_software_version("0.1.0");
     node->set_live(id != 3);
+    node->set_rack(id == 1 ? "east" : "west");
+    node->set_draining(id == 3);
+    node->set_replica_count(5);
     auto* endpoint = node->add_endpoints();
     endpoint->set_listener("client");
     // The address may be wrong, because no client follows it: there is only one node.
@@ -119,6 +160,7 @@ void Elect(const v1::ElectLeaderRequest::Partition& asked,
 FakeCluster::FakeCluster() {
   AnswerTopics();
   AnswerQuorums();
+  AnswerMoves();
   AnswerLog();
 }
 
@@ -167,6 +209,10 @@ void FakeCluster::AnswerQuorums() {
     for (const auto& asked : request.topics()) {
       auto* topic = answer->add_topics();
       topic->set_topic(asked.topic());
+      if (asked.topic() == "stock") {
+        DescribeStock(asked, topic);
+        continue;
+      }
       if (asked.topic() != "orders") {
         *topic->mutable_error() = ToRpcStatus(NoSuchTopic(asked.topic()));
         continue;
@@ -189,6 +235,32 @@ void FakeCluster::AnswerQuorums() {
     }
     return grpc::Status::OK;
   });
+}
+
+void FakeCluster::AnswerMoves() {
+  node_.alter_quorum.Always([](grpc::ServerContext*, const v1::AlterQuorumRequest& request,
+                               v1::AlterQuorumResponse* answer) {
+    for (const auto& replica : request.topics(0).partitions(0).target_replicas()) {
+      if (replica.node_id() == 9) return ToStatus(kNoSuchNode);
+    }
+    answer->set_plan_version(58);
+    return grpc::Status::OK;
+  });
+  node_.add_voter.Always(Assigns({1, 2, 3, 4}));
+  node_.remove_voter.Always(Assigns({1, 2}));
+  node_.drain_node.Always(
+      [](grpc::ServerContext*, const v1::DrainNodeRequest& request, v1::DrainNodeResponse* answer) {
+        if (request.node_id() == 9) return ToStatus(kNoSuchNode);
+        answer->set_replica_count(5);
+        if (request.reduce() || request.cancel()) return grpc::Status::OK;
+        return ToStatus({google::rpc::FAILED_PRECONDITION, "NOT_ENOUGH_NODES",
+                         "5 partitions have 3 replicas, and 2 nodes would remain"});
+      });
+  node_.remove_node.Always(
+      [](grpc::ServerContext*, const v1::RemoveNodeRequest& request, v1::RemoveNodeResponse*) {
+        if (request.lost()) return grpc::Status::OK;
+        return ToStatus({google::rpc::FAILED_PRECONDITION, "NODE_IN_USE", "node 3 has 5 replicas"});
+      });
 }
 
 void FakeCluster::AnswerLog() {

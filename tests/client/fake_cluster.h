@@ -1,6 +1,7 @@
 // FakeCluster: a node that answers for a small cluster that never changes. The golden tests of
 // quorumctl use it. Topic `orders` has four partitions: 0 is well, 1 has no leader, 2 has a voter
-// that lags, 3 has a silent voter. Topic `nowhere` does not exist.
+// that lags, 3 has a silent voter. Topic `nowhere` does not exist. Only DescribeQuorum knows the
+// topic `stock`, whose partition 0 moves.
 //
 // Thread: see FakeNode.
 
@@ -21,6 +22,7 @@ class FakeCluster {
  private:
   void AnswerTopics();
   void AnswerQuorums();
+  void AnswerMoves();
   void AnswerLog();
 
   FakeNode node_;

@@ -77,6 +77,26 @@ class FakeNode::Admin : public v1::AdminService::Service {
                           v1::AlterTopicResponse* response) override {
     return node_.alter_topic.Run(context, *request, response);
   }
+  grpc::Status AlterQuorum(grpc::ServerContext* context, const v1::AlterQuorumRequest* request,
+                           v1::AlterQuorumResponse* response) override {
+    return node_.alter_quorum.Run(context, *request, response);
+  }
+  grpc::Status AddVoter(grpc::ServerContext* context, const v1::AddVoterRequest* request,
+                        v1::AddVoterResponse* response) override {
+    return node_.add_voter.Run(context, *request, response);
+  }
+  grpc::Status RemoveVoter(grpc::ServerContext* context, const v1::RemoveVoterRequest* request,
+                           v1::RemoveVoterResponse* response) override {
+    return node_.remove_voter.Run(context, *request, response);
+  }
+  grpc::Status DrainNode(grpc::ServerContext* context, const v1::DrainNodeRequest* request,
+                         v1::DrainNodeResponse* response) override {
+    return node_.drain_node.Run(context, *request, response);
+  }
+  grpc::Status RemoveNode(grpc::ServerContext* context, const v1::RemoveNodeRequest* request,
+                          v1::RemoveNodeResponse* response) override {
+    return node_.remove_node.Run(context, *request, response);
+  }
   grpc::Status TrimTopic(grpc::ServerContext* context, const v1::TrimTopicRequest* request,
                          v1::TrimTopicResponse* response) override {
     return node_.trim_topic.Run(context, *request, response);

@@ -110,6 +110,11 @@ class FakeNode {
   Script<v1::ElectLeaderRequest, v1::ElectLeaderResponse*> elect_leader;
   Script<v1::DescribeClusterRequest, v1::DescribeClusterResponse*> describe_cluster;
   Script<v1::AlterTopicRequest, v1::AlterTopicResponse*> alter_topic;
+  Script<v1::AlterQuorumRequest, v1::AlterQuorumResponse*> alter_quorum;
+  Script<v1::AddVoterRequest, v1::AddVoterResponse*> add_voter;
+  Script<v1::RemoveVoterRequest, v1::RemoveVoterResponse*> remove_voter;
+  Script<v1::DrainNodeRequest, v1::DrainNodeResponse*> drain_node;
+  Script<v1::RemoveNodeRequest, v1::RemoveNodeResponse*> remove_node;
   Script<v1::TrimTopicRequest, v1::TrimTopicResponse*> trim_topic;
   Script<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse*> upgrade_cluster;
   Script<v1::RefillReplicaRequest, v1::RefillReplicaResponse*> refill_replica;

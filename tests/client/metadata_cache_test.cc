@@ -22,6 +22,17 @@ TEST(MetadataCacheTest, NothingKnown_KeepsTheOrderOfBootstrap) {
   EXPECT_THAT(cache.Candidates(std::nullopt, At(0)), ElementsAre("a:1", "b:1"));
 }
 
+TEST(MetadataCacheTest, LeaderWhoseAddressFails_GetsItsNewOne) {
+  MetadataCache cache({"a:1"});
+  cache.NoteLeader(kOrders, NodeId(3), Epoch(5), "old:1");
+  EXPECT_FALSE(cache.LacksLeaderAddress(kOrders));
+  cache.NoteUnreachable("old:1", At(1000));
+  EXPECT_TRUE(cache.LacksLeaderAddress(kOrders));
+  cache.NoteNode(NodeId(3), "new:1");
+  EXPECT_FALSE(cache.LacksLeaderAddress(kOrders));
+  EXPECT_THAT(cache.Candidates(kOrders, At(2000)), ElementsAre("new:1", "a:1"));
+}
+
 TEST(MetadataCacheTest, Leader_ComesFirstForItsPartitionOnly) {
   MetadataCache cache({"a:1", "b:1"});
   cache.NoteNode(NodeId(3), "c:1");

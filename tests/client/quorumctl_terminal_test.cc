@@ -70,8 +70,8 @@ TEST_F(QuorumctlTest, ProblemsAreRedOnlyOnATerminal) {
   SetAnswer(node_.describe_cluster, answer);
   Fail(node_.delete_topic, {google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION", "no topic x"});
   has_colour_ = true;
-  EXPECT_THAT(Run({"cluster", "describe"}).out, HasSubstr("   1  yes   -  "));
-  EXPECT_THAT(Run({"cluster", "describe"}).out, HasSubstr("   2  \033[31mno\033[0m    -  "));
+  EXPECT_THAT(Run({"cluster", "describe"}).out, HasSubstr("   1  yes   active  "));
+  EXPECT_THAT(Run({"cluster", "describe"}).out, HasSubstr("   2  \033[31mno\033[0m    active  "));
   EXPECT_THAT(
       Run({"topic", "delete", "x"}).err,
       HasSubstr("\033[31mquorumctl: delete topic x: not found, nothing was changed\033[0m\n"));

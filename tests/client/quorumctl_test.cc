@@ -338,10 +338,11 @@ TEST_F(QuorumctlTest, ClusterDescribe) {
   EXPECT_EQ(Run({"cluster", "describe"}).out,
             "cluster c1  controller 2  epoch 7  topics 1  partitions 3  format level 0\n"
             "\n"
-            "NODE  LIVE  ADDRESS                VERSION  MAX LEVEL  DIRECTORY\n"
-            "   1  yes   client=127.0.0.1:7101  0.1.0            -  "
+            "NODE  LIVE  STATE   RACK  REPLICAS  ADDRESS                VERSION  MAX LEVEL  "
+            "DIRECTORY\n"
+            "   1  yes   active  -            -  client=127.0.0.1:7101  0.1.0            -  "
             "00000000-0000-0000-0000-000000000001\n"
-            "   2  no    client=127.0.0.1:7102  0.1.0            -  "
+            "   2  no    active  -            -  client=127.0.0.1:7102  0.1.0            -  "
             "00000000-0000-0000-0000-000000000001\n");
   EXPECT_THAT(Run({"cluster", "describe", "-o", "json"}).out,
               HasSubstr("\"controllerId\":2,\"controllerEpoch\":\"7\""));

@@ -40,7 +40,9 @@ TEST(RetryPolicyTest, EachKind_IsRepeatedForItsReasons) {
   const std::set<v1::ErrorReason> transient = {
       v1::ERROR_REASON_NOT_LEADER, v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
       v1::ERROR_REASON_THROTTLED, v1::ERROR_REASON_STORAGE_FULL, v1::ERROR_REASON_SHUTTING_DOWN};
-  EXPECT_EQ(RepeatedReasons(CallKind::kChange), transient);
+  auto for_changes = transient;
+  for_changes.insert(for_changes.end(), v1::ERROR_REASON_PARTITION_CREATING);
+  EXPECT_EQ(RepeatedReasons(CallKind::kChange), for_changes);
   std::set<v1::ErrorReason> read = transient;
   read.insert({v1::ERROR_REASON_STORAGE_FAILED, v1::ERROR_REASON_REPLICA_BEHIND});
   EXPECT_EQ(RepeatedReasons(CallKind::kRead), read);

@@ -23,6 +23,8 @@ export function connect(nodes) {
     // If a node hangs, calls to it fail after 15 seconds, so that they can go to another node.
     'grpc.keepalive_time_ms': 10_000,
     'grpc.keepalive_timeout_ms': 5_000,
+    // By default, gRPC tries an address that was dead for long only every two minutes.
+    'grpc.max_reconnect_backoff_ms': 1_000,
   });
 }
 

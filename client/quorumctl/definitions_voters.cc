@@ -1,0 +1,89 @@
+// The verbs that move replicas: `quorum alter`, `add-voter`, `remove-voter`, and those of `node`.
+
+#include <algorithm>
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_split.h"
+#include "client/quorumctl/arguments.h"
+#include "client/quorumctl/definitions.h"
+#include "client/quorumctl/help.h"
+
+namespace quorum::client::quorumctl {
+
+namespace {
+
+CLI::Validator IsNodeId() { return InRange(1, std::numeric_limits<int32_t>::max()); }
+
+// Reads "1,2,4". Empty if the text is malformed or names a node twice.
+std::optional<std::vector<NodeId>> ParseNodes(const std::string& text) {
+  std::vector<NodeId> nodes;
+  for (const absl::string_view part : absl::StrSplit(text, ',')) {
+    std::string word(part);
+    int32_t id = 0;
+    if (!IsNodeId()(word).empty() || !absl::SimpleAtoi(word, &id)) return std::nullopt;
+    if (std::count(nodes.begin(), nodes.end(), NodeId(id)) > 0) return std::nullopt;
+    nodes.emplace_back(id);
+  }
+  return nodes;
+}
+
+MadeCommand MakeAlter(const Words& words, const CLI::App&) {
+  if (words.assignment.empty() && !words.cancel) return "quorum alter needs --replicas or --cancel";
+  return QuorumAlter{*ParseTarget(words.target),
+                     ParseNodes(words.assignment).value_or(std::vector<NodeId>()), words.wait,
+                     words.dry_run};
+}
+
+template <bool kAdd>
+MadeCommand MakeVoterChange(const Words& words, const CLI::App&) {
+  return ChangeVoter{*ParseTarget(words.target), NodeId(words.node), kAdd, !words.no_wait};
+}
+
+}  // namespace
+
+void Definitions::DefineVoterChanges(CLI::App* quorum) {
+  CLI::App* alter = AddVerb(quorum, "alter", kQuorumAlterHelp, MakeAlter);
+  AddTarget(alter)->required();
+  alter->add_option("--replicas", words_.assignment, "The nodes, the preferred leader first: 1,2,4")
+      ->check(Checks(ParseNodes, "a list of different node ids, such as 1,2,4"));
+  alter->add_flag("--cancel", words_.cancel, "End a move, and keep the present voters")
+      ->excludes("--replicas");
+  alter->add_flag("--wait", words_.wait, "Wait until the new voters are committed");
+  alter->add_flag("--dry-run", words_.dry_run, "Check the change, and do not make it")
+      ->excludes("--wait");
+
+  for (CLI::App* verb :
+       {AddVerb(quorum, "add-voter", kAddVoterHelp, MakeVoterChange<true>),
+        AddVerb(quorum, "remove-voter", kRemoveVoterHelp, MakeVoterChange<false>)}) {
+    AddTarget(verb)->required();
+    verb->add_option("--node", words_.node, "The node of the voter")->required()->check(IsNodeId());
+    verb->add_flag("--no-wait", words_.no_wait, "Do not wait until the new voters are committed");
+  }
+}
+
+void Definitions::DefineNodeVerbs() {
+  CLI::App* node = AddVerb(&app_, "node", kNodeHelp, nullptr);
+  CLI::App* drain = AddVerb(
+      node, "drain", kNodeDrainHelp, [](const Words& words, const CLI::App&) -> MadeCommand {
+        return NodeDrain{NodeId(words.node), words.wait, words.reduce, words.cancel};
+      });
+  drain->add_option("NODE", words_.node, "The node's id")->required()->check(IsNodeId());
+  drain->add_flag("--wait", words_.wait, "Wait until the node has no replica left");
+  drain->add_flag("--reduce", words_.reduce, "Drop the replicas that no other node can take");
+  drain->add_flag("--cancel", words_.cancel, "Let the node get replicas again")
+      ->excludes("--wait")
+      ->excludes("--reduce");
+
+  CLI::App* remove = AddVerb(node, "remove", kNodeRemoveHelp,
+                             [](const Words& words, const CLI::App&) -> MadeCommand {
+                               return NodeRemove{NodeId(words.node), words.lost};
+                             });
+  remove->add_option("NODE", words_.node, "The node's id")->required()->check(IsNodeId());
+  remove->add_flag("--lost", words_.lost, "The node's disk is gone; replace its replicas");
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,157 @@
+// `quorumctl recover plan` (service/base/recovery_plan.h).
+
+#include <cstdint>
+#include <ctime>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/file.h"
+#include "client/quorumctl/table.h"
+#include "client/quorumctl/verbs.h"
+#include "service/base/generation.h"
+#include "service/base/recovery_files.h"
+#include "service/base/recovery_plan.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr char kFailure[] = "no recovery plan was made";
+
+// An inspection knows no names of topics, because only the catalog has them.
+std::string NameOf(PartitionId partition) {
+  return absl::StrCat(partition.topic.value(), ":", partition.index);
+}
+
+std::string TimeText(int64_t time_ms) {
+  const std::time_t seconds = time_ms / 1000;
+  std::tm parts = {};
+  char text[64];
+  if (time_ms == 0 || gmtime_r(&seconds, &parts) == nullptr) return "";
+  return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts));
+}
+
+// Explains a failure itself.
+std::optional<Inspection> ReadInspection(const std::string& path, const Session& session) {
+  constexpr char kAdvice[] = "give the unchanged output of quorumd recover inspect";
+  std::string text;
+  const Result<File> file = File::Open(path, File::Mode::kRead);
+  const std::optional<Error> error =
+      file.ok()
+          ? file.value().Scan([&text](absl::string_view piece) { absl::StrAppend(&text, piece); })
+          : file.error();
+  if (error.has_value()) {
+    session.Explain(kFailure, WhyLine(*error), kAdvice);
+    return std::nullopt;
+  }
+  absl::StatusOr<Inspection> inspection = DecodeInspection(text);
+  if (inspection.ok()) return *std::move(inspection);
+  session.Explain(
+      kFailure, absl::StrCat(path, " is no inspection: ", inspection.status().message()), kAdvice);
+  return std::nullopt;
+}
+
+std::optional<Error> Write(const RecoveryPlan& plan, const std::string& path) {
+  Result<File> file = File::Open(path + ".new", File::Mode::kWrite);
+  if (!file.ok()) return file.error();
+  if (auto error = file.value().Truncate(0)) return error;
+  if (auto error = file.value().Append(EncodeRecoveryPlan(plan))) return error;
+  return file.value().Publish(path);
+}
+
+std::vector<int32_t> NodesOf(const PlannedRecovery& planned, bool superseded) {
+  std::vector<int32_t> nodes;
+  for (const Survivor& other : planned.others) {
+    if (other.superseded == superseded) nodes.push_back(other.key.id.value());
+  }
+  return nodes;
+}
+
+std::string ListText(const std::vector<int32_t>& nodes) {
+  std::string text;
+  for (const int32_t node : nodes) absl::StrAppend(&text, text.empty() ? "" : ",", node);
+  return text;
+}
+
+Json JsonOf(const RecoveryPlan& plan) {
+  Json json = {{"acceptLoss", plan.partitions.size()},
+               {"partitions", Json::array()},
+               {"withoutSoundSurvivor", Json::array()}};
+  for (const PlannedRecovery& planned : plan.partitions) {
+    json["partitions"].push_back({{"topicId", absl::StrCat(planned.partition.topic.value())},
+                                  {"partition", planned.partition.index},
+                                  {"generation", GenerationOf(planned.epoch)},
+                                  {"baseNodeId", planned.base.id.value()},
+                                  {"committedEnd", absl::StrCat(planned.committed.value())},
+                                  {"lostFrom", absl::StrCat(planned.end.offset.value())},
+                                  {"newestTimeMs", absl::StrCat(planned.newest_time_ms)},
+                                  {"followers", NodesOf(planned, false)},
+                                  {"superseded", NodesOf(planned, true)}});
+  }
+  for (const PartitionId id : plan.hopeless) json["withoutSoundSurvivor"].push_back(NameOf(id));
+  return json;
+}
+
+std::string TextOf(const RecoveryPlan& plan, const std::string& path) {
+  constexpr Table::Align kRight = Table::Align::kRight;
+  Table table({{"PARTITION"},
+               {"BASE", kRight},
+               {"COMMITTED", kRight},
+               {"LOST FROM", kRight},
+               {"NEWEST KEPT"},
+               {"FOLLOWERS"},
+               {"SUPERSEDED"}});
+  for (const PlannedRecovery& planned : plan.partitions) {
+    table.AddRow({NameOf(planned.partition), absl::StrCat(planned.base.id.value()),
+                  absl::StrCat(planned.committed.value()), absl::StrCat(planned.end.offset.value()),
+                  TimeText(planned.newest_time_ms), ListText(NodesOf(planned, false)),
+                  ListText(NodesOf(planned, true))});
+  }
+  std::string text = absl::StrCat(
+      table.ToString(), "Acknowledged records at or above LOST FROM are lost, and their offsets ",
+      "are given out again.\nRecords from COMMITTED on are kept, although they may never have ",
+      "been acknowledged.\n");
+  if (plan.partitions.front().partition == kMetadataPartition) {
+    absl::StrAppend(&text, "1:0 is the catalog: topics that it has lost return as recovered-ID.\n");
+  }
+  std::vector<int32_t> nodes;
+  for (const ReplicaKey& key : plan.survivors) nodes.push_back(key.id.value());
+  return absl::StrCat(text, "To accept this, run for each inspected directory (node ",
+                      ListText(nodes), "):\n  quorumd recover apply ", path,
+                      " --accept-loss=", plan.partitions.size(), " --data-dir=DIR");
+}
+
+}  // namespace
+
+ExitCode RunVerb(const RecoverPlan& command, Session& session) {
+  std::vector<Inspection> inspections;
+  for (const std::string& path : command.inspections) {
+    std::optional<Inspection> inspection = ReadInspection(path, session);
+    if (!inspection.has_value()) return ExitCode::kFailed;
+    inspections.push_back(*std::move(inspection));
+  }
+  const absl::StatusOr<RecoveryPlan> plan = PlanRecovery(inspections, command.lost);
+  if (!plan.ok()) {
+    session.Explain(kFailure, std::string(plan.status().message()),
+                    "see quorumctl recover plan --help");
+    return ExitCode::kRefused;
+  }
+  for (const PartitionId id : plan->hopeless) {
+    session.streams.err << "warning: partition " << NameOf(id)
+                        << " has no sound survivor; restore its topic from a backup\n";
+  }
+  if (plan->partitions.empty()) {
+    session.Explain(kFailure, "each partition with a sound survivor still has its majority",
+                    "start the nodes, and replace the lost disks");
+    return ExitCode::kRefused;
+  }
+  if (const std::optional<Error> error = Write(*plan, command.plan_file)) {
+    return session.GiveUp(kFailure, *error, "name another file with --to");
+  }
+  session.Tell(JsonOf(*plan), TextOf(*plan, command.plan_file));
+  return ExitCode::kDone;
+}
+
+}  // namespace quorum::client::quorumctl
