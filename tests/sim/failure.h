@@ -13,11 +13,11 @@ namespace quorum::sim {
 
 class Failure {
  public:
-  // `invariant` names the rule: a number of docs/protocol.md 5.3 (I1 to I24), or a word. `parts`
+  // `invariant` names the rule: a number of docs/protocol.md 5.3 (I1 to I29), or a word. `parts`
   // say what was seen.
   template <typename... Parts>
   void Report(const char* invariant, const Parts&... parts) {
-    if (!only_.empty() && only_ != invariant) return;
+    if (abandoned_ || (!only_.empty() && only_ != invariant)) return;
     if (text_.empty()) text_ = absl::StrCat(invariant, ": ", parts...);
   }
 
@@ -25,12 +25,19 @@ class Failure {
   // partition survives uses this, because the product then keeps only one promise.
   void CountOnly(const char* invariant) { only_ = invariant; }
 
+  // Ends the run without a failure, because its faults have gone beyond what the product promises
+  // to survive.
+  void Abandon() { abandoned_ = true; }
+
+  // Whether the run must end.
+  bool over() const { return abandoned_ || failed(); }
   bool failed() const { return !text_.empty(); }
   const std::string& text() const { return text_; }
 
  private:
   std::string text_;
   std::string only_;
+  bool abandoned_ = false;
 };
 
 }  // namespace quorum::sim

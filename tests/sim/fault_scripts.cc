@@ -35,9 +35,7 @@ void Faults::StopFor(SimNode& node, Duration length) {
     node.Crash(true);
     OnStopped(node);
   }
-  After(length, [&node] {
-    if (!node.up()) node.Start();
-  });
+  After(length, [this, &node] { StartAgain(node); });
 }
 
 void Faults::EmptyVoters() {
@@ -48,9 +46,9 @@ void Faults::EmptyVoters() {
 
 bool Faults::CatalogSurvives(const std::vector<SimNode*>& stopped,
                              const std::vector<SimNode*>& wiped) {
-  const PartitionFact& catalog = world_.catalog.partitions().at(kMetadataPartition);
+  const VoterSet& voters = world_.oracle.partitions().at(kMetadataPartition).CommittedVoters();
   size_t left = 0;
-  for (const ReplicaKey& voter : catalog.voters) {
+  for (const ReplicaKey& voter : KeysOf(voters)) {
     SimNode* node = &NodeOf(voter);
     const auto is_among = [node](const std::vector<SimNode*>& nodes) {
       return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
@@ -58,7 +56,7 @@ bool Faults::CatalogSurvives(const std::vector<SimNode*>& stopped,
     const bool there = node->up() && node->key() == voter;
     if (there && !is_among(stopped) && !is_among(wiped)) ++left;
   }
-  return left > catalog.voters.size() / 2;
+  return left >= voters.Majority();
 }
 
 bool Faults::EmptyVoters(PartitionId partition, const PartitionFact& fact) {
@@ -66,7 +64,9 @@ bool Faults::EmptyVoters(PartitionId partition, const PartitionFact& fact) {
   std::vector<SimNode*> late;
   std::vector<SimNode*> wiped;
   std::vector<SimNode*> others;
-  const size_t destroyed = destroyed_.count(partition) > 0 ? destroyed_[partition].size() : 0;
+  const auto destroyed = static_cast<size_t>(
+      std::count_if(fact.voters.begin(), fact.voters.end(),
+                    [&](const ReplicaKey& key) { return IsDestroyed(partition, key); }));
   for (const ReplicaKey& voter : fact.voters) {
     SimNode& node = NodeOf(voter);
     const bool may_wipe = destroyed + wiped.size() < (fact.voters.size() - 1) / 2;

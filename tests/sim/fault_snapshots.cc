@@ -68,6 +68,7 @@ void Faults::SkewFolds(SimNode& node) {
   if (!MayDestroy(partition, node.key()) || IsLost(partition.topic)) return;
   world_.tracer.Note(node.id(), absl::StrCat(ToText(partition), " its folds go wrong"));
   node.images().Skew(partition);
+  skewed_.emplace(partition, node.id());
   MarkDestroyed(partition, node.key());
 }
 

@@ -16,11 +16,15 @@ Faults::Faults(World* world, std::vector<std::unique_ptr<SimNode>>* nodes, Workl
       topics_(*topics),
       producers_(*producers),
       prng_(prng),
-      forgotten_prng_(Prng(world->options.seed).Fork("forgotten lives of directories")) {
+      forgotten_prng_(Prng(world->options.seed).Fork("forgotten lives of directories")),
+      voter_prng_(Prng(world->options.seed).Fork("faults of voter changes")) {
   for (const auto& node : nodes_) {
     node->Supervise([this, at = node.get()] { AfterCrash(*at); });
     node->WatchStarts([this, at = node.get()](PartitionId partition, auto change) {
       OnProgress(*at, partition, change);
+    });
+    node->WatchLeaders([this, at = node.get()](PartitionId partition, const auto& event) {
+      OnLeaderStep(*at, partition, event);
     });
   }
 }
@@ -112,6 +116,8 @@ void Faults::Inject(FaultKind kind) {
       return;
     case FaultKind::kForgottenLife:
       return ForgetLives();
+    case FaultKind::kOldDisk:
+      return BringBackOldDisk();
     default:
       return InjectAroundStarts(kind, node);
   }
@@ -123,6 +129,7 @@ void Faults::Heal() {
   for (const auto& [node, jump_ms] : wrong_clocks_) node->clock().JumpWallTime(-jump_ms);
   for (const auto& node : nodes_) {
     node->Heal();
+    if (swapped_.count(node->id()) > 0) SwapDisks(*node);
     // The cluster never counts a directory that has forgotten something, so the node gets a new
     // one.
     if (node->forgetful()) {
@@ -132,7 +139,7 @@ void Faults::Heal() {
       }
       node->Wipe();
     }
-    if (!node->up()) node->Start();
+    StartAgain(*node);
   }
 }
 
@@ -158,6 +165,10 @@ void Faults::StartAgain(SimNode& node) {
   if (node.up()) return;
   node.Start();
   if (node.up() || !node.disk().fenced()) return;
+  if (swapped_.count(node.id()) > 0) {
+    world_.statistics.Add(Counter::kRetiredReturns);
+    return SwapDisks(node);
+  }
   node.Wipe();
   node.Start();
 }
@@ -317,32 +328,45 @@ void Faults::ShutDown(SimNode& node) {
   node.ShutDown(2 * world_.options.raft.fetch_timeout, [this, &node] { AfterCrash(node); });
 }
 
-void Faults::OnPartition(PartitionId partition, const PartitionFact& fact) {
-  for (const ReplicaKey& key : fact.voters) {
-    if (lost_.count(key) > 0) destroyed_[partition].insert(key);
-  }
+void Faults::OnPartition(const PartitionFact& fact) {
   if (healed_ || !prng_.Chance(world_.options.late_birth_ppm)) return;
   SimNode& late = NodeOf(fact.voters[prng_.Below(fact.voters.size())]);
   if (!late.up() || late.controller()->leads()) return;
   late.StallController(prng_.Between(Duration::zero(), world_.options.safety_length / 2));
 }
 
+bool Faults::IsDestroyed(PartitionId partition, const ReplicaKey& key) const {
+  return lost_.count(key) > 0 || destroyed_.count({partition, key}) > 0 ||
+         world_.catalog.IsRetired(key);
+}
+
+bool Faults::Survives(PartitionId partition, const std::vector<ReplicaKey>& voters,
+                      const std::optional<ReplicaKey>& also) const {
+  const auto destroyed = std::count_if(voters.begin(), voters.end(), [&](const ReplicaKey& key) {
+    return key == also || IsDestroyed(partition, key);
+  });
+  return static_cast<size_t>(destroyed) <= (voters.size() - 1) / 2;
+}
+
 bool Faults::IsLost(TopicId topic) const {
-  for (const auto& [partition, destroyed] : destroyed_) {
-    const auto fact = world_.catalog.partitions().find(partition);
-    if (partition.topic != topic || fact == world_.catalog.partitions().end()) continue;
-    if (destroyed.size() > (fact->second.voters.size() - 1) / 2) return true;
+  for (const auto& [partition, fact] : world_.catalog.partitions()) {
+    if (partition.topic != topic) continue;
+    for (const VoterSet* voters : world_.oracle.SetsInUse(partition)) {
+      if (!Survives(partition, KeysOf(*voters))) return true;
+    }
   }
   return false;
 }
 
 bool Faults::MayDestroy(PartitionId partition, const ReplicaKey& key) const {
-  const PartitionFact& fact = world_.catalog.partitions().at(partition);
-  if (!fact.NamesVoter(key)) return true;
-  const auto found = destroyed_.find(partition);
-  const size_t before = found == destroyed_.end() ? 0 : found->second.size();
-  const bool again = before > 0 && found->second.count(key) > 0;
-  return again || before + 1 <= (fact.voters.size() - 1) / 2;
+  if (IsDestroyed(partition, key)) return true;
+  const auto survives = [&](const std::vector<ReplicaKey>& voters) {
+    return !Has(voters, key) || Survives(partition, voters, key);
+  };
+  const std::vector<const VoterSet*> sets = world_.oracle.SetsInUse(partition);
+  return survives(world_.catalog.Fact(partition).voters) &&
+         std::all_of(sets.begin(), sets.end(),
+                     [&](const VoterSet* voters) { return survives(KeysOf(*voters)); });
 }
 
 bool Faults::Damage(SimNode& node, PartitionId partition) {
@@ -359,22 +383,18 @@ bool Faults::Damage(SimNode& node, PartitionId partition) {
 }
 
 void Faults::MarkDestroyed(PartitionId partition, const ReplicaKey& key) {
-  if (world_.catalog.partitions().at(partition).NamesVoter(key)) destroyed_[partition].insert(key);
+  destroyed_.emplace(partition, key);
 }
 
 bool Faults::MayDestroyAll(const SimNode& node) const {
+  if (swapped_.count(node.id()) > 0) return false;
   for (const auto& [partition, fact] : world_.catalog.partitions()) {
     if (!MayDestroy(partition, node.key())) return false;
   }
   return true;
 }
 
-void Faults::MarkDestroyed(const SimNode& node) {
-  lost_.insert(node.key());
-  for (const auto& [partition, fact] : world_.catalog.partitions()) {
-    if (fact.NamesVoter(node.key())) destroyed_[partition].insert(node.key());
-  }
-}
+void Faults::MarkDestroyed(const SimNode& node) { lost_.insert(node.key()); }
 
 void Faults::Wipe(SimNode& node) {
   if (!MayDestroyAll(node)) return;
@@ -384,6 +404,7 @@ void Faults::Wipe(SimNode& node) {
   }
   world_.statistics.Add(Counter::kWipes);
   MarkDestroyed(node);
+  if (!node.forgetful()) spare_disks_.insert_or_assign(node.id(), node.Unplug());
   node.Wipe();
 }
 
@@ -392,7 +413,8 @@ void Faults::MoveObserver() {
   const PartitionId partition = RandomPartition();
   const PartitionFact& fact = world_.catalog.partitions().at(partition);
   SimNode& node = RandomNode();
-  if (partition == kMetadataPartition || fact.NamesVoter(node.key()) || !node.up()) return;
+  if (partition == kMetadataPartition || fact.NamesNode(node.id()) || !node.up()) return;
+  if (world_.options.voters.moves()) return;
   world_.statistics.Add(Counter::kObserversMoved);
   if (node.Find(partition) != nullptr) return node.CloseObserver(partition);
   node.OpenObserver(partition, fact.voters);

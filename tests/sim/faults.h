@@ -4,13 +4,18 @@
 // begins and how long it lasts.
 //
 // Damage (a wiped disk, a flipped bit, a wrong fold) is limited, because no replicated log survives
-// every loss. Over the whole run, fewer than half of the voters of each partition are destroyed.
-// But the catalog may place a new partition on disks that are already lost. Such a partition never
-// works, and its topic has to be deleted (Topics::Settle).
+// every loss. A fault destroys a replica only if fewer than half of the voters of each set in use,
+// and of the assignment, are destroyed then. A lost disk no longer counts once its replicas are
+// replaced, so a run may lose one disk after the other.
+//
+// But the catalog may place a new partition on disks that are already lost, and a leader may remove
+// a voter that is only cut off before it has noticed a loss. Such a partition never works again,
+// and its topic has to be deleted (Topics::Settle). If that happens to `__metadata`, the run ends.
 //
 //   faults.cc           faults that happen at random
 //   fault_scripts.cc    sequences of faults that random faults would hardly ever produce
 //   fault_snapshots.cc  faults around images, installations and refills
+//   fault_voters.cc     faults around changes of the voters, and replaced disks that come back
 //   forgotten_lives.cc  data directories that have forgotten something, but keep their id
 //
 // Thread: the simulator's only one.
@@ -48,11 +53,23 @@ class Faults {
   void Heal();
   // For use after Heal. In half of the runs, cuts one node off from the others for `length`.
   void DisturbOnce(Duration length);
-  // The catalog has created a partition. Counts those of its voters whose disks are already lost,
-  // and may delay the birth of one replica.
-  void OnPartition(PartitionId partition, const PartitionFact& fact);
+  // The catalog has created a partition. May delay the birth of one replica.
+  void OnPartition(const PartitionFact& fact);
+  // The catalog has just committed a new plan. May keep it from one voter, and let that one lead
+  // after the first step.
+  void OnPlan(PartitionId partition);
   // Whether a partition of the topic has permanently lost too many voters to work.
   bool IsLost(TopicId topic) const;
+  // Whether a fault has destroyed or damaged this replica, or the catalog has retired it.
+  bool IsDestroyed(PartitionId partition, const ReplicaKey& key) const;
+  // Whether fewer than half of the voters are destroyed, if `also` is destroyed in addition.
+  bool Survives(PartitionId partition, const std::vector<ReplicaKey>& voters,
+                const std::optional<ReplicaKey>& also = std::nullopt) const;
+  // For use after Heal. Kills the next leader that adds or removes a voter, at a moment when only
+  // some replicas have the new set. The node stays down until EndKill.
+  void KillInNextChange() { kills_ = true; }
+  bool has_killed() const { return killed_ != nullptr; }
+  void EndKill();
 
  private:
   using Links = std::vector<std::pair<NodeId, NodeId>>;
@@ -141,6 +158,25 @@ class Faults {
   void OnProgress(SimNode& node, PartitionId partition, std::optional<shard::StartChange> change);
   void DisturbDownload(SimNode& node);
 
+  // --- fault_voters.cc ---
+  // See SimNode::WatchLeaders.
+  void OnLeaderStep(SimNode& leader, PartitionId partition, const raft::TraceEvent& event);
+  // Ends the run if the voters that are skewed could adopt their wrong fold.
+  void WatchSkew(PartitionId partition, const VoterSet& voters);
+  // The time in which a new record may reach a voter's disk, and the answer come back.
+  Duration DrawTurn();
+  // Cuts the links between the leader and some of its voters, always including `changed`. Returns
+  // the function that mends them.
+  std::function<void()> HideChange(const SimNode& leader, PartitionId partition, NodeId changed);
+  void DisturbChange(SimNode& leader, PartitionId partition, const ReplicaKey& changed);
+  void DisturbHandOver(SimNode& leader, PartitionId partition);
+  void Kill(SimNode& leader, PartitionId partition, const ReplicaKey& changed);
+  void CrashSoon(SimNode& node, Duration delay);
+  // Starts a node on the disk that it had before a wipe, once the catalog has retired that.
+  void BringBackOldDisk();
+  // Exchanges the disk of the node with its spare one, and starts the node.
+  void SwapDisks(SimNode& node);
+
   // --- forgotten_lives.cc ---
 
   // Lets one voter fall behind. Then makes so many others forget their logs and votes that they
@@ -150,7 +186,8 @@ class Faults {
   void ForgetLives(const std::vector<ReplicaKey>& voters, const Images& images);
   // Whether every other node has stored enough to refuse the start `next` of this node's directory.
   bool IsRefusedByAll(const SimNode& node, const StartChain& next) const;
-  // Whether the loss of this node's memory could bring a deleted partition back.
+  // Whether the loss of this node's memory could bring a deleted partition, or an old voter set,
+  // back.
   bool WouldRevive(const SimNode& node);
   // Restores the directory from `image`. If it is null, founds the directory again.
   void ForgetLife(SimNode& node, const storage::MemoryDisk::Directory* image);
@@ -163,8 +200,9 @@ class Faults {
   Producers& producers_;
   Prng prng_;
   bool healed_ = false;
-  // The voters of each partition that are permanently lost.
-  std::map<PartitionId, std::set<ReplicaKey>> destroyed_;
+  // Replicas with a flipped bit, a damaged image or a wrong fold, and those with a wrong fold.
+  std::set<std::pair<PartitionId, ReplicaKey>> destroyed_;
+  std::set<std::pair<PartitionId, NodeId>> skewed_;
   // Only for ForgetLives. With a generator of its own, it does not change the other faults of a
   // seed.
   Prng forgotten_prng_;
@@ -176,6 +214,17 @@ class Faults {
   std::map<PartitionId, std::function<void()>> races_;
   // Faults cause downloads, so OnProgress must pause between its own faults.
   WorldTime undisturbed_until_ = WorldTime::zero();
+
+  // Only for fault_voters.cc.
+  Prng voter_prng_;
+  WorldTime changes_undisturbed_until_ = WorldTime::zero();
+  // The disk that each node had before its last wipe. The nodes of `swapped_` run on that disk, and
+  // their new one is here instead.
+  std::map<NodeId, SimNode::SpareDisk> spare_disks_;
+  std::set<NodeId> swapped_;
+  // See KillInNextChange.
+  bool kills_ = false;
+  SimNode* killed_ = nullptr;
 };
 
 }  // namespace quorum::sim

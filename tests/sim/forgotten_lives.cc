@@ -72,10 +72,14 @@ void Faults::ForgetLives() {
   Images taken;
   for (size_t i = 1; i <= voters.size() / 2; ++i) {
     SimNode& node = NodeOf(voters[i]);
-    node.Crash(true);
-    OnStopped(node);
+    // The image of a running directory continues the chain of starts correctly. Only the writes
+    // that it has forgotten give it away.
+    if (forgotten_prng_.Chance(500'000)) {
+      node.Crash(true);
+      OnStopped(node);
+    }
     taken[node.id()] = node.disk().SaveDirectory();
-    node.Start();
+    StartAgain(node);
   }
   After(10 * world_.options.raft.election_timeout,
         [this, voters, taken] { ForgetLives(voters, taken); });
@@ -90,6 +94,7 @@ void Faults::ForgetLives(const std::vector<ReplicaKey>& voters, const Images& im
     for (size_t i = 1; i < voters.size(); ++i) {
       SimNode& node = NodeOf(voters[i]);
       if (i <= voters.size() / 2) {
+        if (node.key() != voters[i]) continue;
         const auto image = images.find(node.id());
         ForgetLife(node, image == images.end() ? nullptr : &image->second);
         continue;
@@ -104,17 +109,22 @@ void Faults::ForgetLives(const std::vector<ReplicaKey>& voters, const Images& im
 }
 
 // If enough voters of a deleted partition forgot the deletion, they would elect a leader again, and
-// the partition would take appends until they read the deletion in the catalog.
+// the partition would take appends until they read the deletion in the catalog. The same holds for
+// voters that forget their removal. They need nobody who could refuse them.
 bool Faults::WouldRevive(const SimNode& node) {
-  const auto& deleted = world_.catalog.deleted();
-  return std::any_of(deleted.begin(), deleted.end(), [&](const auto& entry) {
-    const std::vector<ReplicaKey>& voters = entry.second.voters;
-    const auto forgetful = std::count_if(voters.begin(), voters.end(), [&](const ReplicaKey& key) {
-      return key == node.key() || NodeOf(key).forgetful();
+  const auto revives = [&](const VoterSet& voters) {
+    const auto forgetful = std::count_if(voters.begin(), voters.end(), [&](const Voter& voter) {
+      return voter.key == node.key() || NodeOf(voter.key).forgetful();
     });
-    return entry.second.NamesVoter(node.key()) &&
-           forgetful > (static_cast<int64_t>(voters.size()) - 1) / 2;
-  });
+    return voters.Contains(node.key()) && forgetful > (static_cast<int64_t>(voters.size()) - 1) / 2;
+  };
+  for (const auto& [partition, view] : world_.oracle.partitions()) {
+    if (revives(view.first_voters)) return true;
+    for (const LoggedVoters& set : view.committed.voter_sets()) {
+      if (revives(set.voters)) return true;
+    }
+  }
+  return false;
 }
 
 void Faults::ForgetLife(SimNode& node, const storage::MemoryDisk::Directory* image) {
@@ -127,15 +137,16 @@ void Faults::ForgetLife(SimNode& node, const storage::MemoryDisk::Directory* ima
   }
   world_.statistics.Add(Counter::kForgottenLives);
   MarkDestroyed(node);
+  for (const auto& other : nodes_) world_.voters.OnForgotten(node.key(), other->key());
   const uint64_t known = ReadNode(node.disk().image()).store.node.incarnation.value();
   // So many starts end at once, so that the number of the next one may be below, equal to, or above
   // the highest number that others have heard.
   const uint64_t starts = forgotten_prng_.Below(known + 3);
-  const PartitionFact& catalog = world_.catalog.partitions().at(kMetadataPartition);
+  const std::vector<ReplicaKey>& founders = world_.catalog.Fact(kMetadataPartition).first_voters();
   if (image != nullptr) {
     node.Restore(*image, starts);
-  } else if (catalog.NamesVoter(node.key())) {
-    node.FoundAgain(MakeVoterSet(catalog.voters), starts);
+  } else if (Has(founders, node.key())) {
+    node.FoundAgain(MakeVoterSet(founders), starts);
   } else {
     node.FoundAgain(std::nullopt, starts);
   }

@@ -5,6 +5,7 @@
 //   1. Every partition has a leader, which commits new records.
 //   2. Every replica holds and shows all records, every node knows the catalog, and every call of a
 //      client is answered.
+//      The voters of each partition equal its assignment (liveness_voters.cc).
 //   3. The nodes do almost nothing while nobody asks for anything. A loop that never rests shows
 //      here.
 //
@@ -16,6 +17,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
 #include "storage/layout/key_codec.h"
 #include "tests/sim/sim_cluster.h"
 
@@ -25,12 +27,12 @@ void SimCluster::RunUntil(Duration limit, const char* what,
                           const std::function<std::string()>& missing) {
   const WorldTime end = queue_.now() + limit;
   // `missing` looks at all nodes and partitions, so it is too slow to run after each event.
-  while (!failure_.failed() && queue_.now() < end) {
+  while (!failure_.over() && queue_.now() < end) {
     if (missing().empty()) return;
     RunFor(options_.raft.election_timeout / 4);
   }
   const std::string still = missing();
-  if (!failure_.failed() && !still.empty()) {
+  if (!failure_.over() && !still.empty()) {
     failure_.Report("liveness", what, " within ", limit.count() / 1'000'000, " ms: ", still);
   }
 }
@@ -75,6 +77,8 @@ std::string SimCluster::WhatReplicasMiss(PartitionId partition, const PartitionF
   if (!fact.created) return absl::StrCat(ToText(partition), " is still being created");
   const raft::Replica* leader = LeaderOf(partition);
   if (leader == nullptr) return absl::StrCat(ToText(partition), " has no leader");
+  const std::string moving = WhatPlanMisses(partition, fact);
+  if (!moving.empty()) return absl::StrCat(ToText(partition), " ", moving);
   const Offset end = leader->log().end();
   for (const auto& node : nodes_) {
     const raft::Replica* replica = node->Find(partition);
@@ -151,7 +155,8 @@ std::string SimCluster::WhatMembersMiss() const {
   }
   missing = producers_->WhatIsMissing();
   if (!missing.empty()) return missing;
-  const size_t pending = workload_->pending() + tables_->pending() + movers_->pending();
+  const size_t pending =
+      workload_->pending() + tables_->pending() + movers_->pending() + operator_->pending();
   if (pending == 0) return "";
   return absl::StrCat(pending, " calls of clients are not answered");
 }
@@ -159,6 +164,7 @@ std::string SimCluster::WhatMembersMiss() const {
 std::string SimCluster::WhatCatalogMisses() const {
   std::string missing = topics_->WhatIsMissing();
   if (!missing.empty()) return missing;
+  if (catalog_.catalog().format_level() < kLevelOfVoterChanges) return "the upgrade is not done";
   for (const auto& node : nodes_) {
     missing = WhatNodeMisses(*node);
     if (missing.empty()) missing = WhatIsLeft(*node);
@@ -168,6 +174,7 @@ std::string SimCluster::WhatCatalogMisses() const {
 }
 
 std::string SimCluster::WhatNodeMisses(SimNode& node) const {
+  if (!node.up()) return "does not run";
   const controller::NodeController& own = *node.controller();
   if (!own.caught_up() || own.catalog().position() != catalog_.position()) {
     return absl::StrCat("has read the catalog up to ", own.catalog().position().value(), " of ",
@@ -260,9 +267,9 @@ Duration SimCluster::UpkeepTime() const {
 
 void SimCluster::CheckLiveness() {
   tracer_.Note(NodeId(0), "everything is healed");
-  healed_ = true;
   faults_->Heal();
   movers_->Stop();
+  operator_->Stop();
   topics_->Settle([this](TopicId topic) { return faults_->IsLost(topic); });
   const Duration limit = 30 * (options_.raft.fetch_timeout + options_.disk.worn_extra);
   NoteTargets();
@@ -270,6 +277,7 @@ void SimCluster::CheckLiveness() {
   ProbeSometimes();
   RunUntil(limit + TransferTime(), "not recovered", [this] { return WhatLeadersMiss(); });
   probing_ = false;
+  if (options_.voters.kills_leader) CheckElectionsAfterKill();
   workload_->Stop();
   producers_->Stop();
   tables_->Stop();
@@ -278,7 +286,8 @@ void SimCluster::CheckLiveness() {
   RunUntil(limit + UpkeepTime() + TransferTime() + options_.workload.deadline_max +
                options_.topics.deadline_max,
            "not up to date", [this] { return WhatMembersMiss(); });
-  if (!failure_.failed()) CheckIdle();
+  if (!failure_.over()) CheckIdle();
+  if (!failure_.over() && prng_.Chance(200'000)) CheckIsolation();
 }
 
 // Nobody appends, reads or creates topics any more. Only long polls and timers still run, and no
@@ -293,7 +302,7 @@ void SimCluster::CheckIdle() {
            [this] { return WhatMembersMiss(); });
   // The disturbance may have swallowed a Fetch. Its sender notices that only after a timeout, which
   // is ten ordinary waits long in an idle session.
-  RunFor(3 * fetch + 10 * options_.raft.fetch_max_wait + options_.raft.request_timeout);
+  AwaitLastMove(3 * fetch + 10 * options_.raft.fetch_max_wait + options_.raft.request_timeout);
   std::vector<std::pair<uint64_t, uint64_t>> before;
   // A read of the scrub takes two rounds: one for its timer, and one for its result.
   const auto rounds = [](const SimNode& node) { return node.rounds() - 2 * node.scrub_reads(); };
@@ -304,9 +313,11 @@ void SimCluster::CheckIdle() {
            world_.statistics.Get(Counter::kVotesRefused);
   };
   const uint64_t campaigns_before = campaigns();
+  const uint64_t asked_before = world_.statistics.Get(Counter::kLeadsAskedBack);
   const Duration length = 3 * fetch;
   RunFor(length);
-  if (failure_.failed()) return;
+  // A preferred leader whose election has failed asks again after a long pause.
+  if (failure_.over() || world_.statistics.Get(Counter::kLeadsAskedBack) > asked_before) return;
   if (campaigns() > campaigns_before) {
     failure_.Report("stability", "somebody campaigned while everything was well");
   }

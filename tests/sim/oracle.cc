@@ -52,6 +52,7 @@ PartitionId PartitionOf(const storage::Write& write) {
   return std::visit(Overloaded{
                         [](const storage::PutCatalogPosition&) { return PartitionId(); },
                         [](const storage::PutFormatLevel&) { return PartitionId(); },
+                        [](const storage::PutRecoveries&) { return PartitionId(); },
                         [](const auto& other) { return other.partition; },
                     },
                     write);
@@ -67,10 +68,26 @@ std::string ToText(const ReplicaKey& key) {
   return absl::StrCat(key.id.value(), "/", key.directory.high & 0xffff);
 }
 
+std::string ToText(const std::vector<ReplicaKey>& keys) {
+  std::string text;
+  for (const ReplicaKey& key : keys) absl::StrAppend(&text, text.empty() ? "" : " ", ToText(key));
+  return absl::StrCat("{", text, "}");
+}
+
+std::string ToText(const VoterSet& voters) {
+  return absl::StrCat(ToText(KeysOf(voters)), " of plan ", voters.plan_version().value());
+}
+
+std::vector<ReplicaKey> KeysOf(const VoterSet& voters) {
+  std::vector<ReplicaKey> keys;
+  for (const Voter& voter : voters) keys.push_back(voter.key);
+  return keys;
+}
+
 void Oracle::OnPartition(PartitionId partition, const VoterSet& voters,
                          const OffsetAndEpoch& origin) {
   partitions_[partition].committed = ReplicaLog(origin);
-  partitions_[partition].voters = voters;
+  partitions_[partition].first_voters = voters;
 }
 
 void Oracle::OnFounded(const ReplicaKey& key) { partitions_[kMetadataPartition].replicas[key]; }
@@ -95,9 +112,8 @@ void Oracle::Reload(const ReplicaKey& key, const storage::MemoryImage& image) {
     replica.submitted = replica.durable;
     replica.agreed = replica.durable.size();
     replica.durable_election = ReadElection(image, id);
-    replica.promised_end = replica.durable_election.value_or(ElectionState()).promised_end;
-    replica.submitted_epoch =
-        replica.durable_election.has_value() ? replica.durable_election->epoch : Epoch(0);
+    replica.submitted_election = replica.durable_election.value_or(ElectionState());
+    replica.checked_end = replica.submitted.end();
     replica.committed = Offset(0);
     replica.exposed = Offset(0);
     // The disk says that an earlier process led this epoch. OnStopped may have dropped that
@@ -148,6 +164,17 @@ void Oracle::OnWiped(const ReplicaKey& key) {
   }
 }
 
+std::vector<const VoterSet*> Oracle::SetsInUse(PartitionId partition) const {
+  const PartitionView& view = partitions_.at(partition);
+  std::vector<const VoterSet*> sets = {&view.CommittedVoters()};
+  for (const auto& [key, replica] : view.replicas) {
+    const std::vector<LoggedVoters>& logged = replica.submitted.voter_sets();
+    if (logged.empty() || logged.back().offset < view.committed.end()) continue;
+    sets.push_back(&logged.back().voters);
+  }
+  return sets;
+}
+
 void Oracle::OnDamaged(const ReplicaKey& key, PartitionId partition) {
   partitions_[partition].replicas[key].damaged = true;
 }
@@ -172,28 +199,20 @@ void Oracle::Apply(const ProcessId& process, const storage::Write& write) {
                    SubmitTruncation(process, cut.partition, cut.end);
                  },
                  [&](const storage::PutElectionState& put) {
-                   ReplicaView& view = partitions_[put.partition].replicas[process.key];
-                   view.submitted_epoch = put.election.epoch;
-                   view.promised_end = put.election.promised_end;
+                   partitions_[put.partition].replicas[process.key].submitted_election =
+                       put.election;
                  },
                  [&](const storage::TrimLog& trim) { SubmitTrim(process, trim); },
                  [&](const storage::ReplaceLog& replace) { SubmitReplacement(process, replace); },
                  [&](const storage::BirthReplica& birth) {
                    ReplicaView& view = partitions_[birth.partition].replicas[process.key];
-                   view.submitted_epoch = birth.election.epoch;
+                   view.submitted_election = birth.election;
                    if (view.submitted.size() > 0) {
                      failure_.Report("birth", ToText(birth.partition), " ", ToText(process.key),
                                      " is born on top of a log");
                    }
                  },
-                 [&](const storage::BuryReplica& burial) {
-                   GiveUpLog(process, burial.partition, kEpochLimit);
-                   // Only observers return after a burial, and nobody counts their
-                   // acknowledgements.
-                   ReplicaView& view = partitions_[burial.partition].replicas[process.key];
-                   view.acknowledged = OffsetAndEpoch();
-                   ++view.cuts;
-                 },
+                 [&](const storage::BuryReplica& burial) { SubmitBurial(process, burial); },
                  [](const auto&) {},
              },
              write);
@@ -272,7 +291,7 @@ void Oracle::SubmitTruncation(const ProcessId& process, PartitionId partition, O
     // leader that it follows asks for it. It gets the record again later.
     const bool counted = committed != nullptr &&
                          view.committed_in[view.committed.CountBelow(removed.base_offset())] <=
-                             replica.submitted_epoch;
+                             replica.submitted_election.epoch;
     if (counted && IsSame(*committed, removed)) {
       failure_.Report("I10", ToText(partition), " ", ToText(process.key),
                       " truncates the committed record at ", removed.base_offset().value());
@@ -280,6 +299,8 @@ void Oracle::SubmitTruncation(const ProcessId& process, PartitionId partition, O
     ForgetName(view, removed, false);
   }
   if (epochs.size() > 1) statistics_.Add(Counter::kLongTruncations);
+  const std::vector<LoggedVoters>& sets = replica.submitted.voter_sets();
+  if (sets.size() > 1 && sets.back().offset >= end) statistics_.Add(Counter::kVoterSetsTruncated);
   // A replica that still lacks what it has acknowledged owes that after the truncation, too.
   const bool owes = replica.submitted.EndPoint() < replica.acknowledged;
   if (!replica.submitted.TruncateTo(end)) {
@@ -318,7 +339,10 @@ void Oracle::ForgetName(PartitionView& view, const RecordBatch& batch, bool lost
 }
 
 void Oracle::AfterRound(const ProcessId& process) {
-  for (const auto& [partition, epoch] : elected_) CheckCompleteness(process, partition, epoch);
+  for (const auto& [partition, epoch] : elected_) {
+    CheckCompleteness(process, partition, epoch);
+    CheckElection(process, partition, epoch);
+  }
   elected_.clear();
   CheckShortVotes(process);
   for (const PartitionId& partition : touched_) CheckReplica(process, partition);

@@ -6,27 +6,29 @@
 // write when a node submits it, and again when the disk has synced it; it reads the disk after each
 // crash; and it sees each message leave. After a round it compares the replicas with these records:
 //
-//   I1   An epoch has one leader.
+//   I1   An epoch has one leader, and a majority of the voter set in its log has voted for it.
 //   I2   A replica votes for one candidate per epoch, also across restarts.
 //   I3   A replica never leads the same epoch in two process lives.
 //   I4   A message leaves only when the epoch that it speaks of is on the disk of its sender.
 //   I5   An offset and an epoch together name the same record in every log.
 //   I6   A leader has every record that was committed in earlier epochs.
 //   I7   The high watermark of a replica never falls while its process lives.
-//   I8   The disks of a majority hold every committed record.
+//   I8   The disks of a majority of the set in force hold every committed record.
 //   I10  No replica truncates a committed record.
 //   I11  A leader commits nothing before the first record of its own epoch.
+//   I12  The voter set in force of a replica is the latest one of its log.
+//   I13  The start of a log carries the voter set that was in force there.
 //   I20  The start of a log falls only by a refill or a burial, and all below it is committed.
 //   I22  No replica supports a log that is shorter than one that it has acknowledged.
 //
 // Other oracles check the answers to clients (I9, I14, I18: oracle_clients.h, oracle_producers.h),
-// the fetch sessions (oracle_sessions.h), the catalog (oracle_catalog.h), and the content of starts
-// and images (oracle_snapshots.h).
+// the fetch sessions (oracle_sessions.h), the catalog (oracle_catalog.h), the content of starts and
+// images (oracle_snapshots.h), and changes of the voters (oracle_voters.h).
 //
 //   oracle.cc            starts and ends of processes, submitted and synced writes
 //   oracle_elections.cc  I1 to I4
 //   oracle_commits.cc    I5 to I8, I10, I11
-//   oracle_starts.cc     I20, I22
+//   oracle_starts.cc     I12, I13, I20, I22
 //
 // Thread: the simulator's only one.
 
@@ -105,6 +107,8 @@ class Oracle {
 
   const ReplicaLog& Committed(PartitionId partition) { return partitions_[partition].committed; }
   const std::map<PartitionId, PartitionView>& partitions() const { return partitions_; }
+  // The committed voter set, and each newer one that is in some log and may still be committed.
+  std::vector<const VoterSet*> SetsInUse(PartitionId partition) const;
 
  private:
   // A vote or poll for a log that is too short, unless a leader has cut the voter's log meanwhile.
@@ -116,10 +120,13 @@ class Oracle {
 
   void SubmitTrim(const ProcessId& process, const storage::TrimLog& trim);
   void SubmitReplacement(const ProcessId& process, const storage::ReplaceLog& replace);
+  void SubmitBurial(const ProcessId& process, const storage::BuryReplica& burial);
   // The replica deletes its log on its own account. Leaders from epoch `known_from` on know that.
   void GiveUpLog(const ProcessId& process, PartitionId partition, Epoch known_from);
   void CheckStart(const ProcessId& process, PartitionId partition, const raft::Replica& replica,
                   const ReplicaView& view);
+  void CheckVoters(const ProcessId& process, PartitionId partition, const raft::Replica& replica,
+                   const ReplicaView& view);
   void CheckShortVotes(const ProcessId& process);
   // Notes what the replica has committed as a leader in this round, before it has ceased to work.
   void TakeLastCommits(const ProcessId& process, PartitionId partition);
@@ -142,12 +149,16 @@ class Oracle {
   void CheckEnds(const ProcessId& process, PartitionId partition, const raft::Replica& replica,
                  ReplicaView& view);
   void CheckCompleteness(const ProcessId& process, PartitionId partition, Epoch epoch);
+  void CheckElection(const ProcessId& process, PartitionId partition, Epoch epoch);
   void CheckCommit(const ProcessId& process, PartitionId partition, const raft::Replica& replica,
                    ReplicaView& view);
   // Notes that the records of `view` below `committed` are committed.
   void TakeCommitted(PartitionId partition, const ProcessId& process, ReplicaView& view,
                      Offset committed, Epoch epoch);
-  void CheckMajority(PartitionId partition, const raft::Replica& replica, const RecordBatch& last);
+  void CheckMajority(PartitionId partition, const raft::Replica& replica, const ReplicaView& view,
+                     const RecordBatch& last);
+  // How many of the voters have, or had, the batch on their disks.
+  size_t CountHolders(PartitionId partition, const VoterSet& voters, const RecordBatch& batch);
 
   const EventQueue& queue_;
   Failure& failure_;
@@ -164,8 +175,12 @@ class Oracle {
   std::vector<ShortVote> short_votes_;
 };
 
+std::vector<ReplicaKey> KeysOf(const VoterSet& voters);
+
 // Short forms for failure reports, such as "[1:0]" and "2/4711".
 std::string ToText(PartitionId partition);
 std::string ToText(const ReplicaKey& key);
+std::string ToText(const std::vector<ReplicaKey>& keys);
+std::string ToText(const VoterSet& voters);
 
 }  // namespace quorum::sim

@@ -1,6 +1,7 @@
 #include "tests/sim/oracle_catalog.h"
 
 #include <algorithm>
+#include <utility>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
@@ -16,7 +17,16 @@ using controller::Catalog;
 
 bool SamePlan(const controller::PartitionPlan& a, const controller::PartitionPlan& b) {
   return a.id == b.id && a.assignment == b.assignment && a.life == b.life &&
-         a.created_at == b.created_at && a.version == b.version && a.origin == b.origin;
+         a.created_at == b.created_at && a.version == b.version && a.origin == b.origin &&
+         a.leaving == b.leaving && a.reason == b.reason && a.pinned == b.pinned;
+}
+
+bool SameDrain(const controller::NodeDrain& a, const controller::NodeDrain& b) {
+  return a.reduce == b.reduce;
+}
+
+bool SameDirectory(const controller::Directory& a, const controller::Directory& b) {
+  return a.node == b.node && a.retired.has_value() == b.retired.has_value();
 }
 
 bool SameTopic(const controller::Topic& a, const controller::Topic& b) {
@@ -37,10 +47,16 @@ bool SameCatalog(const Catalog& a, const Catalog& b) {
   return a.next_topic_id() == b.next_topic_id() && a.next_producer_id() == b.next_producer_id() &&
          a.format_level() == b.format_level() && a.brokers() == b.brokers() &&
          a.names() == b.names() && SameMaps(a.topics(), b.topics(), SameTopic) &&
-         SameMaps(a.partitions(), b.partitions(), SamePlan);
+         SameMaps(a.partitions(), b.partitions(), SamePlan) && a.moving() == b.moving() &&
+         SameMaps(a.drains(), b.drains(), SameDrain) &&
+         SameMaps(a.directories(), b.directories(), SameDirectory);
 }
 
 }  // namespace
+
+bool Has(const std::vector<ReplicaKey>& keys, const ReplicaKey& key) {
+  return std::find(keys.begin(), keys.end(), key) != keys.end();
+}
 
 VoterSet MakeVoterSet(const std::vector<ReplicaKey>& keys) {
   std::vector<Voter> voters;
@@ -54,13 +70,16 @@ bool PartitionFact::NamesNode(NodeId node) const {
                      [&](const ReplicaKey& key) { return key.id == node; });
 }
 
-bool PartitionFact::NamesVoter(const ReplicaKey& key) const {
-  return std::find(voters.begin(), voters.end(), key) != voters.end();
+bool PartitionFact::NamesVoter(const ReplicaKey& key) const { return Has(voters, key); }
+
+const PartitionFact& CatalogOracle::Fact(PartitionId partition) const {
+  const auto exists = partitions_.find(partition);
+  return exists != partitions_.end() ? exists->second : deleted_.at(partition);
 }
 
 void CatalogOracle::OnFounded(const std::vector<ReplicaKey>& voters) {
   PartitionFact fact;
-  fact.voters = voters;
+  fact.voters = fact.plans[Offset(0)] = voters;
   fact.created = true;
   partitions_[kMetadataPartition] = fact;
   oracle_.OnPartition(kMetadataPartition, MakeVoterSet(voters));
@@ -97,15 +116,16 @@ void CatalogOracle::Apply(Offset offset, const controller::CatalogRecord& record
                     " contradicts what was committed before it");
   }
   std::visit(Overloaded{
-                 [&](const controller::Broker&) { statistics_.Add(Counter::kRegistrations); },
-                 [](const controller::Directory&) {},
+                 [&](const controller::Broker& broker) { OnBroker(broker); },
+                 [&](const controller::Directory& directory) { OnDirectory(directory); },
                  [&](const controller::Topic& topic) { OnTopic(offset, topic); },
                  [&](const controller::PartitionPlan& plan) { OnPlan(plan); },
                  [&](const controller::TopicDeletion& deletion) { OnDeletion(offset, deletion); },
-                 [](const controller::NextIds&) {},
+                 [&](const controller::NodeRemoval&) { statistics_.Add(Counter::kNodesRemoved); },
                  [&](const controller::ClusterLevel&) {
                    if (!topics_.empty()) statistics_.Add(Counter::kUpgrades);
                  },
+                 [](const auto&) {},
              },
              record);
 }
@@ -126,20 +146,44 @@ void CatalogOracle::OnTopic(Offset offset, const controller::Topic& topic) {
 
 void CatalogOracle::OnPlan(const controller::PartitionPlan& plan) {
   const auto known = partitions_.find(plan.id);
-  if (known != partitions_.end()) {
-    if (known->second.voters != plan.assignment) {
-      failure_.Report("catalog", ToText(plan.id), " is assigned to others than at its creation");
-    }
-    known->second.created = plan.life == controller::PartitionLife::kCreated;
-    if (known->second.created && on_partition_) on_partition_(plan.id, known->second);
-    return;
-  }
+  if (known != partitions_.end()) return OnLaterPlan(plan, known->second);
   PartitionFact fact;
-  fact.voters = plan.assignment;
+  fact.voters = fact.plans[Offset(0)] = plan.assignment;
   partitions_[plan.id] = fact;
   oracle_.OnPartition(plan.id, MakeVoterSet(plan.assignment),
                       plan.origin.value_or(OffsetAndEpoch()));
   if (on_partition_) on_partition_(plan.id, fact);
+}
+
+void CatalogOracle::OnLaterPlan(const controller::PartitionPlan& plan, PartitionFact& fact) {
+  const Offset version = fact.plans.rbegin()->first;
+  if (plan.version < version || (plan.version == version && plan.assignment != fact.voters)) {
+    failure_.Report("catalog", ToText(plan.id), " has a new plan without a higher version");
+  }
+  if (!fact.created && plan.assignment != fact.voters) {
+    failure_.Report("catalog", ToText(plan.id), " is assigned to others while it is being created");
+  }
+  fact.voters = fact.plans[plan.version] = plan.assignment;
+  if (plan.version > Offset(0) && on_plan_) on_plan_(plan);
+  const bool created = plan.life == controller::PartitionLife::kCreated;
+  if (!std::exchange(fact.created, created) && created && on_partition_) {
+    on_partition_(plan.id, fact);
+  }
+}
+
+void CatalogOracle::OnBroker(const controller::Broker& broker) {
+  statistics_.Add(Counter::kRegistrations);
+  if (!IsRetired(broker.key)) return;
+  failure_.Report("catalog", "the retired ", ToText(broker.key), " registers again");
+}
+
+void CatalogOracle::OnDirectory(const controller::Directory& directory) {
+  const ReplicaKey key{directory.node, directory.id};
+  if (!directory.retired.has_value()) {
+    if (IsRetired(key)) failure_.Report("catalog", ToText(key), " is no longer retired");
+  } else if (retired_.insert(key).second && directory.retired->successor.has_value()) {
+    statistics_.Add(Counter::kDisksReplaced);
+  }
 }
 
 void CatalogOracle::OnDeletion(Offset offset, const controller::TopicDeletion& deletion) {
@@ -216,12 +260,14 @@ void CatalogOracle::CheckBirth(const ProcessId& process, const storage::BirthRep
     return;
   }
   const PartitionFact& fact = exists != partitions_.end() ? exists->second : gone->second;
-  const bool named = fact.NamesVoter(process.key);
+  const bool named = Has(fact.first_voters(), process.key);
+  if (held && fact.NamesVoter(process.key)) statistics_.Add(Counter::kReturns);
   if (!birth.initial_voters.has_value()) {
-    if (named && birth.partition != kMetadataPartition) statistics_.Add(Counter::kLateBirths);
+    if (named && !held && birth.partition != kMetadataPartition)
+      statistics_.Add(Counter::kLateBirths);
     return;
   }
-  if (!named || *birth.initial_voters != MakeVoterSet(fact.voters)) {
+  if (!named || *birth.initial_voters != MakeVoterSet(fact.first_voters())) {
     NoteBadBirth(process, birth.partition, "first voters that the catalog does not name");
   } else if (held) {
     NoteBadBirth(process, birth.partition, "the first voters a second time");
@@ -231,10 +277,25 @@ void CatalogOracle::CheckBirth(const ProcessId& process, const storage::BirthRep
 void CatalogOracle::CheckBurial(const ProcessId& process, const storage::BuryReplica& burial) {
   statistics_.Add(Counter::kBurials);
   const auto exists = partitions_.find(burial.partition);
+  if (exists == partitions_.end()) return;
+  const auto& plans = exists->second.plans;
+  const auto assigns = [&](const auto& plan) { return Has(plan.second, process.key); };
+  const auto first = std::find_if(plans.begin(), plans.end(), assigns);
   // The simulator opens and closes observers itself, because the catalog cannot name them yet.
-  if (exists == partitions_.end() || !exists->second.NamesVoter(process.key)) return;
+  if (first == plans.end()) return;
+  statistics_.Add(Counter::kRemovedBurials);
+  // A newer plan may assign the replica again, because its node need not have read that one.
+  const auto without = std::find_if_not(first, plans.end(), assigns);
+  const std::vector<LoggedVoters>& sets = oracle_.Committed(burial.partition).voter_sets();
+  const auto releases = [&](const LoggedVoters& set) {
+    return set.voters.plan_version() >= without->first && !set.voters.Contains(process.key);
+  };
+  if (burial.partition != kMetadataPartition && without != plans.end() &&
+      std::any_of(sets.begin(), sets.end(), releases)) {
+    return;
+  }
   failure_.Report("I23", ToText(burial.partition), " ", ToText(process.key),
-                  " is buried, and no committed record has deleted it");
+                  " is buried, and no committed record has deleted or removed it");
 }
 
 void CatalogOracle::OnStarted(const ReplicaKey& key, const storage::MemoryImage& image) {

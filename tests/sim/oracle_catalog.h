@@ -9,8 +9,11 @@
 //   * A replica is born only if a committed record has created the partition. It starts from the
 //     first voters only if that record names it by its exact key, and if its directory has never
 //     held the partition before.
-//   * A voter's replica is buried, and a tombstone is dropped, only after a committed record has
-//     deleted the partition (I23).
+//   * A tombstone is dropped only after a committed record has deleted the partition. An assigned
+//     replica is buried only then, or after both a plan and a committed voter set have left it out
+//     (I23).
+//   * An assignment changes only after the partition was created, and with a higher plan version.
+//   * A retired directory never registers again.
 //
 // Faults and clients also ask the CatalogOracle which partitions exist.
 //
@@ -41,11 +44,14 @@ namespace quorum::sim {
 
 // The committed facts about one partition.
 struct PartitionFact {
-  // The preferred leader comes first.
+  // The newest assignment. The preferred leader comes first.
   std::vector<ReplicaKey> voters;
+  // All assignments by their plan version. Version 0 has the first voters.
+  std::map<Offset, std::vector<ReplicaKey>> plans;
   // The catalog says that the partition has committed its first record.
   bool created = false;
 
+  const std::vector<ReplicaKey>& first_voters() const { return plans.begin()->second; }
   bool NamesNode(NodeId node) const;
   bool NamesVoter(const ReplicaKey& key) const;
 };
@@ -61,6 +67,7 @@ struct TopicFact {
 class CatalogOracle {
  public:
   using OnPartition = std::function<void(PartitionId, const PartitionFact&)>;
+  using OnLaterRecord = std::function<void(const controller::PartitionPlan&)>;
   using OnPolicy = std::function<void(TopicId, const CleanupPolicy&)>;
 
   CatalogOracle(Failure* failure, Statistics* statistics, Oracle* oracle)
@@ -71,6 +78,8 @@ class CatalogOracle {
   // Calls `on_partition` twice for each partition: when its creation is committed, and when the
   // catalog marks it as created, because it has committed its first record.
   void SetObserver(OnPartition on_partition) { on_partition_ = std::move(on_partition); }
+  // Calls `on_plan` for each committed record about a partition whose assignment has changed.
+  void SetPlanObserver(OnLaterRecord on_plan) { on_plan_ = std::move(on_plan); }
   // Calls `on_policy` when the creation or a change of a topic is committed.
   void SetPolicyObserver(OnPolicy on_policy) { on_policy_ = std::move(on_policy); }
 
@@ -89,6 +98,10 @@ class CatalogOracle {
   const std::map<PartitionId, PartitionFact>& partitions() const { return partitions_; }
   // All partitions that were ever deleted.
   const std::map<PartitionId, PartitionFact>& deleted() const { return deleted_; }
+  // The partition must exist, or have been deleted.
+  const PartitionFact& Fact(PartitionId partition) const;
+  // Whether a committed record has retired the directory.
+  bool IsRetired(const ReplicaKey& key) const { return retired_.count(key) > 0; }
   const std::map<TopicId, TopicFact>& topics() const { return topics_; }
   const controller::Catalog& catalog() const { return catalog_; }
   Offset position() const { return catalog_.position(); }
@@ -102,6 +115,9 @@ class CatalogOracle {
   void OnTopic(Offset offset, const controller::Topic& topic);
   void OnDeletion(Offset offset, const controller::TopicDeletion& deletion);
   void OnPlan(const controller::PartitionPlan& plan);
+  void OnLaterPlan(const controller::PartitionPlan& plan, PartitionFact& fact);
+  void OnBroker(const controller::Broker& broker);
+  void OnDirectory(const controller::Directory& directory);
   void CheckBirth(const ProcessId& process, const storage::BirthReplica& birth);
   void CheckBurial(const ProcessId& process, const storage::BuryReplica& burial);
   // Keeps a birth that breaks the rules, and reports it only at the end of the run. The run ends
@@ -113,6 +129,7 @@ class CatalogOracle {
   Statistics& statistics_;
   Oracle& oracle_;
   OnPartition on_partition_;
+  OnLaterRecord on_plan_;
   OnPolicy on_policy_;
   // How many batches of the committed log have been replayed.
   size_t taken_ = 0;
@@ -121,6 +138,7 @@ class CatalogOracle {
   std::map<PartitionId, PartitionFact> deleted_;
   std::map<TopicId, TopicFact> topics_;
   std::set<std::pair<PartitionId, ReplicaKey>> born_;
+  std::set<ReplicaKey> retired_;
   // The offset at which the catalog of each node was last compared.
   std::map<NodeId, Offset> compared_;
   // The end of the committed catalog when the process of each node started.
@@ -128,6 +146,7 @@ class CatalogOracle {
   std::string bad_birth_;
 };
 
+bool Has(const std::vector<ReplicaKey>& keys, const ReplicaKey& key);
 VoterSet MakeVoterSet(const std::vector<ReplicaKey>& keys);
 
 }  // namespace quorum::sim

@@ -38,13 +38,15 @@ void Oracle::CheckReplica(const ProcessId& process, PartitionId partition) {
   CheckEnds(process, partition, *replica, view);
   CheckCommit(process, partition, *replica, view);
   CheckStart(process, partition, *replica, view);
+  CheckVoters(process, partition, *replica, view);
+  view.checked_end = view.submitted.end();
 }
 
 void Oracle::TakeLastCommits(const ProcessId& process, PartitionId partition) {
   const auto led = led_commits_.find(partition);
   if (led == led_commits_.end()) return;
   ReplicaView& view = partitions_[partition].replicas[process.key];
-  TakeCommitted(partition, process, view, led->second, view.submitted_epoch);
+  TakeCommitted(partition, process, view, led->second, view.submitted_election.epoch);
 }
 
 void Oracle::CheckEnds(const ProcessId& process, PartitionId partition,
@@ -86,7 +88,7 @@ void Oracle::CheckCommit(const ProcessId& process, PartitionId partition,
   }
   const auto led = led_commits_.find(partition);
   const bool leads = led != led_commits_.end() && led->second >= committed;
-  if (leads) CheckMajority(partition, replica, *last);
+  if (leads) CheckMajority(partition, replica, view, *last);
   if (!leads && committed > known.end()) {
     failure_.Report("I5", ToText(partition), " ", ToText(process.key), " shows ", committed.value(),
                     "; committed is ", known.end().value());
@@ -117,7 +119,7 @@ void Oracle::TakeCommitted(PartitionId partition, const ProcessId& process, Repl
 }
 
 void Oracle::CheckMajority(PartitionId partition, const raft::Replica& replica,
-                           const RecordBatch& last) {
+                           const ReplicaView& view, const RecordBatch& last) {
   // If the leader lost its epoch in the same round, it is now in a later one, and the comparison
   // would be wrong.
   const bool still_leads = replica.role() == raft::RoleKind::kLeader;
@@ -126,26 +128,37 @@ void Oracle::CheckMajority(PartitionId partition, const raft::Replica& replica,
                     replica.election().epoch.value(), " stands at ", last.next_offset().value(),
                     ", where the records are of epoch ", last.epoch().value());
   }
-  const VoterSet& voters = replica.voters().Latest();
+  const VoterSet& voters = partitions_[partition].VotersOf(view.submitted);
+  const size_t holders = CountHolders(partition, voters, last);
+  if (holders >= voters.Majority()) return;
+  // The leader may have committed first, and appended its latest set later in the same round.
+  const std::vector<LoggedVoters>& sets = view.submitted.voter_sets();
+  if (sets.size() > 1 && sets.back().offset >= view.checked_end) {
+    const VoterSet& before = sets[sets.size() - 2].voters;
+    if (CountHolders(partition, before, last) >= before.Majority()) return;
+  }
+  failure_.Report("I8", ToText(partition), " epoch ", replica.election().epoch.value(),
+                  " commits up to ", last.next_offset().value(), "; it is on the disks of ",
+                  holders, " of ", voters.size(), " voters");
+}
+
+size_t Oracle::CountHolders(PartitionId partition, const VoterSet& voters,
+                            const RecordBatch& batch) {
+  const auto holds = [&](const ReplicaLog& log) {
+    const RecordBatch* held = log.EndingAt(batch.next_offset());
+    return held != nullptr && IsSame(*held, batch);
+  };
+  const auto& replicas = partitions_[partition].replicas;
   size_t holders = 0;
   for (const Voter& voter : voters) {
-    const auto& replicas = partitions_[partition].replicas;
     const auto found = replicas.find(voter.key);
     if (found == replicas.end()) continue;
-    const auto holds = [&](const ReplicaLog& log) {
-      const RecordBatch* held = log.EndingAt(last.next_offset());
-      return held != nullptr && IsSame(*held, last);
-    };
     const auto& given_up = found->second.given_up;
-    const bool has_held = std::any_of(given_up.upper_bound(last.epoch()), given_up.end(),
+    const bool has_held = std::any_of(given_up.upper_bound(batch.epoch()), given_up.end(),
                                       [&](const auto& entry) { return holds(entry.second); });
     if (holds(found->second.durable) || has_held) ++holders;
   }
-  if (holders < voters.Majority()) {
-    failure_.Report("I8", ToText(partition), " epoch ", replica.election().epoch.value(),
-                    " commits up to ", last.next_offset().value(), "; it is on the disks of ",
-                    holders, " of ", voters.size(), " voters");
-  }
+  return holders;
 }
 
 }  // namespace quorum::sim

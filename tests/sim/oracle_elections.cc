@@ -29,6 +29,21 @@ void Oracle::NoteLeader(const ProcessId& process, PartitionId partition, Epoch e
   }
 }
 
+void Oracle::CheckElection(const ProcessId& process, PartitionId partition, Epoch epoch) {
+  PartitionView& view = partitions_[partition];
+  const ReplicaLog& log = view.replicas[process.key].submitted;
+  // The replica may have lost its office and its log later in this round.
+  if (log.EndPoint().epoch != epoch) return;
+  const VoterSet& voters = view.VotersOf(log);
+  const auto votes = std::count_if(voters.begin(), voters.end(), [&](const Voter& voter) {
+    const auto vote = view.votes.find(std::make_pair(epoch, voter.key));
+    return voter.key == process.key || (vote != view.votes.end() && vote->second == process.key);
+  });
+  if (voters.Contains(process.key) && static_cast<size_t>(votes) >= voters.Majority()) return;
+  failure_.Report("I1", ToText(partition), " ", ToText(process.key), " wins epoch ", epoch.value(),
+                  " with the votes of ", votes, " of the voters ", ToText(voters));
+}
+
 void Oracle::NoteOffice(const ProcessId& process, PartitionId partition,
                         const raft::TraceEvent& event) {
   auto& leaders = partitions_[partition].leaders;

@@ -183,7 +183,7 @@ void SnapshotOracle::CheckNewPoint(const ReplicaKey& leader, const storage::Appe
   if (!point.adopt.has_value() || Model(partition).HasAdopted(point.adopt->image)) return;
   const ImageId& image = point.adopt->image;
   if (image.kind == ImageKind::kUpload) CheckUploader(partition, log, offset, image);
-  if (image.kind != ImageKind::kEmpty) return CheckImage(partition, image);
+  if (image.kind != ImageKind::kEmpty) return CheckImage(leader, partition, image);
   if (!log.HasData(history.deletable, image.end)) return;
   history.deletable = image.end;
   const std::optional<Counter> why = WhyDeletable(leader, partition, image.end, wall_ms);
@@ -192,17 +192,27 @@ void SnapshotOracle::CheckNewPoint(const ReplicaKey& leader, const storage::Appe
                   " deletes the records below ", image.end.value(), ", which are too young");
 }
 
-void SnapshotOracle::CheckImage(PartitionId partition, const ImageId& image) {
+// The leader may have changed the voters in this round, after its decision.
+bool SnapshotOracle::HasMajority(const ReplicaKey& leader, PartitionId partition,
+                                 const std::function<bool(const Voter&)>& agrees) const {
+  const auto is_majority = [&](const VoterSet& voters) {
+    const auto agreeing = std::count_if(voters.begin(), voters.end(), agrees);
+    return static_cast<size_t>(agreeing) >= voters.Majority();
+  };
+  const PartitionView& view = oracle_.partitions().at(partition);
+  return is_majority(view.VotersOf(view.replicas.at(leader).submitted)) ||
+         is_majority(view.CommittedVoters());
+}
+
+void SnapshotOracle::CheckImage(const ReplicaKey& leader, PartitionId partition,
+                                const ImageId& image) {
   if (image.kind == ImageKind::kFold) statistics_.Add(Counter::kFoldsAdopted);
   const HeldImage& held = histories_[partition].images[image];
-  const VoterSet& voters = oracle_.partitions().at(partition).voters;
-  const auto holders = std::count_if(voters.begin(), voters.end(), [&](const Voter& voter) {
-    return held.holders.count(voter.key) > 0;
-  });
+  const auto holds = [&](const Voter& voter) { return held.holders.count(voter.key) > 0; };
   Table table;
   std::string wrong;
-  if (static_cast<size_t>(holders) < voters.Majority()) {
-    wrong = absl::StrCat("is on the disks of ", holders, " of ", voters.size(), " voters");
+  if (!HasMajority(leader, partition, holds)) {
+    wrong = "is not on the disks of a majority of the voters";
   } else if (!held.bytes.has_value() || !table.ApplyImage(*held.bytes, image.end)) {
     wrong = "is malformed";
   } else {
@@ -238,13 +248,11 @@ void SnapshotOracle::CheckUploader(PartitionId partition, const ReplicaLog& log,
 bool SnapshotOracle::ClocksAgree(const ReplicaKey& leader, PartitionId partition, int64_t wall_ms) {
   const int64_t margin =
       (options_.snapshots.config.clock_skew_max + 2 * queue_.now()) / std::chrono::seconds(1) + 2;
-  const VoterSet& voters = oracle_.partitions().at(partition).voters;
-  const auto agreeing = std::count_if(voters.begin(), voters.end(), [&](const Voter& voter) {
+  return HasMajority(leader, partition, [&](const Voter& voter) {
     const std::set<int64_t>& told = clocks_[voter.key.id];
     return voter.key == leader ||
            told.lower_bound(wall_ms / 1'000 - margin) != told.upper_bound(wall_ms / 1'000 + margin);
   });
-  return static_cast<size_t>(agreeing) >= voters.Majority();
 }
 
 std::optional<Counter> SnapshotOracle::WhyDeletable(const ReplicaKey& leader, PartitionId partition,

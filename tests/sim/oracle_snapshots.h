@@ -15,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -99,7 +100,10 @@ class SnapshotOracle {
 
   void CheckState(const ReplicaKey& key, PartitionId partition, const SharedPoint& state);
   void CheckNewPoint(const ReplicaKey& leader, const storage::AppendBatch& append, int64_t wall_ms);
-  void CheckImage(PartitionId partition, const ImageId& image);
+  // Whether `agrees` is true of a majority of the leader's voters.
+  bool HasMajority(const ReplicaKey& leader, PartitionId partition,
+                   const std::function<bool(const Voter&)>& agrees) const;
+  void CheckImage(const ReplicaKey& leader, PartitionId partition, const ImageId& image);
   void CheckUploader(PartitionId partition, const ReplicaLog& log, Offset adopted_at,
                      const ImageId& image);
   // Why the leader may delete the records below `end`; empty if it must not.

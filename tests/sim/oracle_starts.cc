@@ -1,4 +1,4 @@
-// I20 and I22: replicas that trim their log, install a snapshot, or give up their log.
+// I12, I13, I20 and I22: replicas that trim their log, install a snapshot, or give up their log.
 //
 // An installation is judged as what it stands for: a truncation, and an append of committed
 // batches. So the rules for truncations also find a snapshot that is installed over acknowledged
@@ -10,6 +10,7 @@
 #include <map>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "tests/sim/oracle.h"
 
@@ -36,6 +37,21 @@ void Oracle::GiveUpLog(const ProcessId& process, PartitionId partition, Epoch kn
   view.agreed = 0;
   view.committed = Offset(0);
   view.exposed = Offset(0);
+}
+
+void Oracle::SubmitBurial(const ProcessId& process, const storage::BuryReplica& burial) {
+  GiveUpLog(process, burial.partition, kEpochLimit);
+  PartitionView& all = partitions_[burial.partition];
+  const std::vector<LoggedVoters>& sets = all.committed.voter_sets();
+  const bool has_voted = std::any_of(sets.begin(), sets.end(), [&](const LoggedVoters& set) {
+    return set.voters.Contains(process.key);
+  });
+  // A former voter may return, and then owes what it has acknowledged. Nobody has counted the
+  // acknowledgements of an observer.
+  if (has_voted) return;
+  ReplicaView& view = all.replicas[process.key];
+  view.acknowledged = OffsetAndEpoch();
+  ++view.cuts;
 }
 
 void Oracle::SubmitReplacement(const ProcessId& process, const storage::ReplaceLog& replace) {
@@ -76,19 +92,33 @@ void Oracle::CheckStart(const ProcessId& process, PartitionId partition,
       replica.log().EndPoint() != view.submitted.EndPoint()) {
     report("I20", " is wrong about the start or the last epoch of its log");
   }
-  if (start.offset > view.submitted.origin().offset &&
-      (!replica.voters().LatestOffset().has_value() ||
-       replica.voters().Latest() != partitions_[partition].voters)) {
-    report("I19", " has lost the voter set below its start ", start.offset.value());
-  }
   if (view.submitted.EndPoint() >= view.acknowledged) return;
-  if (view.promised_end < view.acknowledged) {
+  if (view.submitted_election.promised_end < view.acknowledged) {
     report("I22", " neither holds nor promises the acknowledged end ",
            view.acknowledged.offset.value());
   }
   if (replica.role() == raft::RoleKind::kProspective ||
       replica.role() == raft::RoleKind::kCandidate) {
     report("I22", " campaigns below the acknowledged end ", view.acknowledged.offset.value());
+  }
+}
+
+void Oracle::CheckVoters(const ProcessId& process, PartitionId partition,
+                         const raft::Replica& replica, const ReplicaView& view) {
+  const std::vector<LoggedVoters>& sets = view.submitted.voter_sets();
+  if (sets.empty()) return;
+  const Offset start = view.start.point().offset;
+  const auto below = std::find_if(sets.rbegin(), sets.rend(),
+                                  [&](const LoggedVoters& set) { return set.offset < start; });
+  if (below != sets.rend() && replica.voters().At(start) != below->voters) {
+    failure_.Report("I13", ToText(partition), " ", ToText(process.key),
+                    " has lost the voter set below its start ", start.value());
+  }
+  if (replica.voters().LatestOffset() != sets.back().offset ||
+      replica.voters().Latest() != sets.back().voters) {
+    failure_.Report("I12", ToText(partition), " ", ToText(process.key), " counts the voters ",
+                    ToText(replica.voters().Latest()), ", and its log says ",
+                    ToText(sets.back().voters));
   }
 }
 

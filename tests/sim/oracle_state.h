@@ -33,8 +33,10 @@ struct ReplicaView {
   size_t agreed = 0;
   // The election state on the platter; absent until the birth of the replica is synced.
   std::optional<ElectionState> durable_election;
-  // The epoch of the replica as of its newest submitted write.
-  Epoch submitted_epoch;
+  // The election state as of the newest submitted write. It outlives a burial.
+  ElectionState submitted_election;
+  // Where the submitted log ended before the present round.
+  Offset checked_end;
   // The highest values that the replica has shown in this process life: its high watermark, and the
   // end of what it shows to readers.
   Offset committed;
@@ -50,8 +52,6 @@ struct ReplicaView {
   // counts how often that has lowered the value.
   OffsetAndEpoch acknowledged;
   uint64_t cuts = 0;
-  // The promised end as of the newest submitted write.
-  std::optional<OffsetAndEpoch> promised_end;
   // A bit of the log was flipped, so the replica may be quarantined at any time until it is
   // refilled.
   bool damaged = false;
@@ -83,7 +83,8 @@ struct NamedBatch {
 };
 
 struct PartitionView {
-  VoterSet voters;
+  // They are in force in a log that holds no voter set yet.
+  VoterSet first_voters;
   std::map<ReplicaKey, ReplicaView> replicas;
   // The records that any leader has committed. This log never gets shorter.
   ReplicaLog committed;
@@ -94,6 +95,12 @@ struct PartitionView {
   std::map<std::pair<Epoch, ReplicaKey>, ReplicaKey> votes;
   // By base offset and epoch.
   std::map<std::pair<int64_t, Epoch>, NamedBatch> names;
+
+  // The set in force in a log: its latest one, committed or not.
+  const VoterSet& VotersOf(const ReplicaLog& log) const {
+    return log.voter_sets().empty() ? first_voters : log.voter_sets().back().voters;
+  }
+  const VoterSet& CommittedVoters() const { return VotersOf(committed); }
 };
 
 }  // namespace quorum::sim

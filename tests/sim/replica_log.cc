@@ -1,6 +1,9 @@
 #include "tests/sim/replica_log.h"
 
 #include <algorithm>
+#include <variant>
+
+#include "service/base/control_record.h"
 
 namespace quorum::sim {
 
@@ -12,12 +15,26 @@ bool IsSame(const RecordBatch& a, const RecordBatch& b) {
 bool ReplicaLog::Append(const RecordBatch& batch) {
   if (batch.base_offset() != end()) return false;
   batches_.push_back(batch);
+  if (!batch.control()) return true;
+  const std::vector<ControlRecord> records = DecodeControlBatch(batch).value();
+  Offset offset = batch.base_offset();
+  for (const ControlRecord& record : records) {
+    if (const auto* voters = std::get_if<VotersRecord>(&record)) {
+      voter_sets_.push_back(LoggedVoters{offset, batch.epoch(), voters->voters});
+    }
+    offset = offset + 1;
+  }
   return true;
+}
+
+void ReplicaLog::CutVoterSets() {
+  while (!voter_sets_.empty() && voter_sets_.back().offset >= end()) voter_sets_.pop_back();
 }
 
 bool ReplicaLog::TruncateTo(Offset end) {
   const size_t kept = CountBelow(end);
   batches_.erase(batches_.begin() + static_cast<int64_t>(kept), batches_.end());
+  CutVoterSets();
   return this->end() == end;
 }
 
@@ -45,6 +62,8 @@ ReplicaLog ReplicaLog::Below(Offset offset) const {
   ReplicaLog prefix(origin_);
   prefix.batches_.assign(batches_.begin(),
                          batches_.begin() + static_cast<int64_t>(CountBelow(offset)));
+  prefix.voter_sets_ = voter_sets_;
+  prefix.CutVoterSets();
   return prefix;
 }
 

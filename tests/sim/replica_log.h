@@ -15,11 +15,19 @@
 
 #include "service/base/ids.h"
 #include "service/base/record_batch.h"
+#include "service/base/voter_set.h"
 
 namespace quorum::sim {
 
 // Whether both have the same base offset, the same epoch and the same bytes.
 bool IsSame(const RecordBatch& a, const RecordBatch& b);
+
+// A voter set, and the offset and the epoch of its record.
+struct LoggedVoters {
+  Offset offset;
+  Epoch epoch;
+  VoterSet voters;
+};
 
 class ReplicaLog {
  public:
@@ -34,6 +42,8 @@ class ReplicaLog {
   OffsetAndEpoch EndPoint() const {
     return batches_.empty() ? origin_ : OffsetAndEpoch{end(), batches_.back().epoch()};
   }
+  // The voter sets in the batches, oldest first.
+  const std::vector<LoggedVoters>& voter_sets() const { return voter_sets_; }
   // The batches that end at or below `offset`. For offset 0, a blank log without an origin.
   ReplicaLog Below(Offset offset) const;
   // Whether a record of a client, or a restored one, lies in [from, to).
@@ -52,8 +62,12 @@ class ReplicaLog {
   const RecordBatch* StartingAt(Offset offset) const;
 
  private:
+  // Drops the voter sets at or above the end of the log.
+  void CutVoterSets();
+
   OffsetAndEpoch origin_;
   std::vector<RecordBatch> batches_;
+  std::vector<LoggedVoters> voter_sets_;
 };
 
 // How many batches the logs have in common, from the beginning on.

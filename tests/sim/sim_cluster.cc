@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "service/controller/move_reason.h"
 #include "service/controller/topic_config.h"
 
 namespace quorum::sim {
@@ -21,11 +22,12 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
       producer_oracle_(&failure_, statistics, &oracle_, options.producers.expiry),
       catalog_(&failure_, statistics, &oracle_),
       snapshots_(&options_, &queue_, &failure_, statistics, &oracle_),
+      voters_(&options_, &queue_, &failure_, statistics, &oracle_, &catalog_),
       prng_(Prng(options.seed).Fork("cluster")),
       network_(&queue_, options_.network, prng_.Fork("network"),
                Prng(options.seed).Fork("misrouted"), &tracer_, statistics, &sessions_),
-      world_{options_, queue_,  tracer_,   *statistics, failure_,         catalog_,
-             network_, oracle_, sessions_, clients_,    producer_oracle_, snapshots_} {
+      world_{options_, queue_,    tracer_,  *statistics,      failure_,   catalog_, network_,
+             oracle_,  sessions_, clients_, producer_oracle_, snapshots_, voters_} {
   MakeNodes();
   workload_ = std::make_unique<Workload>(&world_, &nodes_, prng_.Fork("workload"));
   topics_ = std::make_unique<Topics>(&world_, &nodes_, prng_.Fork("topics"));
@@ -34,6 +36,15 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
                                      producers_.get(), prng_.Fork("faults"));
   tables_ = std::make_unique<Tables>(&world_, &nodes_, prng_.Fork("tables"));
   movers_ = std::make_unique<StartMovers>(&world_, &nodes_, prng_.Fork("movers"));
+  operator_ = std::make_unique<VoterMovers>(&world_, &nodes_, faults_.get(),
+                                            Prng(options.seed).Fork("operator"));
+  catalog_.SetPlanObserver([this](const controller::PartitionPlan& plan) {
+    tracer_.Note(NodeId(0),
+                 absl::StrCat(ToText(plan.id), " has plan ", plan.version.value(), " ",
+                              ToText(plan.assignment), ", leaving ", ToText(plan.leaving), ": ",
+                              plan.moving() ? controller::Explain(plan.reason) : "done"));
+    if (plan.moving()) faults_->OnPlan(plan.id);
+  });
   catalog_.SetPolicyObserver([this](TopicId topic, const CleanupPolicy& policy) {
     tracer_.Note(NodeId(0), absl::StrCat("topic ", topic.value(), ": ",
                                          absl::StrJoin(controller::FormatTopicConfig(policy), " ",
@@ -46,8 +57,10 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
                               ", ", fact.voters.size(), " voters, the first on node ",
                               fact.voters.front().id.value()));
     if (fact.created) return;
-    faults_->OnPartition(partition, fact);
-    AddObservers(partition, fact);
+    faults_->OnPartition(fact);
+    operator_->OnCreating(partition);
+    // The controller could give a node a replica while the simulator closes its observer.
+    if (!options_.voters.moves()) AddObservers(partition, fact);
   });
 }
 
@@ -84,7 +97,7 @@ void SimCluster::Found() {
 
 void SimCluster::StartCalmly() {
   const WorldTime end = queue_.now() + 20 * options_.raft.fetch_timeout;
-  while (!failure_.failed() && queue_.now() < end && !topics_->WhatIsMissing().empty()) {
+  while (!failure_.over() && queue_.now() < end && !topics_->WhatIsMissing().empty()) {
     RunFor(options_.raft.election_timeout);
   }
 }
@@ -99,20 +112,11 @@ void SimCluster::AddObservers(PartitionId partition, const PartitionFact& fact) 
   }
 }
 
-void SimCluster::ObserveAgain(SimNode& node) {
-  for (const auto& [partition, fact] : catalog_.partitions()) {
-    if (!fact.NamesNode(node.id()) || fact.NamesVoter(node.key())) continue;
-    if (partition == kMetadataPartition || !prng_.Chance(100'000)) continue;
-    node.OpenObserver(partition, fact.voters);
-  }
-}
-
 void SimCluster::CheckEverythingSometimes() {
   queue_.After(options_.raft.election_timeout / 2, [this] {
     for (const auto& node : nodes_) {
       if (!node->up()) continue;
       node->CloseOrphans();
-      if (!healed_) ObserveAgain(*node);
       // The number of calls that may wait for an answer on this node: those of clients, parked
       // fetches, and those of controllers. Each counts twice, because its caller may have given up
       // an earlier call, which still waits for its own deadline.
@@ -125,13 +129,14 @@ void SimCluster::CheckEverythingSometimes() {
       node->CheckAll(2 * (workload_->calls_max() + producers_->calls_max() + fetches) + given_up +
                      tables_->pending() + movers_->pending());
     }
+    if (faults_->IsLost(kMetadataPartition.topic)) failure_.Abandon();
     CheckEverythingSometimes();
   });
 }
 
 void SimCluster::RunFor(Duration length) {
   const WorldTime end = queue_.now() + length;
-  while (!failure_.failed() && queue_.now() < end) queue_.RunNext();
+  while (!failure_.over() && queue_.now() < end) queue_.RunNext();
 }
 
 void SimCluster::Run() {
@@ -144,18 +149,21 @@ void SimCluster::Run() {
   producers_->Start();
   tables_->Start();
   movers_->Start();
+  operator_->Start();
   topics_->GoOn(options_.safety_length * 3 / 4);
   faults_->Start();
   network_.StartResets();
   if (options_.beyond_tolerance) failure_.CountOnly("P6");
   RunFor(options_.safety_length);
-  if (!failure_.failed() && !options_.beyond_tolerance) CheckLiveness();
-  if (!failure_.failed() && !options_.beyond_tolerance) {
+  if (!failure_.over() && !options_.beyond_tolerance) CheckLiveness();
+  if (!failure_.over() && !options_.beyond_tolerance) {
     clients_.Finish();
     producer_oracle_.Finish();
     topics_->Finish();
     catalog_.Finish();
   }
+  voters_.Finish();
+  if (failure_.over() && !failure_.failed()) world_.statistics.Add(Counter::kAbandonedSeeds);
   world_.statistics.Add(Counter::kEvents, queue_.executed());
 }
 

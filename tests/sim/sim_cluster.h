@@ -14,18 +14,22 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <ostream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "service/base/prng.h"
 #include "tests/sim/faults.h"
+#include "tests/sim/oracle_voters.h"
 #include "tests/sim/producers.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/sim_options.h"
 #include "tests/sim/start_movers.h"
 #include "tests/sim/tables.h"
 #include "tests/sim/topics.h"
+#include "tests/sim/voter_movers.h"
 #include "tests/sim/workload.h"
 #include "tests/sim/world.h"
 
@@ -46,6 +50,10 @@ class SimCluster {
   uint64_t hash() const { return tracer_.hash(); }
   void PrintTail(std::ostream& out) const { tracer_.PrintTail(out); }
 
+  // For a script that takes the place of Run (lost_majority.h).
+  World& world() { return world_; }
+  SimNode& node(int id) { return *nodes_.at(static_cast<size_t>(id - 1)); }
+
  private:
   const raft::Replica* FindReplica(NodeId node, PartitionId partition) const;
   void MakeNodes();
@@ -56,9 +64,6 @@ class SimCluster {
   void CheckEverythingSometimes();
   // Gives a new partition observers on some of the nodes that have no voter of it.
   void AddObservers(PartitionId partition, const PartitionFact& fact);
-  // After the disk of a voter was wiped, its node is no longer a voter. Sometimes opens an observer
-  // there.
-  void ObserveAgain(SimNode& node);
 
   void RunFor(Duration length);
 
@@ -94,6 +99,25 @@ class SimCluster {
   void CheckIdle();
   void CheckBusy(size_t node, int64_t rounds, int64_t controller_rounds, Duration length);
 
+  // --- liveness_voters.cc ---
+  // Empty if the committed voters equal the assignment, and nothing more will move (I29).
+  std::string WhatPlanMisses(PartitionId partition, const PartitionFact& fact) const;
+  // Whether the controller must take the replica of this node away.
+  bool MustDrain(NodeId node, const PartitionFact& fact) const;
+  // Waits until no replica or leader has been moved for `quiet`, and all replicas are up to date.
+  void AwaitLastMove(Duration quiet);
+  // Kills a leader in the middle of a change, and expects elections while it is down (I25).
+  void CheckElectionsAfterKill();
+  // Whether each voter set in use has a majority of replicas that can vote and campaign.
+  bool CanElect(PartitionId partition) const;
+  // Empty if no replica differs from `before` in its epoch, vote, leader, voters or watermark.
+  using Standings = std::map<std::pair<PartitionId, NodeId>, std::string>;
+  Standings TakeStandings() const;
+  std::string WhatHasChanged(const Standings& before, std::optional<PartitionId> except) const;
+  // Disturbs one partition of an idle cluster, and tells each node of strangers (I16, I17).
+  void CheckIsolation();
+  void SendStrangeVotes(SimNode& to, const SimNode& from, PartitionId disturbed);
+
   const SimOptions options_;
   EventQueue queue_;
   Failure failure_;
@@ -104,6 +128,7 @@ class SimCluster {
   ProducerOracle producer_oracle_;
   CatalogOracle catalog_;
   SnapshotOracle snapshots_;
+  VoterOracle voters_;
   Prng prng_;
   SimNetwork network_;
   World world_;
@@ -114,12 +139,11 @@ class SimCluster {
   std::unique_ptr<Faults> faults_;
   std::unique_ptr<Tables> tables_;
   std::unique_ptr<StartMovers> movers_;
+  std::unique_ptr<VoterMovers> operator_;
   // The offset that each partition must commit up to. It is one above the end of the longest log
   // when everything was healed, so that only a partition that takes new appends can reach it.
   std::map<PartitionId, Offset> targets_;
   bool probing_ = false;
-  // The second phase has begun.
-  bool healed_ = false;
 };
 
 }  // namespace quorum::sim

@@ -27,7 +27,7 @@ SimImages::SimImages(World* world, const ReplicaKey* key, storage::MemoryDisk* d
 }
 
 void SimImages::NoteHeld(PartitionId partition, const ImageId& image) {
-  held_.emplace(partition, image);
+  marks_.held.emplace(partition, image);
   const absl::StatusOr<std::string> bytes = disk_.simulated_images().Content(partition, image);
   world_.snapshots.OnHeld(key_, partition, image, bytes.ok() ? &*bytes : nullptr);
 }
@@ -76,16 +76,17 @@ void SimImages::ReadImage(PartitionId partition, const ImageId& image, uint64_t 
 void SimImages::Delete(PartitionId partition, const ImageId& image) {
   world_.tracer.Note(key_.id,
                      absl::StrCat(ToText(partition), " deletes the image at ", image.end.value()));
-  deleted_.emplace(partition, image);
+  marks_.deleted.emplace(partition, image);
   disk_.images().Delete(partition, image);
 }
 
 void SimImages::OnStarted(const storage::RecoveredStore& store) {
-  const std::set<Name> before = std::exchange(held_, {});
+  const std::set<Name> before = std::exchange(marks_.held, {});
   for (const storage::RecoveredReplica& replica : store.replicas) {
     if (replica.tombstone) continue;
     for (const Name& name : before) {
-      if (name.first != replica.partition || deleted_.count(name) + damaged_.count(name) > 0)
+      if (name.first != replica.partition ||
+          marks_.deleted.count(name) + marks_.damaged.count(name) > 0)
         continue;
       if (disk_.simulated_images().Content(name.first, name.second).ok()) continue;
       world_.failure.Report("I21", ToText(name.first), " ", ToText(key_), " has lost the image at ",
@@ -98,7 +99,7 @@ void SimImages::OnStarted(const storage::RecoveredStore& store) {
 }
 
 void SimImages::OnWiped() {
-  held_.clear();
+  marks_.held.clear();
   skewed_.clear();
   SetRoom(std::nullopt);
 }
@@ -108,7 +109,7 @@ bool SimImages::Damage(PartitionId partition, Prng& prng) {
   const std::vector<ImageId> held = images.Held(partition);
   if (held.empty()) return false;
   const ImageId& image = held[prng.Below(held.size())];
-  damaged_.emplace(partition, image);
+  marks_.damaged.emplace(partition, image);
   return prng.Chance(700'000) ? images.Damage(partition, image) : images.Lose(partition, image);
 }
 
@@ -134,7 +135,7 @@ std::string SimImages::WhatIsWrong(PartitionId partition, const PointState& stat
   if (!adopted.IsStored() || disk_.simulated_images().Content(partition, adopted).ok()) return "";
   // Without a scrub, only a reader finds damage.
   const bool scrubs = world_.options.snapshots.config.scrub_period > Duration::zero();
-  if (!scrubs && damaged_.count({partition, adopted}) > 0) return "";
+  if (!scrubs && marks_.damaged.count({partition, adopted}) > 0) return "";
   return absl::StrCat("lacks the image at ", adopted.end.value());
 }
 

@@ -23,6 +23,15 @@ namespace quorum::sim {
 
 class SimImages : public storage::ImageStore {
  public:
+  using Name = std::pair<PartitionId, ImageId>;
+  // The facts that belong to one data directory.
+  struct Marks {
+    // The images that the store has called held, and those that may be gone all the same.
+    std::set<Name> held;
+    std::set<Name> deleted;
+    std::set<Name> damaged;
+  };
+
   // `key` is the present key of the node.
   SimImages(World* world, const ReplicaKey* key, storage::MemoryDisk* disk);
 
@@ -38,6 +47,9 @@ class SimImages : public storage::ImageStore {
   void OnStarted(const storage::RecoveredStore& store);
   // The directory was replaced, so it owes no image.
   void OnWiped();
+  // A directory is taken out, or comes back.
+  const Marks& marks() const { return marks_; }
+  void OnPlugged(Marks marks) { marks_ = std::move(marks); }
 
   // The folds of the partition lose all records, until Heal.
   void Skew(PartitionId partition) { skewed_.insert(partition); }
@@ -51,8 +63,6 @@ class SimImages : public storage::ImageStore {
   std::string WhatIsWrong(PartitionId partition, const PointState& state) const;
 
  private:
-  using Name = std::pair<PartitionId, ImageId>;
-
   void NoteHeld(PartitionId partition, const ImageId& image);
   void CheckRoom(const absl::Status& status);
 
@@ -60,10 +70,7 @@ class SimImages : public storage::ImageStore {
   const ReplicaKey& key_;
   storage::MemoryDisk& disk_;
   std::set<PartitionId> skewed_;
-  // The images that the store has called held, and those that may be gone all the same.
-  std::set<Name> held_;
-  std::set<Name> deleted_;
-  std::set<Name> damaged_;
+  Marks marks_;
   std::optional<uint64_t> bytes_max_;
 };
 

@@ -31,6 +31,11 @@ bool SimNetwork::IsCut(NodeId from, NodeId to) const {
   return found != cuts_.end() && found->second > 0;
 }
 
+bool SimNetwork::Refuses(NodeId from, NodeId to) const {
+  const auto refused = refused_until_.find({from, to});
+  return refused != refused_until_.end() && queue_.now() < refused->second;
+}
+
 void SimNetwork::Mend(NodeId from, NodeId to) {
   const auto found = cuts_.find({from, to});
   if (found != cuts_.end() && --found->second == 0) cuts_.erase(found);
@@ -49,26 +54,26 @@ void SimNetwork::Heal() {
 
 bool SimNetwork::Route(Message* message) {
   if (options_.addresses) {
-    const transport::AddressBook* book = hosts_.at(message->from)->Addresses();
+    transport::AddressBook* book = hosts_.at(message->from)->Addresses();
     const std::optional<std::string> address =
-        book == nullptr ? std::nullopt : book->Find(message->to);
+        book == nullptr ? std::nullopt : book->Choose(message->to);
     if (!address.has_value()) return false;
     message->address = *address;
-    message->answers_before = book->Answers(message->to);
+    message->answers_before = book->Answers(message->to.id);
   }
   const bool lane = std::holds_alternative<shard::LaneRequest>(message->request);
   if (lane && options_.misroute_ppm > 0 && lies_.Chance(options_.misroute_ppm)) {
     auto chosen = hosts_.begin();
     std::advance(chosen, static_cast<int64_t>(lies_.Below(hosts_.size())));
     message->detour = chosen->first;
-    if (chosen->first != message->to) statistics_.Add(Counter::kMisroutedRequests);
+    if (chosen->first != message->to.id) statistics_.Add(Counter::kMisroutedRequests);
   }
   return true;
 }
 
 NodeId SimNetwork::DestinationOf(const Message& message) const {
   if (message.detour.has_value()) return *message.detour;
-  if (message.address.empty()) return message.to;
+  if (message.address.empty()) return message.to.id;
   const auto found = listeners_.find(message.address);
   return found == listeners_.end() ? NodeId(0) : found->second;
 }
@@ -78,11 +83,15 @@ void SimNetwork::NoteRoute(const Message& message, const std::optional<Answer>& 
   transport::AddressBook* book = hosts_.at(message.from)->Addresses();
   if (book == nullptr || message.address.empty()) return;
   const auto* response = answer.has_value() ? std::get_if<shard::LaneResponse>(&*answer) : nullptr;
-  if (!answer.has_value() || (response != nullptr && response->responder.key.id != message.to)) {
-    book->Failed(message.to, message.address, message.answers_before);
+  if (!answer.has_value() || (response != nullptr && response->responder.key.id != message.to.id)) {
+    book->Failed(message.to.id, message.address, message.answers_before);
     return;
   }
-  book->Answered(message.to);
+  if (response != nullptr && response->responder.key != message.to) {
+    book->Misled(message.to, message.address, message.answers_before);
+    return;
+  }
+  book->Answered(message.to.id);
   if (response == nullptr) return;
   for (const KnownAddress& known : response->addresses) book->Learn(known);
 }
@@ -103,7 +112,7 @@ Duration SimNetwork::DrawDelay() {
 void SimNetwork::Call(NodeId from, shard::LaneRequest request, Duration timeout,
                       shard::PeerDone done) {
   observer_.OnRequestLeaves(request);
-  const NodeId to = request.envelope.to.key.id;
+  const ReplicaKey to = request.envelope.to.key;
   const bool announces = std::holds_alternative<shard::BeginBatch>(request.body) ||
                          std::holds_alternative<shard::EndBatch>(request.body);
   if (options_.addresses && announces) {
@@ -119,7 +128,7 @@ void SimNetwork::Call(NodeId from, shard::LaneRequest request, Duration timeout,
 void SimNetwork::CallController(NodeId from, const ReplicaKey& to,
                                 const controller::BrokerRegistration& registration,
                                 Duration timeout, RegistrationDone done) {
-  Send(Message{0, from, to.id, Registration{to, registration, timeout}}, timeout,
+  Send(Message{0, from, to, Registration{to, registration, timeout}}, timeout,
        [done = std::move(done)](Outcome outcome) {
          if (!outcome.answer.has_value()) return done(std::nullopt);
          done(std::get<controller::ControllerResult>(*std::move(outcome.answer)));
@@ -128,10 +137,23 @@ void SimNetwork::CallController(NodeId from, const ReplicaKey& to,
 
 void SimNetwork::ConfirmCatalog(NodeId from, const ReplicaKey& to, Duration timeout,
                                 std::function<void(std::optional<Offset>)> done) {
-  Send(Message{0, from, to.id, Confirmation{to, timeout}}, timeout,
+  Send(Message{0, from, to, Confirmation{to, timeout}}, timeout,
        [done = std::move(done)](const Outcome& outcome) {
          if (!outcome.answer.has_value()) return done(std::nullopt);
          done(std::get<std::optional<Offset>>(*outcome.answer));
+       });
+}
+
+void SimNetwork::Report(NodeId from, const ReplicaKey& to, const controller::PlanReport& report,
+                        Duration timeout) {
+  Send(Message{0, from, to, Reporting{to, report}}, timeout, [](const Outcome&) {});
+}
+
+void SimNetwork::DialBack(NodeId from, const ReplicaKey& to, Duration timeout,
+                          std::function<void(bool)> done) {
+  Send(Message{0, from, to, Dialing{to}}, timeout,
+       [done = std::move(done)](const Outcome& outcome) {
+         done(outcome.answer.has_value() && std::get<bool>(*outcome.answer));
        });
 }
 
@@ -140,7 +162,7 @@ void SimNetwork::Send(Message message, Duration timeout, std::function<void(Outc
   message.call = call;
   tracer_.Mix(call);
   const auto* batch = std::get_if<shard::LaneRequest>(&message.request);
-  tracer_.Mix(static_cast<uint64_t>(message.to.value()) << 8 |
+  tracer_.Mix(static_cast<uint64_t>(message.to.id.value()) << 8 |
               (batch != nullptr ? batch->body.index() : 0xff));
   const bool routed = Route(&message);
   const auto shared = std::make_shared<const Message>(std::move(message));
@@ -152,8 +174,7 @@ void SimNetwork::Send(Message message, Duration timeout, std::function<void(Outc
   // Only the first completion of a call counts. So this one matters only if there is no answer in
   // time.
   queue_.After(timeout, [this, call] { Complete(call, Outcome{}); });
-  const auto refused = refused_until_.find({shared->from, DestinationOf(*shared)});
-  if (refused != refused_until_.end() && queue_.now() < refused->second) {
+  if (Refuses(shared->from, DestinationOf(*shared))) {
     return Refuse(call, connections_.Between(options_.delay_min, options_.delay_max));
   }
   if (IsCut(shared->from, DestinationOf(*shared)) || prng_.Chance(options_.request_loss_ppm)) {
@@ -232,6 +253,25 @@ bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
   tracer_.Mix(message->call);
   host.ProveCatalog(confirmation.timeout,
                     [this, message](std::optional<Offset> end) { Return(message, end); });
+  return true;
+}
+
+bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
+                           const Reporting& reporting) {
+  controller::ControllerApi* api = host.ControllerOf(reporting.to);
+  if (api == nullptr) return false;
+  tracer_.Mix(message->call);
+  api->TakeReport(reporting.report);
+  Return(message, true);
+  return true;
+}
+
+bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
+                           const Dialing& dialing) {
+  if (host.Introduction() != dialing.to) return false;
+  tracer_.Mix(message->call);
+  const bool lost = IsCut(message->from, dialing.to.id) || prng_.Chance(options_.request_loss_ppm);
+  Return(message, !lost && !Refuses(dialing.to.id, message->from));
   return true;
 }
 

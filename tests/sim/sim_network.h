@@ -86,6 +86,11 @@ class SimNetwork {
                       RegistrationDone done);
   void ConfirmCatalog(NodeId from, const ReplicaKey& to, Duration timeout,
                       std::function<void(std::optional<Offset>)> done);
+  void Report(NodeId from, const ReplicaKey& to, const controller::PlanReport& report,
+              Duration timeout);
+  // Asks `to` to open a new connection to the caller. See PeerTransport::DialBack.
+  void DialBack(NodeId from, const ReplicaKey& to, Duration timeout,
+                std::function<void(bool)> done);
   // Returns a random other node, or nothing if that node cannot be reached now. Stands for the
   // bootstrap list of a real node.
   std::optional<ReplicaKey> Discover(NodeId from);
@@ -112,13 +117,20 @@ class SimNetwork {
     ReplicaKey to;
     Duration timeout;
   };
-  using Request = std::variant<shard::LaneRequest, Registration, Confirmation>;
+  struct Reporting {
+    ReplicaKey to;
+    controller::PlanReport report;
+  };
+  struct Dialing {
+    ReplicaKey to;
+  };
+  using Request = std::variant<shard::LaneRequest, Registration, Confirmation, Reporting, Dialing>;
   using Answer =
-      std::variant<shard::LaneResponse, controller::ControllerResult, std::optional<Offset>>;
+      std::variant<shard::LaneResponse, controller::ControllerResult, std::optional<Offset>, bool>;
   struct Message {
     uint64_t call = 0;
     NodeId from;
-    NodeId to;
+    ReplicaKey to;
     Request request;
     // The address that the sender has for `to`; empty if the run finds nodes by their ids.
     std::string address{};
@@ -140,6 +152,7 @@ class SimNetwork {
   };
 
   bool IsCut(NodeId from, NodeId to) const;
+  bool Refuses(NodeId from, NodeId to) const;
   Duration DrawDelay();
   // Decides where the message goes. Returns false if its sender knows no address.
   bool Route(Message* message);
@@ -160,6 +173,8 @@ class SimNetwork {
                  const Registration& registration);
   bool DeliverTo(NetworkHost& host, const MessagePointer& message,
                  const Confirmation& confirmation);
+  bool DeliverTo(NetworkHost& host, const MessagePointer& message, const Reporting& reporting);
+  bool DeliverTo(NetworkHost& host, const MessagePointer& message, const Dialing& dialing);
   void Return(const MessagePointer& message, Answer answer);
   // Ends a call as a machine does on which no process listens.
   void Refuse(uint64_t call, Duration delay);

@@ -82,6 +82,7 @@ void SimNode::OpenShards(const storage::RecoveredStore& store) {
   for (size_t i = 0; i < shard_count_; ++i) {
     slots_[i]->Open(replicas[i]);
     world_.oracle.AfterRound(process());
+    world_.voters.AfterRound(process());
     world_.snapshots.AfterRound(key_, clock_.WallTimeMs());
     ScheduleRun(i, WorldTime::zero());
   }
@@ -120,6 +121,7 @@ void SimNode::Start() {
   }
   OpenAddresses(store);
   OpenShards(store);
+  if (!forgetful_) world_.voters.OnStarted(Identity());
   OpenController(store);
 }
 
@@ -233,6 +235,7 @@ void SimNode::ShutDown(Duration limit, std::function<void()> stopped) {
 void SimNode::Pause(Duration length) {
   world_.tracer.Note(id_, "pauses");
   paused_until_ = std::max(paused_until_, world_.queue.now() + length);
+  world_.voters.OnPaused(id_, paused_until_);
 }
 
 void SimNode::Wipe() {
@@ -244,13 +247,26 @@ void SimNode::Wipe() {
   Format(std::nullopt);
 }
 
+SimNode::SpareDisk SimNode::Unplug() {
+  CHECK(!up() && !forgetful_);
+  disk_.PowerCut();
+  return SpareDisk{key_, disk_.SaveDirectory(), images_.marks()};
+}
+
+void SimNode::PlugIn(SpareDisk disk) {
+  CHECK(!up());
+  world_.tracer.Note(id_, absl::StrCat("gets the disk ", ToText(disk.key)));
+  key_ = disk.key;
+  disk_.RestoreDirectory(std::move(disk.directory));
+  images_.OnPlugged(std::move(disk.images));
+}
+
 void SimNode::Forget() {
   CHECK(!up());
   world_.tracer.Note(id_, "has forgotten its replicas, and keeps its name");
   // After a crash, the page cache may still hold writes of the replicas.
   disk_.PowerCut();
   disk_.ForgetReplicas();
-  closed_observers_.clear();
   world_.oracle.OnStopped(key_, disk_.image());
 }
 
@@ -267,7 +283,6 @@ void SimNode::Restore(storage::MemoryDisk::Directory image, uint64_t starts) {
   CHECK(!up());
   world_.tracer.Note(id_, "is restored from an older image");
   world_.oracle.OnWiped(key_);
-  closed_observers_.clear();
   disk_.RestoreDirectory(std::move(image));
   images_.OnWiped();
   forgetful_ = true;
@@ -284,7 +299,6 @@ void SimNode::StartInVain(uint64_t starts) {
 void SimNode::Format(const std::optional<VoterSet>& founding_voters) {
   disk_.Wipe();
   images_.OnWiped();
-  closed_observers_.clear();
   storage::FormatPlan plan;
   plan.identity.cluster_id = kClusterId;
   plan.identity.node = id_;
@@ -353,6 +367,7 @@ MonoTime SimNode::RunShard(size_t index) {
   const MonoTime next = slots_[index]->RunOnce();
   world_.oracle.AfterRound(process());
   world_.catalog.Advance();
+  world_.voters.AfterRound(process());
   world_.clients.AfterRound();
   world_.producers.AfterRound();
   world_.snapshots.AfterRound(key_, clock_.WallTimeMs());

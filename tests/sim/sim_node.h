@@ -16,7 +16,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -97,6 +96,16 @@ class SimNode : public NetworkHost,
   // Formats the disk again under another directory id, so that the node joins as a new one. The
   // process must not run.
   void Wipe();
+  // A data directory that was taken out of its machine. It has forgotten nothing.
+  struct SpareDisk {
+    ReplicaKey key;
+    storage::MemoryDisk::Directory directory;
+    SimImages::Marks images;
+  };
+  // Returns a copy of the disk, which the caller must wipe or replace next. PlugIn replaces it. The
+  // process must not run.
+  SpareDisk Unplug();
+  void PlugIn(SpareDisk disk);
   // Deletes all replicas, but keeps the records of the node itself. The directory has then
   // forgotten its votes, and no other node can notice it.
   void Forget();
@@ -108,6 +117,8 @@ class SimNode : public NetworkHost,
   // True after FoundAgain or Restore, until Wipe. The oracles ignore such a node, because the other
   // nodes must ignore it as well.
   bool forgetful() const { return forgetful_; }
+  // Hides the node from the oracles until Wipe, for a script that has checks of its own.
+  void HideFromOracles() { forgetful_ = true; }
   // Sets the function that runs when the process ends because it was refused.
   void Supervise(std::function<void()> ended) { ended_ = std::move(ended); }
 
@@ -115,6 +126,10 @@ class SimNode : public NetworkHost,
   // and a partition, when a piece of a download has come.
   using OnProgress = std::function<void(PartitionId, std::optional<shard::StartChange>)>;
   void WatchStarts(OnProgress on_progress) { on_progress_ = std::move(on_progress); }
+  // Sets the function that runs inside of a round, before any message of that round leaves, when a
+  // leader has appended a voter set or has resigned.
+  using OnLeaderStep = std::function<void(PartitionId, const raft::TraceEvent&)>;
+  void WatchLeaders(OnLeaderStep on_step) { on_leader_step_ = std::move(on_step); }
   // Gives the next process the newest program. Returns false if the node has it already.
   bool UpdateProgram() { return std::exchange(old_program_, false); }
 
@@ -198,6 +213,7 @@ class SimNode : public NetworkHost,
 
   // --- sim_node_controller.cc ---
   void OpenController(const storage::RecoveredStore& store);
+  void ConfigureMoves(controller::ControllerConfig* config) const;
   MonoTime RunController();
   void PostUntilTaken(PartitionId partition, const shard::ShardCall& call);
   void LookForLeader();
@@ -208,9 +224,12 @@ class SimNode : public NetworkHost,
                 std::function<void(std::optional<controller::ControllerResult>)> done) override;
   void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
                       std::function<void(std::optional<Offset>)> done) override;
+  void Report(const ReplicaKey& to, const controller::PlanReport& report,
+              Duration timeout) override;
   void OnNode(const controller::NodeView& node) override;
+  void OnRetired(const ReplicaKey& key) override { addresses_->Retire(key); }
   void OnCatalogFailure(const std::string& reason) override;
-  void OnRegistrationRefused(const std::string&) override {}
+  void OnRegistrationRefused(const std::string& reason) override;
   void OnFenced(const std::string& reason, bool for_good) override;
 
   // --- sim_node_machine.cc ---
@@ -224,6 +243,7 @@ class SimNode : public NetworkHost,
   void ScheduleReads();
 
   void Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) override;
+  void DialBack(const ReplicaKey& voter, Duration timeout, std::function<void(bool)> done) override;
   void Submit(storage::WriteSet set, std::function<void()> on_durable) override;
   void OnTrace(PartitionId partition, const raft::TraceEvent& event) override;
   void OnQuarantine(PartitionId partition, const std::string& reason) override;
@@ -246,6 +266,7 @@ class SimNode : public NetworkHost,
   ReplicaKey key_;
   SimImages images_{&world_, &key_, &disk_};
   OnProgress on_progress_;
+  OnLeaderStep on_leader_step_;
   // The program supports only format level 0.
   bool old_program_ = world_.options.snapshots.begins_old;
   std::string address_;
@@ -261,8 +282,6 @@ class SimNode : public NetworkHost,
   std::vector<Loop> loops_;
   bool leads_catalog_ = false;
   std::set<PartitionId> observed_;
-  // The election states of closed observers. An observer that opens again must know its old epoch.
-  std::map<PartitionId, ElectionState> closed_observers_;
   WorldTime paused_until_ = WorldTime::zero();
   WorldTime stalled_until_ = WorldTime::zero();
   bool sync_scheduled_ = false;

@@ -39,21 +39,36 @@ void SimNode::OpenController(const storage::RecoveredStore& store) {
   config.fold_dead_min = snapshots.fold_dead_min;
   config.fold_quiet = raft.election_timeout;
   config.image_piece_bytes = snapshots.config.piece_bytes_max;
+  ConfigureMoves(&config);
   controller_ = std::make_unique<controller::NodeController>(
       config, controller::ControllerSeams{clock_, *this, *this, *this, *store.starts},
       [this] { ScheduleRun(shard_count_, WorldTime::zero()); });
   controller::LocalReplicas local;
   local.catalog_position = store.catalog_position;
+  local.recoveries = store.recoveries;
   for (const storage::RecoveredReplica& replica : store.replicas) {
     if (replica.tombstone) {
       local.tombstones[replica.partition] = replica.election;
-      closed_observers_[replica.partition] = replica.election;
     } else {
       local.open.push_back(replica.partition);
     }
   }
   controller_->Open(local);
   ScheduleRun(shard_count_, WorldTime::zero());
+}
+
+void SimNode::ConfigureMoves(controller::ControllerConfig* config) const {
+  const VoterOptions& voters = world_.options.voters;
+  if (voters.racks > 0) config->rack = absl::StrCat("rack-", id_.value() % voters.racks);
+  config->metadata_voters = voters.metadata_voters;
+  config->replace_after = voters.replace_after;
+  config->move_after = voters.move_after;
+  config->balance_after = voters.balance_after;
+  config->leader_return_after = voters.leader_return_after;
+  config->leader_return_pause = world_.options.raft.election_timeout / 4;
+  config->moves_max = voters.moves_max;
+  config->balance_moves_max = std::min<size_t>(voters.moves_max, 4);
+  config->move_patience = 10 * world_.options.raft.fetch_timeout;
 }
 
 MonoTime SimNode::RunController() {
@@ -105,6 +120,11 @@ void SimNode::ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
   world_.network.ConfirmCatalog(id_, leader, timeout, std::move(done));
 }
 
+void SimNode::Report(const ReplicaKey& to, const controller::PlanReport& report, Duration timeout) {
+  if (report.wanted_lead.has_value()) world_.statistics.Add(Counter::kLeadsAskedBack);
+  world_.network.Report(id_, to, report, timeout);
+}
+
 void SimNode::ProveCatalog(Duration timeout, std::function<void(std::optional<Offset>)> done) {
   shard::DescribeCall call;
   call.partition = kMetadataPartition;
@@ -119,7 +139,11 @@ void SimNode::ProveCatalog(Duration timeout, std::function<void(std::optional<Of
 }
 
 void SimNode::OnNode(const controller::NodeView& node) {
-  addresses_->Learn({node.key, node.incarnation, node.endpoints.front().address});
+  addresses_->LearnRegistered({node.key, node.incarnation, node.endpoints.front().address});
+}
+
+void SimNode::OnRegistrationRefused(const std::string& reason) {
+  world_.tracer.Note(id_, absl::StrCat("is not registered: ", reason));
 }
 
 void SimNode::OnCatalogFailure(const std::string& reason) {
@@ -129,13 +153,14 @@ void SimNode::OnCatalogFailure(const std::string& reason) {
 void SimNode::OnFenced(const std::string& reason, bool for_good) {
   // An upgrade does not wait for a node that has never registered. Its operator updates it then.
   const bool outdated = !for_good && world_.catalog.catalog().format_level() > 0 && UpdateProgram();
-  if (!forgetful_ && !outdated) {
+  const bool retired = for_good && world_.catalog.IsRetired(key_);
+  if (!forgetful_ && !outdated && !retired) {
     world_.failure.Report("fenced", "node ", id_.value(), " ", ToText(key_),
                           " ends for no reason: ", reason);
     return;
   }
   world_.tracer.Note(id_, absl::StrCat("is fenced", for_good ? " permanently" : ""));
-  if (!outdated) world_.statistics.Add(Counter::kFencedLives);
+  if (forgetful_) world_.statistics.Add(Counter::kFencedLives);
   if (for_good) disk_.Fence(reason);
   // The process ends after this round, because the round still uses its objects.
   world_.queue.After(Duration::zero(), [this, life = life_] {
@@ -176,8 +201,10 @@ void SimNode::OpenObserver(PartitionId partition, const std::vector<ReplicaKey>&
   shard::BirthCall call;
   call.partition = partition;
   call.discovery_peers = peers;
-  const auto closed = closed_observers_.find(partition);
-  if (closed != closed_observers_.end()) call.election = closed->second;
+  // An observer that opens again must know its old epoch.
+  const auto& replicas = world_.oracle.partitions().at(partition).replicas;
+  const auto closed = replicas.find(key_);
+  if (closed != replicas.end()) call.election = closed->second.submitted_election;
   call.done = [] {};
   if (!Post(partition, call)) return;
   observed_.insert(partition);
@@ -188,9 +215,7 @@ void SimNode::CloseObserver(PartitionId partition) {
   if (Find(partition) == nullptr) return;
   shard::BuryCall call;
   call.partition = partition;
-  call.done = [this, partition, life = life_](const std::optional<ElectionState>& election) {
-    if (life == life_ && election.has_value()) closed_observers_[partition] = *election;
-  };
+  call.done = [](const std::optional<ElectionState>&) {};
   if (!Post(partition, call)) return;
   observed_.erase(partition);
   world_.tracer.Note(id_, absl::StrCat("no longer observes ", ToText(partition)));

@@ -86,6 +86,7 @@ void SimNode::Submit(storage::WriteSet set, std::function<void()> on_durable) {
   if (!forgetful_) {
     world_.catalog.OnSubmit(process(), set);
     world_.oracle.OnSubmit(process(), set);
+    world_.voters.OnSubmit(set);
     world_.snapshots.OnSubmit(key_, set, world_.catalog.catalog().format_level());
   }
   const storage::WriteSet copy = set;
@@ -103,12 +104,27 @@ void SimNode::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone
     world_.oracle.OnFetchLeaves(process(), *fetch);
     world_.snapshots.OnClock(id_, clock_.WallTimeMs());
   }
-  world_.network.Call(id_, std::move(request), timeout, std::move(done));
+  world_.network.Call(id_, std::move(request), timeout,
+                      [this, done = std::move(done)](shard::PeerResult result) {
+                        if (result.response.has_value())
+                          world_.voters.OnHeard(id_, result.response->responder.key);
+                        done(std::move(result));
+                      });
+}
+
+void SimNode::DialBack(const ReplicaKey& voter, Duration timeout, std::function<void(bool)> done) {
+  world_.network.DialBack(id_, voter, timeout, std::move(done));
 }
 
 std::function<void(const shard::LaneResponse&)> SimNode::Watch(const shard::LaneRequest& request) {
+  if (forgetful_) return nullptr;
+  auto start = world_.voters.Watch(process(), request);
   const auto* votes = std::get_if<shard::VoteBatch>(&request.body);
-  return votes == nullptr || forgetful_ ? nullptr : world_.oracle.WatchVotes(process(), *votes);
+  if (votes == nullptr) return start;
+  return [start, vote = world_.oracle.WatchVotes(process(), *votes)](const auto& response) {
+    if (start) start(response);
+    vote(response);
+  };
 }
 
 void SimNode::OnStart(PartitionId partition, shard::StartChange change, const LogStart& start) {
@@ -144,7 +160,13 @@ void SimNode::OnAlarm(PartitionId partition, shard::Alarm alarm, const std::stri
 
 void SimNode::OnTrace(PartitionId partition, const raft::TraceEvent& event) {
   world_.tracer.Trace(id_, partition, event);
-  if (!forgetful_) world_.oracle.OnTrace(process(), partition, event);
+  if (forgetful_) return;
+  world_.oracle.OnTrace(process(), partition, event);
+  const bool resigns = event.kind == raft::TraceKind::kTransition &&
+                       event.from == raft::RoleKind::kLeader &&
+                       event.to == raft::RoleKind::kResigned;
+  const bool steps = resigns || event.kind == raft::TraceKind::kVoterChange;
+  if (steps && on_leader_step_) on_leader_step_(partition, event);
 }
 
 void SimNode::OnQuarantine(PartitionId partition, const std::string& reason) {

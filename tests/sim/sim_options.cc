@@ -65,6 +65,7 @@ constexpr FaultProfile kProfiles[] = {
     {"wrong-clock", 150'000, 10, 40},
     {"little-room", 150'000, 10, 40},
     {"refill-race", 200'000, 10, 30},
+    {"old-disk", 0, 8, 20},
 };
 static_assert(std::size(kProfiles) == kFaultKinds);
 
@@ -321,7 +322,8 @@ void DrawSnapshots(Prng prng, SimOptions* options) {
   const auto kinds = std::count_if(options->fault_every.begin(), options->fault_every.end(),
                                    [](Duration every) { return every != Duration::zero(); });
   if (kinds > 1 && !options->beyond_tolerance) {
-    for (auto kind = static_cast<size_t>(FaultKind::kAbsence); kind < kFaultKinds; ++kind) {
+    constexpr auto kLast = static_cast<size_t>(FaultKind::kRefillRace);
+    for (auto kind = static_cast<size_t>(FaultKind::kAbsence); kind <= kLast; ++kind) {
       if (prng.Chance(kProfiles[kind].enabled_ppm))
         Enable(static_cast<FaultKind>(kind), prng, options);
     }
@@ -331,6 +333,38 @@ void DrawSnapshots(Prng prng, SimOptions* options) {
   if (prng.Chance(damages ? 700'000 : 50'000)) {
     snapshots.config.scrub_period = options->raft.election_timeout * prng.Between(10, 25);
   }
+}
+
+void DrawOperator(Prng& prng, SimOptions* options) {
+  const Duration election = options->raft.election_timeout;
+  VoterOptions& voters = options->voters;
+  voters.command_every = election * prng.Between(2, 10);
+  // A disk may be lost only while each of its partitions has three voters.
+  voters.replicas_min = prng.Chance(options->Has(FaultKind::kWipe) ? 800'000 : 300'000) ? 3 : 1;
+  if (prng.Chance(400'000)) voters.move_after = options->raft.fetch_timeout * prng.Between(2, 5);
+  // Nodes with worn disks seem dead from time to time, so that balancing may begin at any moment.
+  const bool worn = options->disk.worn_ppm > 0;
+  if (prng.Chance(400'000) && !worn) voters.balance_after = election * prng.Between(2, 6);
+  if (prng.Chance(200'000)) voters.racks = static_cast<int>(prng.Between(2, 3));
+  voters.kills_leader = prng.Chance(400'000) && !worn;
+  // Replicas need a node to move to.
+  if (options->observer_nodes == 0 && prng.Chance(500'000)) options->observer_nodes = 1;
+}
+
+void DrawVoters(Prng prng, SimOptions* options) {
+  constexpr uint32_t kMetadataVoters[] = {1, 3, 3, 3, 5};
+  const Duration election = options->raft.election_timeout;
+  VoterOptions& voters = options->voters;
+  voters.replace_after = election * prng.Between(0, 6);
+  if (options->beyond_tolerance) return;
+  voters.metadata_voters = Pick(prng, kMetadataVoters);
+  voters.moves_max = prng.Chance(200'000) ? 1 + prng.Below(2) : 500;
+  if (prng.Chance(250'000)) voters.leader_return_after = election * prng.Between(2, 8);
+  if (prng.Chance(600'000)) voters.disturb_ppm = 50'000 + prng.Below(300'000);
+  if (options->Has(FaultKind::kWipe) && prng.Chance(500'000)) {
+    Enable(FaultKind::kOldDisk, prng, options);
+  }
+  if (prng.Chance(600'000)) DrawOperator(prng, options);
 }
 
 void DrawBounds(Prng& prng, SimOptions* options) {
@@ -396,6 +430,7 @@ SimOptions DrawOptions(uint64_t seed) {
   if (options.topics.partitions > 6) options.safety_length = options.safety_length / 2;
   MakeMostSeedsSmall(Prng(seed).Fork("size"), &options);
   DrawSnapshots(Prng(seed).Fork("snapshots"), &options);
+  DrawVoters(Prng(seed).Fork("voters"), &options);
   return options;
 }
 
@@ -431,8 +466,13 @@ std::string Describe(const SimOptions& options) {
   absl::StrAppend(
       &text, " segment=", snapshots.segment_bytes, " piece=", snapshots.config.piece_bytes_max,
       " patience=", ms(snapshots.config.patience), " scrub=", ms(snapshots.config.scrub_period),
-      " disturb_ppm=", snapshots.disturb_ppm, snapshots.begins_old ? " begins old" : "",
-      " faults:");
+      " disturb_ppm=", snapshots.disturb_ppm, snapshots.begins_old ? " begins old" : "");
+  const VoterOptions& voters = options.voters;
+  absl::StrAppend(&text, " commands=", ms(voters.command_every), " replicas>=", voters.replicas_min,
+                  " metadata_voters=", voters.metadata_voters, " racks=", voters.racks,
+                  " replace=", ms(voters.replace_after), " move=", ms(voters.move_after),
+                  " balance=", ms(voters.balance_after), " return=", ms(voters.leader_return_after),
+                  " moves<=", voters.moves_max, " aimed_ppm=", voters.disturb_ppm, " faults:");
   if (options.beyond_tolerance) absl::StrAppend(&text, " BEYOND-TOLERANCE");
   for (size_t kind = 0; kind < kFaultKinds; ++kind) {
     if (options.fault_every[kind] == Duration::zero()) continue;

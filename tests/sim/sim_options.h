@@ -55,6 +55,7 @@ enum class FaultKind : size_t {
   kWrongClock,
   kLittleRoom,
   kRefillRace,
+  kOldDisk,
   kCount,
 };
 
@@ -178,9 +179,33 @@ struct SnapshotOptions {
   uint64_t disturb_ppm = 0;
 };
 
+// The times of the controller are so short that its automatic moves happen in a run.
+struct VoterOptions {
+  // The mean time between two commands of the operator; zero if there is none.
+  Duration command_every = Duration::zero();
+  // The operator gives no partition fewer replicas, if the cluster has so many nodes.
+  size_t replicas_min = 1;
+  // See ControllerConfig.
+  uint32_t metadata_voters = 1;
+  Duration replace_after = Duration::zero();
+  Duration move_after = Duration::zero();
+  Duration balance_after = Duration::zero();
+  Duration leader_return_after = Duration::zero();
+  size_t moves_max = 1;
+  // The nodes are spread over so many racks; zero for none.
+  int racks = 0;
+  // How often a fault follows a change of the voters, or a hand-over.
+  uint64_t disturb_ppm = 0;
+  // Whether a leader is killed in a change after all other faults have ended (I25).
+  bool kills_leader = false;
+
+  // If false, only the replacement of a lost disk changes the assignment of a topic's partition.
+  bool moves() const { return command_every != Duration::zero(); }
+};
+
 struct SimOptions {
   uint64_t seed = 0;
-  // The nodes that found the cluster. They are the voters of `__metadata`.
+  // The nodes that found the cluster. They are the first voters of `__metadata`.
   int voter_nodes = 3;
   // The nodes that join the cluster.
   int observer_nodes = 0;
@@ -211,6 +236,7 @@ struct SimOptions {
   WorkloadOptions workload;
   ProducerOptions producers;
   SnapshotOptions snapshots;
+  VoterOptions voters;
   // The mean time between two faults of a kind; zero switches the kind off.
   std::array<Duration, kFaultKinds> fault_every{};
   // The longest time that a fault lasts.

@@ -14,6 +14,7 @@
 #include "tests/sim/oracle_producers.h"
 #include "tests/sim/oracle_sessions.h"
 #include "tests/sim/oracle_snapshots.h"
+#include "tests/sim/oracle_voters.h"
 #include "tests/sim/sim_network.h"
 #include "tests/sim/sim_options.h"
 #include "tests/sim/statistics.h"
@@ -34,6 +35,7 @@ struct World {
   ClientOracle& clients;
   ProducerOracle& producers;
   SnapshotOracle& snapshots;
+  VoterOracle& voters;
 };
 
 }  // namespace quorum::sim

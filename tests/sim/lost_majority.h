@@ -1,0 +1,29 @@
+// A simulated recovery from a lost majority (docs/voters.md): two of three founders are lost, the
+// cluster is recovered, the old voters return, and blank disks take their places.
+//
+// The oracles demand that no acknowledged record is ever lost, and a recovery breaks that promise
+// on purpose. So this script hides the nodes from them, and has its own checks:
+//
+//   I28       each epoch has one leader, and a replica with records of the old generation enters
+//             the new one only by the plan, or as superseded with its log untouched;
+//   kept      the records below the planned end, all later acknowledged ones, and those of a topic
+//             that the recovered catalog never knew, stay at their offsets;
+//   ids       no id of a topic or a producer is given twice;
+//   liveness  each step ends within a limit.
+//
+// The seed decides the timeouts, the faults of network and disks, the survivor, and the order.
+//
+// Thread: the simulator's only one.
+
+#pragma once
+
+#include <cstdint>
+#include <ostream>
+#include <string>
+
+namespace quorum::sim {
+
+// Returns the first violation; empty if there is none. `trace` may be null.
+std::string RunLostMajority(uint64_t seed, std::ostream* trace);
+
+}  // namespace quorum::sim

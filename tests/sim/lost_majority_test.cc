@@ -1,0 +1,55 @@
+// Runs the recovery of lost_majority.h with many seeds, and with its two planted bugs.
+// QUORUM_SEEDS=N runs more seeds, and QUORUM_SEED=S prints the trace of one.
+
+#include "tests/sim/lost_majority.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <cstdlib>
+#include <iostream>
+#include <string>
+
+#include "service/base/plant.h"
+
+namespace quorum::sim {
+namespace {
+
+uint64_t Setting(const char* name, uint64_t otherwise) {
+  const char* text = std::getenv(name);
+  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+}
+
+// Returns the first violation of the first ten seeds, which all pass without a planted bug.
+std::string FindWith(Plant plant) {
+  plants::SetPlant(plant);
+  std::string violation;
+  for (uint64_t seed = 1; seed <= 10 && violation.empty(); ++seed) {
+    violation = RunLostMajority(seed, nullptr);
+  }
+  plants::SetPlant(Plant::kNone);
+  return violation;
+}
+
+TEST(LostMajority, EachSeedPasses) {
+  if (const uint64_t seed = Setting("QUORUM_SEED", 0); seed != 0) {
+    EXPECT_EQ(RunLostMajority(seed, &std::cout), "");
+    return;
+  }
+  for (uint64_t seed = 1; seed <= Setting("QUORUM_SEEDS", 200); ++seed) {
+    SCOPED_TRACE(seed);
+    EXPECT_NO_THROW(EXPECT_EQ(RunLostMajority(seed, nullptr), ""));
+  }
+}
+
+TEST(LostMajority, GenerationIsNotCompared_IsFound) {
+  const std::string violation = FindWith(Plant::kGenerationIsNotCompared);
+  EXPECT_EQ(violation.rfind("I28: ", 0), 0u) << violation;
+}
+
+TEST(LostMajority, RecoveredCatalogBuries_IsFound) {
+  EXPECT_EQ(FindWith(Plant::kRecoveredCatalogBuries), "kept: a newer topic is deleted");
+}
+
+}  // namespace
+}  // namespace quorum::sim
