@@ -1,5 +1,5 @@
-# Founds the cluster, once. Delete this object after the first start, and do not create it again.
-# The reason is in the README of the folder above, under "After the first start".
+# Allows the first start of the cluster. The object may stay: a new cluster is founded only if the
+# volumes of all three pods named here are new. See "First start" in the README of the folder above.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -7,10 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorum
 data:
-  # The node id and directory id of each founder, one founder a line. Node N is the pod quorum-N.
-  # Replace the directory ids with new ones (uuidgen, or /proc/sys/kernel/random/uuid), one for each
-  # volume. Never use a directory id twice.
-  founders: |
-    1 8c1f0c52-6a0f-4e0e-9d3c-5a4f7a3f9b01
-    2 e2b7d6b4-0f3b-4a58-8a8b-7c0f1f6f2c02
-    3 b94a1f0d-52f1-4bfb-b9ce-21d0c9b7ad03
+  # The node that founds the cluster. Node N is the pod quorum-N.
+  founder: "1"
+  # The nodes that must confirm before that they have never met a cluster.
+  witnesses: "2 3"

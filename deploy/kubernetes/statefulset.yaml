@@ -6,6 +6,7 @@ metadata:
     app.kubernetes.io/name: quorum
 spec:
   serviceName: quorum-peers
+  # Change this number with deploy/scale.sh.
   replicas: 3
   # Node ids start at 1, and node N is the pod quorum-N.
   ordinals:
@@ -33,9 +34,9 @@ spec:
         prometheus.io/port: "7201"
         prometheus.io/path: /metrics
     spec:
-      # The preStop hook takes 30 s at most. SIGTERM follows, and the process then ends within 10 s
-      # (--shutdown-timeout-ms).
-      terminationGracePeriodSeconds: 60
+      # The preStop hook takes 45 s at most, or 560 s if it must move the replicas of the pod.
+      # SIGTERM follows, and the process then ends within 10 s (--shutdown-timeout-ms).
+      terminationGracePeriodSeconds: 600
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -65,7 +66,7 @@ spec:
         - name: format
           image: quorum:latest
           imagePullPolicy: IfNotPresent
-          command: ["/bin/sh", "/etc/quorum/format.sh"]
+          command: ["/bin/bash", "/etc/quorum/format.sh"]
           env: &identity
             - name: NODE_ID
               valueFrom:
@@ -75,6 +76,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            # Newer versions of Kubernetes copy this label from the machine to the pod. Without the
+            # label, the value is empty and the node names no rack.
+            - name: RACK
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: CLUSTER_ID
               valueFrom:
                 configMapKeyRef:
@@ -106,8 +113,9 @@ spec:
             - --listen-address=0.0.0.0:7101
             - --advertised-address=quorum-$(NODE_ID).quorum-peers.$(NAMESPACE).svc:7101
             - --http-address=0.0.0.0:7201
-            # A node that joins finds the cluster at these addresses. Those of the founders are
-            # enough.
+            - --rack=$(RACK)
+            # A node that joins finds the cluster at these addresses. Three are enough, because
+            # every node knows the others.
             - "--bootstrap=quorum-1.quorum-peers.$(NAMESPACE).svc:7101,\
               quorum-2.quorum-peers.$(NAMESPACE).svc:7101,\
               quorum-3.quorum-peers.$(NAMESPACE).svc:7101"
@@ -149,7 +157,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: ["/bin/bash", "/etc/quorum/await-stoppable.sh"]
+                command: ["/bin/bash", "/etc/quorum/before-stop.sh"]
           resources:
             requests:
               cpu: "1"
