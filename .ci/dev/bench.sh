@@ -19,8 +19,8 @@ usage: ./dev bench [FLAGS]
   --seconds=S         measured seconds of each load (default 10)
   --systems=LIST      any of quorum, etcd and floors, which are the limits of the machine
                       (default all)
-  --runs=LIST         any of load, kills, idle, many, compact, space, install and catalog
-                      (default all)
+  --runs=LIST         any of load, kills, idle, many, compact, space, install, catalog and
+                      voters (default all)
   --single            the run `load` measures only single records with one outstanding call
   --kills=N           how many times the leader of each system is killed (default 30)
   --partitions=N      partitions of the runs `kills`, `idle` and `install` (default 1000)
@@ -39,7 +39,7 @@ TEXT
 
 quick=false save=false single=false quorumd_flags=()
 rounds="" seconds="" systems=quorum,etcd,floors partitions=1000 many=10000
-all_runs=load,kills,idle,many,compact,space,install,catalog
+all_runs=load,kills,idle,many,compact,space,install,catalog,voters
 runs="${all_runs}" kills="" starts="" rate=300
 dir="${QUORUM_ROOT}/.quorum/bench" base_port=17300 bin="" results=""
 command_line="./dev bench $*"
@@ -179,7 +179,7 @@ wait_for() {
   die "${name} does not answer 200 at :${port}${page}"
 }
 
-# --- The systems. Their ports, counted from the base port: Quorum has 1 to 4, and 11 to 14 for its
+# --- The systems. Their ports, counted from the base port: Quorum has 1 to 5, and 11 to 15 for its
 # HTTP pages. etcd has 21 to 23 for clients, 31 to 33 for its members, and 41 to 43 for its HTTP
 # pages. The echo server has 51. ---
 port() {
@@ -388,10 +388,10 @@ many_partitions() {
 }
 
 join_quorum() {
-  rm -rf "${work}/quorum4"
-  "${bin}/service/server/quorumd" format --data-dir="${work}/quorum4" --cluster-id=bench \
-    --node-id=4 --join >>"${work}/quorum4.log" 2>&1 || die "quorumd format --join failed"
-  start_quorum_node 4 --bootstrap="127.0.0.1:$(port 1)"
+  rm -rf "${work}/quorum$1"
+  "${bin}/service/server/quorumd" format --data-dir="${work}/quorum$1" --cluster-id=bench \
+    --node-id="$1" --join >>"${work}/quorum$1.log" 2>&1 || die "quorumd format --join failed"
+  start_quorum_node "$1" --bootstrap="127.0.0.1:$(port 1)"
 }
 
 # Like `measure`, for a run that asks for nodes to be started (tests/bench/scenario.h).
@@ -403,7 +403,7 @@ scenario() {
   line=""
   while IFS= read -r request; do
     case "${request}" in
-      "start 4") join_quorum ;;
+      "start 4") join_quorum 4 ;;
       "start "?) start_quorum_node "${request#start }" ;;
       *) line="${request}" ;;
     esac </dev/null
@@ -466,6 +466,22 @@ run_catalog() {
   done
 }
 
+run_voters() {
+  local round node addresses
+  for ((round = 1; round <= rounds; round++)); do
+    start_quorum
+    for node in 4 5; do join_quorum "${node}"; done
+    addresses=""
+    for node in 1 2 3 4 5; do
+      wait_for "quorum${node}" "$(port $((10 + node)))" /readyz
+      addresses+="${addresses:+,}127.0.0.1:$(port "${node}")"
+    done
+    measure "Quorum: 1, 3, 5, 3 and 1 voters, ${round} of ${rounds}" voters \
+      --addresses="${addresses}" --settle_seconds="${warmup}"
+    stop_all
+  done
+}
+
 # --- Preparation ---
 packages=("${BUILD_PACKAGES[@]}" git iproute2 python3)
 if wants etcd; then
@@ -485,7 +501,7 @@ fi
 generator="${bin}/tests/bench/quorum_bench"
 [[ -x "${generator}" ]] || die "there is no ${generator}"
 
-for offset in 1 2 3 4 11 12 13 14 21 22 23 31 32 33 41 42 43 51; do
+for offset in 1 2 3 4 5 11 12 13 14 15 21 22 23 31 32 33 41 42 43 51; do
   owner="$(listener_of "$(port "${offset}")")"
   [[ -z "${owner}" ]] ||
     die "port $(port "${offset}") is in use by ${owner}; use --base-port=P for other ports"
@@ -526,7 +542,7 @@ if wants quorum && wants_run many; then
   echo "many partitions" >&2
   many_partitions
 fi
-for name in compact space install catalog; do
+for name in compact space install catalog voters; do
   if wants quorum && wants_run "${name}"; then
     echo "${name}" >&2
     "run_${name}"

@@ -36,7 +36,7 @@ DEFINE_string(topic, "bench",
 DEFINE_uint32(partitions, 1, "load, idle, failover, gap, install: partitions of the topic.");
 DEFINE_bool(append_batch, false, "load: one AppendBatch to all partitions of a leader per call.");
 DEFINE_bool(idempotent, false, "load: appends with a producer id. Not with --append_batch.");
-DEFINE_double(settle_seconds, 5, "idle, space, install, topics: pause before a measured part.");
+DEFINE_double(settle_seconds, 5, "idle, space, install, topics, voters: pause between two parts.");
 DEFINE_uint32(victim, 1, "failover: number of the node that is killed. The first node is 1.");
 DEFINE_uint64(bytes, 4096, "fsync: size of an append.");
 DEFINE_string(listen_address, "", "echo-server: HOST:PORT at which it serves.");
@@ -53,7 +53,7 @@ namespace {
 
 constexpr char kUsage[] =
     "usage: quorum_bench (load | fsync | idle | failover | gap | compact | space | install | "
-    "topics | start | echo-server) [FLAGS]; see --help";
+    "topics | start | voters | echo-server) [FLAGS]; see --help";
 
 Duration Span(double seconds) { return std::chrono::nanoseconds(std::llround(seconds * 1e9)); }
 
@@ -124,6 +124,7 @@ nlohmann::json Run(const std::string& verb, const Clock& clock) {
   }
   if (verb == "topics") return RunTopics(clock, SystemFromFlags(), FLAGS_topics, settle);
   if (verb == "start") return RunStart(clock, SystemFromFlags(), FLAGS_topics, FLAGS_nodes);
+  if (verb == "voters") return RunVoters(clock, SystemFromFlags(), settle);
   return nullptr;
 }
 

@@ -38,6 +38,7 @@ AIM_ALL_LED_MS = 1_000
 AIM_GAP_P50_MS = 100
 AIM_GAP_P99_MS = 300
 AIM_COMPACT_MIB = 1024
+AIM_VOTERS_GAP_MS = 300
 AIM_INSTALL_P99_PERCENT = 150
 AIM_START_PERCENT = 110
 # If other processes use more than this share of a core during a run, the figures cannot be trusted.
@@ -399,6 +400,29 @@ def catalog_lines(runs):
         yield aim(what, 100 * share, AIM_START_PERCENT, False, " %")
 
 
+def voters_lines(runs):
+    runs = of_kind(runs, "voters")
+    if not runs:
+        return
+    yield (
+        f"{runs[0]['writers']} callers append to one partition through node 1 while its voters "
+        f"change. Both steps down remove the leader. The gap is the longest time between two "
+        f"acknowledged appends."
+    )
+    yield ""
+    steps = list(zip(*(run["steps"] for run in runs)))
+    columns = {"seconds": 1, "appends": 0, "errors": 0, "gap_ms": 0}
+    rows = [
+        [f"{step[0]['from']} to {step[0]['to']}"]
+        + [spread(step, *column) for column in columns.items()]
+        for step in steps
+    ]
+    yield from table(["voters"] + [name.replace("_", " ") for name in columns], rows)
+    yield ""
+    longest = max(one["gap_ms"] for step in steps for one in step)
+    yield aim("longest gap of all steps and rounds", longest, AIM_VOTERS_GAP_MS, False, " ms")
+
+
 METHOD = """\
 * One machine runs the three servers and the load generator. They share its cores, its disk and
   the loopback network, so a figure describes all of them together.
@@ -444,6 +468,7 @@ def render(runs, facts):
     lines += section("Space after a trim of half a log", space_lines(runs))
     lines += section("Appends while snapshots are installed", install_lines(runs))
     lines += section("Start after many deleted topics", catalog_lines(runs))
+    lines += section("Appends while voters change", voters_lines(runs))
     lines += section("How it was measured", METHOD.split("\n"))
     return "\n".join(lines) + "\n"
 

@@ -187,6 +187,15 @@ class ReportTest(unittest.TestCase):
         text = report.render(runs, [])
         self.assertIn("met: start of all nodes, median of the pairs: 105.0 %", text)
 
+    def test_the_longest_gap_of_any_voter_change_counts(self):
+        def voters(gap):
+            step = {"from": 1, "to": 3, "seconds": 1, "appends": 9, "errors": 0, "gap_ms": gap}
+            return dict(run="voters", round=1, writers=4, steps=[step])
+
+        self.assertIn("* met: longest gap", report.render([voters(20), voters(300)], []))
+        text = report.render([voters(20), voters(301), voters(20)], [])
+        self.assertIn("* MISSED: longest gap of all steps and rounds: 301.0 ms", text)
+
     def test_a_busy_machine_is_told(self):
         self.assertNotIn("NOT QUIET", report.render([load("etcd", 1)], []))
         text = report.render([load("etcd", 1), load("etcd", 1, 2, foreign_cpu_share=0.8)], [])

@@ -123,4 +123,8 @@ nlohmann::json RunTopics(const Clock& clock, const System& system, uint64_t topi
 // the result.
 nlohmann::json RunStart(const Clock& clock, const System& system, uint64_t topics, size_t nodes);
 
+// Gives a partition 1, 3, 5, 3 and 1 voters under load, and measures the longest gap between two
+// acknowledged appends in each step. Five nodes must run. `settle` is the pause after each step.
+nlohmann::json RunVoters(const Clock& clock, const System& system, Duration settle);
+
 }  // namespace quorum::bench

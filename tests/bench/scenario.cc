@@ -32,7 +32,7 @@ void InParallel(uint64_t count, const std::function<void(uint64_t)>& work) {
 }
 
 Scenario::Scenario(const Clock& clock, const System& system) : clock_(clock), system_(system) {
-  CHECK_EQ(system.addresses.size(), 4u) << "--addresses must name three nodes and a spare one";
+  CHECK_GE(system.addresses.size(), 4u) << "--addresses must name three nodes and a spare one";
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(-1);
   // By default gRPC would notice a returning node seconds later.

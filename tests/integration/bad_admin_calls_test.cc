@@ -287,20 +287,6 @@ std::vector<BadCall> ProducerIds() {
 
 INSTANTIATE_TEST_SUITE_P(ProducerIds, BadCallTest, testing::ValuesIn(ProducerIds()));
 
-// Calls that only a later version will implement must say so.
-std::vector<BadCall> NotYet() {
-  const StatusCode unimplemented = StatusCode::UNIMPLEMENTED;
-  const std::string reason = "NOT_IMPLEMENTED";
-  return {
-      MakeBadCall<Admin, v1::AlterQuorumRequest, v1::AlterQuorumResponse>(
-          "AlterQuorum", &Stubs::admin, &Admin::AlterQuorum, [](auto&) {}, unimplemented, reason),
-      MakeBadCall<Admin, v1::AddVoterRequest, v1::AddVoterResponse>(
-          "AddVoter", &Stubs::admin, &Admin::AddVoter, [](auto&) {}, unimplemented, reason),
-      MakeBadCall<Admin, v1::RemoveVoterRequest, v1::RemoveVoterResponse>(
-          "RemoveVoter", &Stubs::admin, &Admin::RemoveVoter, [](auto&) {}, unimplemented, reason),
-  };
-}
-
 // The reason is that of the failed call, or else the error code of its first entry.
 BadCall AskMetadata(const std::string& name,
                     const std::function<void(v1::MetadataRequest&)>& change, StatusCode code,
@@ -335,7 +321,6 @@ std::vector<BadCall> Metadata() {
   };
 }
 
-INSTANTIATE_TEST_SUITE_P(NotYet, BadCallTest, testing::ValuesIn(NotYet()));
 INSTANTIATE_TEST_SUITE_P(Metadata, BadCallTest, testing::ValuesIn(Metadata()));
 
 constexpr StatusCode kPrecondition = StatusCode::FAILED_PRECONDITION;
@@ -401,6 +386,85 @@ std::vector<BadCall> Settings() {
 }
 
 INSTANTIATE_TEST_SUITE_P(Settings, BadCallTest, testing::ValuesIn(Settings()));
+
+constexpr StatusCode kNotFound = StatusCode::NOT_FOUND;
+
+// AlterQuorum with one entry for `orders`.
+BadCall Alter(const std::string& entry, StatusCode code, const std::string& reason,
+              const std::string& field = "") {
+  return Written("AlterQuorum", &Admin::AlterQuorum,
+                 absl::StrCat("topics {topic: 'orders' partitions {", entry, "}}"), code, reason,
+                 field);
+}
+
+std::vector<BadCall> Assignments() {
+  const std::string one = "partition: 0 target_replicas {node_id: 1} ";
+  const std::string replicas = "topics.partitions.target_replicas";
+  std::string sixteen = "partition: 0";
+  for (int id = 1; id <= 16; ++id)
+    absl::StrAppend(&sixteen, " target_replicas {node_id: ", id, "}");
+  return {
+      Written("AlterQuorum", &Admin::AlterQuorum, "", kInvalid, kInvalidRequest, "topics"),
+      Written("AlterQuorum", &Admin::AlterQuorum, "topics {topic: 'orders'}", kInvalid,
+              kInvalidRequest, "topics.partitions"),
+      Written("AlterQuorum", &Admin::AlterQuorum, "topics {topic: 'no' partitions {" + one + "}}",
+              kNotFound, kUnknown),
+      Alter("target_replicas {node_id: 1}", kInvalid, kInvalidRequest,
+            "topics.partitions.partition"),
+      Alter("partition: 4294967295 target_replicas {node_id: 1}", kNotFound, kUnknown),
+      Alter(one + "} partitions {" + one, kInvalid, kInvalidRequest, "topics.partitions"),
+      Alter("partition: 0", kInvalid, kInvalidRequest, replicas),
+      Alter(sixteen, kInvalid, kInvalidRequest, replicas),
+      Alter(one + "target_replicas {node_id: 1}", kInvalid, kInvalidRequest),
+      Alter(one + "target_replicas {node_id: -1}", kInvalid, kInvalidRequest,
+            replicas + ".node_id"),
+      Alter(one + "target_replicas {node_id: 2 directory_id: 'x'}", kInvalid, kInvalidRequest,
+            replicas + ".directory_id"),
+      Alter(one + "target_replicas {node_id: 9}", kNotFound, "UNKNOWN_NODE"),
+      Alter(
+          one + "target_replicas {node_id: 2 directory_id: '00000000-0000-0000-0000-0000000000aa'}",
+          kPrecondition, "NODE_UNFIT"),
+      Alter(one + "expected_plan_version: -1", kInvalid, kInvalidRequest,
+            "topics.partitions.expected_plan_version"),
+      Alter(one + "expected_plan_version: 9223372036854775807", StatusCode::ABORTED,
+            "PLAN_CHANGED"),
+  };
+}
+
+std::vector<BadCall> VotersAndNodes() {
+  const std::string entry = "topic: 'orders' partition: 0 voter {node_id: 1} ";
+  const std::string change = "changes {" + entry + "} ";
+  const std::string nine = "topic: 'orders' partition: 0 voter {node_id: 9}";
+  return {
+      Written("AddVoter", &Admin::AddVoter, "", kInvalid, kInvalidRequest, "topic"),
+      Written("AddVoter", &Admin::AddVoter, "topic: 'orders'", kInvalid, kInvalidRequest,
+              "partition"),
+      Written("AddVoter", &Admin::AddVoter, "topic: 'orders' partition: 0", kInvalid,
+              kInvalidRequest, "voter.node_id"),
+      Written("AddVoter", &Admin::AddVoter, entry + change, kInvalid, kInvalidRequest, "changes"),
+      Written("AddVoter", &Admin::AddVoter, entry + "timeout {seconds: -1}", kInvalid,
+              kInvalidRequest, "timeout"),
+      Written("AddVoter", &Admin::AddVoter, entry, StatusCode::ALREADY_EXISTS, "DUPLICATE_VOTER"),
+      Written("AddVoter", &Admin::AddVoter, nine, kNotFound, "UNKNOWN_NODE"),
+      Written("RemoveVoter", &Admin::RemoveVoter, change + change, kInvalid, kInvalidRequest,
+              "changes"),
+      Written("RemoveVoter", &Admin::RemoveVoter, nine, kNotFound, "VOTER_NOT_FOUND"),
+      Written("DrainNode", &Admin::DrainNode, "", kInvalid, kInvalidRequest, "node_id"),
+      Written("DrainNode", &Admin::DrainNode, "node_id: 1 reduce: true cancel: true", kInvalid,
+              kInvalidRequest, "reduce"),
+      Written("DrainNode", &Admin::DrainNode, "node_id: 9", kNotFound, "UNKNOWN_NODE"),
+      Written("DrainNode", &Admin::DrainNode, "node_id: 1", kPrecondition, "NOT_ENOUGH_NODES"),
+      Written("RemoveNode", &Admin::RemoveNode, "node_id: -1", kInvalid, kInvalidRequest,
+              "node_id"),
+      Written("RemoveNode", &Admin::RemoveNode, "node_id: 9", kNotFound, "UNKNOWN_NODE"),
+      Written("RemoveNode", &Admin::RemoveNode, "node_id: 1", kPrecondition, "NODE_IN_USE"),
+      Written("RemoveNode", &Admin::RemoveNode, "node_id: 1 lost: true", kPrecondition,
+              "NODE_IN_USE"),
+  };
+}
+
+INSTANTIATE_TEST_SUITE_P(Assignments, BadCallTest, testing::ValuesIn(Assignments()));
+INSTANTIATE_TEST_SUITE_P(VotersAndNodes, BadCallTest, testing::ValuesIn(VotersAndNodes()));
 
 std::vector<BadCall> Trims() {
   return {

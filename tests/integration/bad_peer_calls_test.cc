@@ -93,6 +93,9 @@ std::vector<PeerCall> Envelopes() {
   };
 }
 
+// The highest epoch that does not claim a recovery (service/base/generation.h).
+constexpr int64_t kLastOfGeneration = 999'999'999'999'999;
+
 std::vector<PeerCall> Votes() {
   const auto epoch_of = [](const std::string& name, const std::function<int64_t(int64_t)>& epoch,
                            const std::string& answer) {
@@ -112,7 +115,7 @@ std::vector<PeerCall> Votes() {
       epoch_of(
           "epoch 2^63 - 1", [](int64_t) { return kHighest; }, invalid),
       epoch_of(
-          "epoch 2^62 - 1", [](int64_t) { return kLimit - 1; }, invalid),
+          "epoch 10^15 - 1", [](int64_t) { return kLastOfGeneration; }, invalid),
       epoch_of(
           "epoch mine + 2^32 + 1", [](int64_t mine) { return mine + kEpochJump + 1; }, invalid),
       OfVote(
@@ -223,7 +226,7 @@ std::vector<PeerCall> ClaimedEpochs() {
       {"epoch 0", [](int64_t) { return 0; }},
       {"epoch -1", [](int64_t) { return -1; }},
       {"epoch -2^63", [](int64_t) { return kLowest; }},
-      {"epoch 2^62 - 1", [](int64_t) { return kLimit - 1; }},
+      {"epoch 10^15 - 1", [](int64_t) { return kLastOfGeneration; }},
       {"epoch 2^62", [](int64_t) { return kLimit; }},
       {"epoch 2^63 - 1", [](int64_t) { return kHighest; }},
       {"epoch mine + 2^32 + 1", [](int64_t mine) { return mine + kEpochJump + 1; }},
@@ -304,6 +307,22 @@ INSTANTIATE_TEST_SUITE_P(Claims, PeerCallTest, testing::ValuesIn(Claims()));
 
 // --- Unusual calls that are answered ---
 
+// Such an epoch claims a recovery. The leader resigns until the sender has denied that.
+TEST_F(PeerTest, TheHighestEpochIsNotAdoptedAndCostsOneElection) {
+  std::vector<PeerCall> calls = {OfVote(
+      "Vote", [](auto&, auto& p, int64_t) { p.set_replica_epoch(kLimit - 1); }, "")};
+  AddClaims(
+      "", [](auto&, auto& p, int64_t) { p.set_leader_epoch(kLimit - 1); }, "", &calls);
+  for (const PeerCall& each : calls) {
+    Standing before;
+    ASSERT_TRUE(stage().AwaitLeading(&before));
+    EXPECT_EQ(each.call(stage(), before.epoch), "INVALID_REQUEST") << each;
+    Standing after;
+    ASSERT_TRUE(stage().AwaitLeading(&after, before.epoch)) << each;
+    EXPECT_LT(after.epoch, before.epoch + 100) << each;
+  }
+}
+
 // This is the largest jump of the epoch that a node accepts. The cluster must still elect a leader
 // afterwards.
 TEST_F(PeerTest, EpochOfMinePlus2To32IsAdopted) {
@@ -324,12 +343,11 @@ TEST_F(PeerTest, EpochOfMinePlus2To32IsAdopted) {
   EXPECT_TRUE(stage().AwaitLeading(&after, before.epoch + kEpochJump));
 }
 
-TEST_F(PeerTest, CallsOfALaterVersionAreNotImplemented) {
+TEST_F(PeerTest, AnEmptyUpdateVoterIsRefused) {
   v1::UpdateVoterResponse updated;
   const grpc::Status status =
       Call(*stage().stubs().voter, &Voter::UpdateVoter, v1::UpdateVoterRequest(), &updated);
-  EXPECT_EQ(status.error_code(), grpc::StatusCode::UNIMPLEMENTED);
-  EXPECT_FALSE(status.error_message().empty());
+  EXPECT_EQ(FailureOf(status).reason, "INCONSISTENT_CLUSTER_ID");
 }
 
 TEST_F(PeerTest, AnEmptyFetchSnapshotIsInvalid) {

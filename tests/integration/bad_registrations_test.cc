@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "quorum/v1/node.grpc.pb.h"
 #include "service/base/check.h"
 #include "tests/integration/bad_call.h"
 #include "tests/integration/node.h"
@@ -80,6 +81,38 @@ class RegistrationTest : public testing::Test {
   std::unique_ptr<Stubs> stubs_;
 };
 
+TEST_F(RegistrationTest, BadReportsOfPlansAreRefusedOrIgnored) {
+  ASSERT_TRUE(Await("the node has registered itself",
+                    [&] { return Nodes() == 1 ? "" : "the catalog is blank"; }));
+  const auto stub = v1::NodeService::NewStub(stubs_->channel);
+  const auto report = [&](const v1::ReportPlansRequest& request) {
+    v1::ReportPlansResponse response;
+    return FailureOf(Call(*stub, &v1::NodeService::Stub::ReportPlans, request, &response));
+  };
+  v1::ReportPlansRequest largest;
+  largest.set_cluster_id("test");
+  largest.set_node_id(9);
+  largest.set_directory_id(std::string(16, 'n'));
+  largest.mutable_wanted_lead()->set_topic_id(1);
+  for (uint64_t topic = 0; topic < 1'000; ++topic) {
+    v1::ReportPlansRequest::Plan* plan = largest.add_finished();
+    plan->set_topic_id(topic);
+    plan->set_plan_version(-1);
+  }
+  EXPECT_EQ(report(largest).code, grpc::StatusCode::OK);
+  std::vector<v1::ReportPlansRequest> wrong(4, largest);
+  wrong[0].set_node_id(0);
+  wrong[1].set_directory_id("short");
+  wrong[2].set_directory_id(std::string(16, '\0'));
+  wrong[3].add_finished();
+  for (const v1::ReportPlansRequest& request : wrong) {
+    EXPECT_EQ(report(request).code, grpc::StatusCode::INVALID_ARGUMENT);
+  }
+  largest.clear_cluster_id();
+  EXPECT_EQ(report(largest).reason, "INCONSISTENT_CLUSTER_ID");
+  EXPECT_EQ(Nodes(), 1);
+}
+
 TEST_F(RegistrationTest, BadRegistrationsAreRefused) {
   ASSERT_TRUE(Await("the node has registered itself",
                     [&] { return Nodes() == 1 ? "" : "the catalog is blank"; }));
@@ -92,6 +125,7 @@ TEST_F(RegistrationTest, BadRegistrationsAreRefused) {
       {"no endpoint", [](auto& r, auto&) { r.clear_endpoints(); }, "INVALID_REQUEST"},
       {"an older program", [](auto& r, auto&) { r.clear_format_level_max(); },
        "UNSUPPORTED_VERSION"},
+      {"a long rack", [](auto& r, auto&) { r.set_rack(std::string(256, 'r')); }, "INVALID_REQUEST"},
       {"17 endpoints", [](auto& r, auto&) { r.add_endpoints()->set_address("a:1"); },
        "INVALID_REQUEST"},
       {"a listener of 256 bytes",
@@ -118,6 +152,14 @@ TEST_F(RegistrationTest, BadRegistrationsAreRefused) {
        [](auto&, auto& from) { from.set_directory_id(std::string(15, 'n')); },
        "\"INVALID_REQUEST\""},
       {"another cluster id", [](auto& r, auto&) { r.mutable_envelope()->set_cluster_id("other"); },
+       "\"INCONSISTENT_CLUSTER_ID\""},
+      {"a node id for a directory id of 15 bytes",
+       [](auto& r, auto&) { r.set_unnamed_directory_id(std::string(15, 'n')); }, "INVALID_REQUEST"},
+      {"a node id for another cluster",
+       [](auto& r, auto&) {
+         r.set_unnamed_directory_id(std::string(16, 'u'));
+         r.mutable_envelope()->set_cluster_id("other");
+       },
        "\"INCONSISTENT_CLUSTER_ID\""},
       {"another directory of a node that lives", [](auto&, auto& from) { from.set_node_id(1); },
        "DUPLICATE_BROKER_REGISTRATION"},

@@ -154,7 +154,6 @@ exit_of() {
   case "$1" in
     INVALID_ARGUMENT) echo 67 ;;
     NOT_FOUND) echo 69 ;;
-    UNIMPLEMENTED) echo 76 ;;
   esac
 }
 
@@ -198,8 +197,8 @@ run_grpcurl() {
   expect "a missing partition, with BadRequest decoded" "$(exit_of INVALID_ARGUMENT)" \
     '"field": ?"partition"' '"reason": ?"INVALID_REQUEST"' -- \
     -d "${record/\"partition\":0,/}" "127.0.0.1:${port}" quorum.v1.LogService/Append
-  expect "what is not there yet says so" "$(exit_of UNIMPLEMENTED)" '"NOT_IMPLEMENTED"' \
-    'This version' -- -d '{}' "127.0.0.1:${port}" quorum.v1.AdminService/AddVoter
+  expect "a change of voters that names none" "$(exit_of INVALID_ARGUMENT)" '"INVALID_REQUEST"' \
+    -- -d '{}' "127.0.0.1:${port}" quorum.v1.AdminService/AddVoter
   expect "the quorum, zeros included" 0 '"partition": 0' '"leaderId": [123]' '"currentVoters"' \
     '"role": "REPLICA_ROLE_LEADER"' -- -d '{"topics":[{"topic":"orders","partitions":[0]}]}' \
     "127.0.0.1:${port}" quorum.v1.AdminService/DescribeQuorum

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <filesystem>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -48,7 +49,13 @@ class IdentityTest : public testing::Test {
     cluster_.node(id).Start();
   }
 
-  Cluster cluster_{ClusterOptions()};
+  static ClusterOptions Options() {
+    ClusterOptions options;
+    options.flags.push_back("--replace-after-ms=2000");
+    return options;
+  }
+
+  Cluster cluster_{Options()};
 };
 
 // Watches the readiness of a node from its start on, and remembers whether it was ever ready.
@@ -207,41 +214,57 @@ TEST_F(IdentityTest, CopyOfADirectoryIsFencedAtEachStart) {
   EXPECT_TRUE(cluster_.AwaitServing(original.id()));
 }
 
-// The right way: the node joins again with a new directory id. It is not a voter of the old
-// partitions, and the cluster works all the time.
-TEST_F(IdentityTest, WipedNodeThatJoinsIsAnotherReplica) {
+// Returns an empty text once the partition has three voters, one of them on `directory`.
+std::string MissingVote(Cluster& cluster, const std::string& topic, uint32_t partition,
+                        const std::string& directory) {
+  PartitionQuorum quorum;
+  if (!cluster.AwaitQuorum(topic, partition, &quorum)) return "no leader";
+  for (const auto& voter : quorum.current_voters()) {
+    if (voter.directory_id() == directory && quorum.current_voters_size() == 3) return "";
+  }
+  return quorum.ShortDebugString();
+}
+
+// The right way: the node joins again with a new directory id, and takes the votes of the old one.
+// The cluster works all the time, also when the old disk turns up again (C-203).
+TEST_F(IdentityTest, WipedNodeThatJoinsReplacesItsDirectoryPermanently) {
   WorkloadOptions options;
   options.topic = kTopic;
   options.partitions = 2;
   Workload workload(&cluster_, options);
   ASSERT_TRUE(workload.AwaitAcks(10));
-  const std::string old_directory = cluster_.node(3).directory_id();
-  Wipe(3);
+  Node& node = cluster_.node(3);
+  node.Kill();
+  NodeSettings old_disk = node.settings();
+  old_disk.data_dir += "-old";
+  old_disk.log_path += "-old";
+  std::filesystem::rename(node.data_dir(), old_disk.data_dir);
   const std::string new_directory = "00000000-0000-4000-8000-0000000000ff";
-  const ProgramResult joined = cluster_.node(3).Run(
+  const ProgramResult joined = node.Run(
       {"format", "--node-id=3", "--cluster-id=test", "--join", "--directory-id=" + new_directory});
   ASSERT_EQ(joined.exit_code, 0) << joined.error;
-  cluster_.node(3).settings().flags.push_back(
+  node.settings().flags.push_back(
       absl::StrCat("--bootstrap=", cluster_.node(1).address(), ",", cluster_.node(2).address()));
   ASSERT_TRUE(cluster_.Start());
-  ASSERT_TRUE(workload.AwaitAcks(10));
-  PartitionQuorum quorum;
-  ASSERT_TRUE(cluster_.AwaitQuorum("__metadata", 0, &quorum));
-  for (const auto& voter : quorum.current_voters()) {
-    EXPECT_NE(voter.directory_id(), new_directory) << "a wiped disk votes";
+  for (const auto& partition : {std::pair("__metadata", 0u), {kTopic, 0u}, {kTopic, 1u}}) {
+    ASSERT_TRUE(Await("the new directory votes", [&] {
+      return MissingVote(cluster_, partition.first, partition.second, new_directory);
+    }));
   }
-  ASSERT_TRUE(cluster_.AwaitQuorum(kTopic, 0, &quorum));
-  bool old_voter_is_remembered = false;
-  for (const auto& voter : quorum.current_voters()) {
-    EXPECT_NE(voter.directory_id(), new_directory) << "a wiped disk votes";
-    old_voter_is_remembered |= voter.directory_id() == old_directory;
+
+  Node returned(old_disk);
+  for (int start = 1; start <= 2; ++start) {
+    returned.Start();
+    ASSERT_EQ(returned.AwaitExit(), 3) << "start " << start;
+    EXPECT_THAT(LastLines(returned.log_path(), 1),
+                testing::AllOf(HasSubstr("FATAL reason=FENCED"), HasSubstr("format --join"),
+                               HasSubstr("replaced by the directory " + new_directory + " at 2")));
   }
-  EXPECT_TRUE(old_voter_is_remembered);
-  // The new node forwards the calls of clients.
-  v1::AppendResponse response;
-  const grpc::Status status = Call(*cluster_.stubs(3).log, &v1::LogService::Stub::Append,
-                                   AppendOf(kTopic, 0, {"through the new one"}), &response);
-  EXPECT_TRUE(status.ok()) << FailureOf(status);
+  // The two others need the new directory now, at its own address.
+  cluster_.node(1).Kill();
+  ASSERT_TRUE(workload.AwaitAcks(20));
+  ASSERT_TRUE(cluster_.Start());
+  workload.StopAndCheck();
 }
 
 }  // namespace

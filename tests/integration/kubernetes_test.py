@@ -1,10 +1,11 @@
 """Runs the manifests of deploy/kubernetes without Kubernetes: the first start, restarts, a rolling
-update, a lost volume, and a scale-up. Scripts, command lines, probes and rights come from the YAML
-files (pods.py).
+update, lost volumes, new names, and scaling. Scripts, command lines, probes and rights come from
+the YAML files (pods.py).
 
 usage: kubernetes_test.py QUORUMD QUORUMCTL
 """
 
+import json
 import os
 import re
 import subprocess
@@ -26,8 +27,9 @@ from local_cluster import wait_until
 PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:3]]
 DEPLOY = os.path.join(generated_stubs.ROOT, "deploy")
 TOPIC = "orders"
-# The health name of a node that serves clients. It does not depend on other nodes.
-SERVES = "quorum.v1.LogService"
+# The cluster would wait for a minute before it replaces a disk, or gives replicas to new nodes.
+HASTE = ["--replace-after-ms=3000", "--balance-after-ms=2000"]
+HEAL_SECONDS = 90
 
 
 def check_health(address, service):
@@ -61,8 +63,8 @@ class KubernetesTest(unittest.TestCase):
             PROGRAMS,
             check_health,
         )
-        cls.kubelet.scale(cls.kubelet.stateful_set["spec"]["replicas"])
-        cls.founders = dict(cls.kubelet.pods)
+        cls.kubelet.pod_spec["containers"][0]["args"] += HASTE
+        cls.first = {index: cls.kubelet.pod(index) for index in (1, 2, 3)}
         cls.appended = 0
 
     @classmethod
@@ -86,8 +88,33 @@ class KubernetesTest(unittest.TestCase):
                 print(f"--- {pod.name}:\n" + "".join(stream.readlines()[-15:]))
 
     def await_all_ready(self):
-        for pod in self.kubelet.pods.values():
+        for pod in self.kubelet.running():
             pod.await_ready()
+
+    def status(self):
+        """The output of `quorumctl status`; None if there is none."""
+        output = self.kubelet.running()[0].run("quorumctl", "status", "-o", "json")[1]
+        return json.loads(output.splitlines()[0]) if output.startswith("{") else None
+
+    def await_voters(self, nodes):
+        """Waits until each partition has three live voters, and until exactly these nodes vote."""
+        def whole():
+            status = self.status()
+            if status is None or status["partitionsShortOfVoters"] or status["partitionsMoving"]:
+                return False
+            sets = [{voter["nodeId"] for voter in row.get("currentVoters", [])}
+                    for row in status["partitions"]]
+            return all(len(voters) == 3 for voters in sets) and set().union(*sets) == set(nodes)
+
+        wait_until(f"the nodes {nodes} vote", whole, HEAL_SECONDS, pause=0.3)
+        self.await_all_ready()
+
+    def registered(self):
+        return {node["nodeId"]: node for node in self.status()["cluster"]["nodes"]}
+
+    def scale_by_script(self, nodes):
+        script = os.path.join(DEPLOY, "scale.sh")
+        return self.kubelet.run_script("bash", script, self.kubelet.namespace, str(nodes))
 
     def append(self, pod):
         """Appends one record through a pod, as soon as the cluster accepts it."""
@@ -116,40 +143,33 @@ class KubernetesTest(unittest.TestCase):
                 for record in batch.records
             ]
 
-    def node_line(self, pod):
-        """The output of `quorumd dump node` for the volume of a stopped pod."""
-        words = [PROGRAMS[0], "dump", "node", f"--data-dir={pod.volume}/data"]
-        return subprocess.run(words, check=True, stdout=subprocess.PIPE).stdout.decode()
-
     def test_1_first_start_founds_the_cluster(self):
-        founders = self.manifests.get("ConfigMap", "quorum-founding")["data"]["founders"]
-        ids = dict(line.split() for line in founders.splitlines())
-        for pod in self.founders.values():
-            printed = pod.start()
-            self.assertRegex(printed, "^formatted: ")
-            self.assertIn(f"directory_id={ids[str(pod.index)]}", printed)
-        self.await_all_ready()
+        printed = self.kubelet.scale(self.kubelet.stateful_set["spec"]["replicas"])
+        self.assertEqual([index for index, text in printed.items() if "founds it" in text], [1])
+        self.await_voters([1, 2, 3])
+        racks = {node: entry["rack"] for node, entry in self.registered().items()}
+        self.assertEqual(racks, {1: "zone-1", 2: "zone-2", 3: "zone-3"})
 
     def test_2_any_pod_takes_an_append_and_a_read(self):
         from quorum.v1 import admin_pb2, admin_pb2_grpc
 
-        first = self.founders[1]
+        first = self.first[1]
         with grpc.insecure_channel(f"{first.address}:7101") as channel:
             admin_pb2_grpc.AdminServiceStub(channel).CreateTopic(
                 admin_pb2.CreateTopicRequest(name=TOPIC, partitions=1, replicas=3), timeout=30
             )
-        for pod in self.founders.values():
+        for pod in self.first.values():
             self.append(pod)
-        for pod in self.founders.values():
+        for pod in self.first.values():
             self.assertEqual(self.values(pod), [b"v0", b"v1", b"v2"])
 
     def test_2_quorumctl_works_inside_of_a_pod(self):
-        printed = self.founders[1].execute("quorumctl", "cluster", "describe")
-        for pod in self.founders.values():
-            self.assertIn(f"{pod.name}.quorum-peers.{pods.NAMESPACE}.svc:7101", printed)
+        printed = self.first[1].execute("quorumctl", "cluster", "describe")
+        for pod in self.first.values():
+            self.assertIn(f"{pod.name}.quorum-peers.{self.kubelet.namespace}.svc:7101", printed)
 
     def test_2_container_is_confined(self):
-        pod = self.founders[1]
+        pod = self.first[1]
         places = "/usr /etc /tmp /var/lib/quorum"
         write = f"for place in {places}; do echo > $place/x && echo $place; done"
         printed = pod.execute("sh", "-c", f"({write}) 2>/dev/null; rm -f /var/lib/quorum/x")
@@ -159,105 +179,93 @@ class KubernetesTest(unittest.TestCase):
             self.assertEqual(pod.execute("id", "-u").strip(), str(user))
 
     def test_3_rolling_update_hands_over_and_formats_nothing_again(self):
-        for index in sorted(self.founders, reverse=True):
-            pod = self.founders[index]
+        for index in sorted(self.first, reverse=True):
+            pod = self.first[index]
             old_address = pod.address
             self.assertEqual(pod.delete(), 0)
             # The cluster must serve while one of three pods is away.
-            self.append(self.founders[index % 3 + 1])
+            self.append(self.first[index % 3 + 1])
             self.assertRegex(pod.start(), "^already formatted, nothing changed: ")
             self.assertNotEqual(pod.address, old_address)
             pod.await_ready()
             self.append(pod)
 
     def test_4_killed_pod_comes_back(self):
-        pod = self.founders[2]
+        pod = self.first[2]
         pod.kill()
-        self.append(self.founders[1])
+        self.append(self.first[1])
         pod.start()
         pod.await_ready()
         self.assertEqual(len(self.values(pod)), self.appended)
 
-    def founding_id(self, index):
-        founders = self.manifests.get("ConfigMap", "quorum-founding")["data"]["founders"]
-        return dict(line.split() for line in founders.splitlines())[str(index)]
-
-    def test_5_blank_volume_founded_again_never_serves(self):
-        """After a loss of power, the init container gets no answer from the other pods, and founds
-        the blank volume again under its old id. The other nodes must remember that id and refuse
-        it."""
-        for pod in self.founders.values():
+    def test_5_founder_with_a_blank_volume_waits_for_the_others_and_is_healed(self):
+        """After a loss of power, the init container gets no answer from the other pods. It must not
+        found a second cluster, although quorum-founding still exists."""
+        old = self.registered()[1]["directoryId"]
+        for pod in self.first.values():
             pod.kill()
-        lost = self.founders[3]
+        lost = self.first[1]
         lost.new_volume()
-        self.assertIn(f"directory_id={self.founding_id(3)}", lost.start())
-        for index in (1, 2):
-            self.founders[index].start()
-        for _ in range(4):
-            self.assertEqual(lost.await_exit(), 3)
-            self.assertRegex(lost.start(), "^already formatted, nothing changed: ")
-        self.assertEqual(lost.await_exit(), 3)
-        with open(lost.log, encoding="utf-8") as stream:
-            self.assertIn("FATAL reason=FENCED", stream.read())
-        self.append(self.founders[1])
-        self.assertEqual(len(self.values(self.founders[2])), self.appended)
+        self.assertIn(b"cannot tell yet", lost.begin_start().stdout.readline())
+        self.first[2].start()
+        self.assertIn("the cluster exists", lost.finish_start())
+        self.first[3].start()
+        self.await_voters([1, 2, 3])
+        self.assertNotEqual(self.registered()[1]["directoryId"], old)
+        # The new volume must have a vote now, or this append would find no majority.
+        self.first[2].kill()
+        self.append(lost)
+        self.first[2].start()
+        self.assertEqual(len(self.values(lost)), self.appended)
 
-    def test_5_blank_volume_joins_if_the_others_know_its_id(self):
-        pod = self.founders[3]
-        pod.new_volume()
-        printed = pod.start()
-        self.assertIn("the cluster knows node 3", printed)
-        self.assertNotIn(f"directory_id={self.founding_id(3)}", printed)
-        wait_until("the pod serves", lambda: check_health(f"{pod.address}:7101", SERVES))
-        self.append(pod)
-        pod.kill()
-        # The pod keeps its new id, although the founding object still names the old one.
-        self.assertRegex(pod.start(), "^already formatted, nothing changed: ")
-        wait_until("the pod serves again", lambda: check_health(f"{pod.address}:7101", SERVES))
-        self.append(pod)
-        pod.kill()
-        pod.new_volume()
-        self.assertIn("the cluster knows node 3", pod.start())
-        wait_until("the second disk serves", lambda: check_health(f"{pod.address}:7101", SERVES))
-        pod.kill()
-
-    def test_6_blank_volume_joins_without_founding(self):
+    def test_5_lost_volume_heals_without_founding(self):
+        self.await_voters([1, 2, 3])
         del self.manifests.objects["ConfigMap", "quorum-founding"]
-        pod = self.founders[3]
+        old = self.registered()[3]["directoryId"]
+        pod = self.first[3]
+        pod.kill()
         pod.new_volume()
         self.assertRegex(pod.start(), "^formatted: ")
-        # The partitions of the lost volume have one voter less. So the pod is not ready, and a
-        # rolling update stops here.
-        wait_until("the pod serves", lambda: check_health(f"{pod.address}:7101", SERVES))
-        self.assertFalse(pod.probe("readinessProbe"))
-        self.assertFalse(check_health(f"{self.founders[1].address}:7101", "stoppable"))
-        self.append(pod)
-        # This is the procedure for a lost disk in docs/operations.md.
-        self.kubelet.pod_spec["containers"][0]["args"].append("--noawait-voters")
-        for founder in self.founders.values():
-            founder.kill()
-            founder.start()
-        self.await_all_ready()
-        self.assertEqual(pod.delete(), 0)
-        self.assertNotIn("b94a1f0d-52f1-4bfb-b9ce-21d0c9b7ad03", self.node_line(pod))
-        pod.start()
+        # A rolling update must wait until the pod has the votes of the lost volume.
         pod.await_ready()
-
-    def test_7_founders_need_founding_once_only(self):
-        for pod in self.founders.values():
-            self.assertEqual(pod.delete(), 0)
-        for pod in self.founders.values():
-            self.assertRegex(pod.start(), "^already formatted, nothing changed: ")
-        self.await_all_ready()
-        self.append(self.founders[1])
-
-    def test_8_scale_up_joins(self):
-        self.kubelet.scale(4)
-        pod = self.kubelet.pods[4]
-        self.assertRegex(pod.start(), "^formatted: ")
-        pod.await_ready()
+        for row in self.status()["partitions"]:
+            self.assertNotIn(old, [voter["directoryId"] for voter in row["currentVoters"]])
+        self.await_voters([1, 2, 3])
         self.append(pod)
-        self.assertEqual(len(self.values(pod)), self.appended)
+
+    def test_6_all_pods_get_other_names(self):
+        for pod in self.first.values():
+            pod.kill()
+        self.kubelet.namespace = "renamed"
+        for printed in self.kubelet.scale(3).values():
+            self.assertRegex(printed, "^already formatted, nothing changed: ")
+        self.await_all_ready()
+        self.append(self.first[1])
+
+    def test_7_script_scales_up_and_down(self):
+        self.first[1].execute("quorumctl", "topic", "create", "spread", "--partitions=6")
+        self.assertEqual(self.scale_by_script(2), 2)
+        self.assertEqual(self.scale_by_script(5), 0)
+        self.await_voters([1, 2, 3, 4, 5])
+        self.append(self.kubelet.pods[5])
+        self.assertEqual(self.scale_by_script(3), 0)
+        self.assertEqual(sorted(self.registered()), [1, 2, 3])
+        self.await_voters([1, 2, 3])
+        self.assertEqual(len(self.values(self.first[1])), self.appended)
+
+    def test_8_fewer_replicas_without_the_script_stop_no_partition(self):
+        self.kubelet.scale(5)
+        self.await_all_ready()
+        # This partition would lose its majority if both pods just stopped.
+        self.first[1].execute("quorumctl", "quorum", "alter", TOPIC, "--replicas=4,5,3", "--wait")
+        self.kubelet.scale(3)
+        self.append(self.first[1])
+        wait_until("each partition has a leader", lambda: all(
+            row["state"] != "leaderless" for row in self.status()["partitions"]))
+        # The script finishes the work.
+        self.assertEqual(self.scale_by_script(3), 0)
+        self.await_voters([1, 2, 3])
+        self.assertEqual(len(self.values(self.first[2])), self.appended)
 
     def test_9_grace_period_holds_a_hand_over(self):
         shown = subprocess.run([PROGRAMS[0], "--help"], check=True, stdout=subprocess.PIPE).stdout

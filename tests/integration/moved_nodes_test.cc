@@ -4,6 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <chrono>
+#include <cstdint>
+
 #include "tests/integration/cluster.h"
 #include "tests/integration/workload.h"
 
@@ -12,6 +15,14 @@ namespace {
 
 constexpr char kTopic[] = "orders";
 
+bool Listens(const Stubs& stubs) {
+  v1::MetadataResponse response;
+  return Call(*stubs.observer, &v1::ObserverService::Stub::Metadata, v1::MetadataRequest(),
+              &response)
+      .ok();
+}
+
+// C-205
 TEST(MovedNodesTest, AllServeUnderTheirNewAddresses) {
   Cluster cluster{ClusterOptions()};
   ASSERT_TRUE(cluster.Start());
@@ -23,9 +34,15 @@ TEST(MovedNodesTest, AllServeUnderTheirNewAddresses) {
   for (int move = 1; move <= 2; ++move) {
     for (const int32_t id : cluster.ids()) cluster.node(id).Kill();
     cluster.MoveAll();
-    ASSERT_TRUE(cluster.Start()) << "move " << move;
+    for (const int32_t id : cluster.ids()) cluster.node(id).Start();
+    for (const int32_t id : cluster.ids()) {
+      ASSERT_TRUE(Await("it listens", [&] { return Listens(cluster.stubs(id)) ? "" : "not yet"; }));
+    }
+    const MonoTime started = Now();
+    ASSERT_TRUE(cluster.AwaitServing()) << "move " << move;
     Leadership after;
     ASSERT_TRUE(cluster.AwaitLeader(kTopic, 0, &after, before.epoch)) << "move " << move;
+    EXPECT_LT(Now() - started, std::chrono::seconds(5)) << "move " << move;
     before = after;
   }
   WorkloadOptions options;

@@ -12,19 +12,31 @@ The scheduler, admission, network policies and storage classes are not emulated.
 outlives it.
 """
 
+import concurrent.futures
 import glob
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
+import tempfile
+import threading
 
 import yaml
 
 from local_cluster import WAIT_SECONDS, wait_until
 
-NAMESPACE = "quorum-test"
 SUBNET = "10.99.0"
+# The longest time of a program in a container. Some of them wait until replicas have moved.
+EXEC_SECONDS = 90
+# Passes its arguments to Kubelet.run_script, and ends as the answer says.
+KUBECTL = """#!/bin/bash
+echo "$*" >&"$KUBELET_FD"
+IFS= read -r -d '' -u "$KUBELET_FD" answer || exit 1
+printf %s "${answer#* }"
+exit "${answer%% *}"
+"""
 
 
 def enter_namespaces():
@@ -76,6 +88,7 @@ class Pod:
         self.log = os.path.join(self.folder, "log")
         self.address = None
         self.process = None
+        self._init = None
         self._pause = None
         self._veth = None
         self._root = None
@@ -95,8 +108,9 @@ class Pod:
         values = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOSTNAME": self.name}
         fields = {
             "metadata.name": self.name,
-            "metadata.namespace": NAMESPACE,
+            "metadata.namespace": self.kubelet.namespace,
             "metadata.labels['apps.kubernetes.io/pod-index']": str(self.index),
+            "metadata.labels['topology.kubernetes.io/zone']": f"zone-{(self.index - 1) % 3 + 1}",
         }
         for entry in container.get("env", []):
             if "value" in entry:
@@ -123,16 +137,22 @@ class Pod:
     # --- start and stop ---
 
     def start(self):
-        """Runs the init containers, then starts the container. Returns the output of the former."""
+        """Runs the init container, then starts the container. Returns the output of the former."""
+        self.begin_start()
+        return self.finish_start()
+
+    def begin_start(self):
+        """Starts the init container, and returns it without waiting for its end."""
         assert self.process is None
         self._join_network()
-        printed = ""
-        for container in self.kubelet.pod_spec["initContainers"]:
-            done = self._spawn(container, subprocess.PIPE)
-            output, _ = done.communicate(timeout=WAIT_SECONDS)
-            printed += output.decode()
-            if done.returncode != 0:
-                raise AssertionError(f"{container['name']} ended with {done.returncode}: {printed}")
+        (container,) = self.kubelet.pod_spec["initContainers"]
+        self._init = self._spawn(container, subprocess.PIPE)
+        return self._init
+
+    def finish_start(self):
+        printed = self._init.communicate(timeout=WAIT_SECONDS)[0].decode()
+        if self._init.returncode != 0:
+            raise AssertionError(f"init container ended with {self._init.returncode}: {printed}")
         with open(self.log, "ab") as log:
             self.process = self._spawn(self.kubelet.pod_spec["containers"][0], log)
         return printed
@@ -165,15 +185,22 @@ class Pod:
         self.process = None
         return code
 
-    def execute(self, *words):
-        """Runs a program in the container, as `kubectl exec` does, and returns its output."""
-        command = self._inside(self.kubelet.pod_spec["containers"][0], self._root)
+    def run(self, *words):
+        """Runs a program in the container, as `kubectl exec` does. Returns its exit code and its
+        output."""
+        container = self.kubelet.pod_spec["containers"][0]
         done = subprocess.run(
-            command + list(words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,
-            env={"PATH": "/usr/local/bin:/usr/bin:/bin"}, timeout=WAIT_SECONDS,
+            self._inside(container, self._root) + list(words), stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, check=False, env=self.environment(container),
+            timeout=EXEC_SECONDS,
         )
-        assert done.returncode == 0, done.stdout.decode()
-        return done.stdout.decode()
+        return done.returncode, done.stdout.decode()
+
+    def execute(self, *words):
+        """Like `run`, for a program that must succeed. Returns its output."""
+        code, output = self.run(*words)
+        assert code == 0, output
+        return output
 
     def probe(self, kind):
         """Runs the probe of this kind, and returns whether it succeeds."""
@@ -243,6 +270,8 @@ class Kubelet:
         self.programs = programs
         self.stateful_set = manifests.get("StatefulSet", "quorum")
         self.pod_spec = self.stateful_set["spec"]["template"]["spec"]
+        self.namespace = "quorum-test"
+        self._hosts_lock = threading.Lock()
         self.hosts = os.path.join(folder, "hosts")
         self._next_address = 10
         self._roots = 0
@@ -253,11 +282,74 @@ class Kubelet:
         run("ip", "link", "set", "pods", "up")
         self.write_hosts()
 
+    def pod(self, index):
+        """The pod with this index, which may not run. It has a blank volume at first."""
+        if index not in self.pods:
+            self.pods[index] = Pod(self, index)
+        return self.pods[index]
+
+    def running(self):
+        return [pod for pod in self.pods.values() if pod.process is not None]
+
     def scale(self, replicas):
+        """Sets `replicas`: starts all pods that are missing, and deletes all that are too many, at
+        the same time. Returns the output of each init container, by the index of its pod."""
+        assert self.stateful_set["spec"]["podManagementPolicy"] == "Parallel"
         first = self.stateful_set["spec"]["ordinals"]["start"]
-        for index in range(first, first + replicas):
-            if index not in self.pods:
-                self.pods[index] = Pod(self, index)
+        wanted = [self.pod(index) for index in range(first, first + replicas)]
+        surplus = [pod for pod in self.running() if pod not in wanted]
+        with concurrent.futures.ThreadPoolExecutor(len(surplus) + 1) as threads:
+            assert not any(threads.map(Pod.delete, surplus))
+        missing = [pod for pod in wanted if pod.process is None]
+        for pod in missing:
+            pod.begin_start()
+        # The init container of the first pod may wait for the containers of the others.
+        return {pod.index: pod.finish_start() for pod in reversed(missing)}
+
+    def kubectl(self, words):
+        """Does what kubectl would do, for the commands of deploy/scale.sh. Returns the exit code
+        and the output."""
+        assert words[:2] == ["-n", self.namespace], words
+        verb, *rest = words[2:]
+        by_name = {pod.name: pod for pod in self.pods.values()}
+        name = self.stateful_set["metadata"]["name"]
+        if verb == "exec":
+            assert rest[1:4] == ["-c", self.pod_spec["containers"][0]["name"], "--"], words
+            return by_name[rest[0]].run(*rest[4:])
+        if verb == "scale":
+            assert rest[0] == f"statefulset/{name}", words
+            self.scale(int(rest[1].removeprefix("--replicas=")))
+        elif verb == "delete":
+            claim = self.stateful_set["spec"]["volumeClaimTemplates"][0]["metadata"]["name"]
+            assert rest[0] == "persistentvolumeclaim" and rest[1].startswith(f"{claim}-"), words
+            pod = by_name[rest[1].removeprefix(f"{claim}-")]
+            assert pod.process is None, words
+            pod.new_volume()
+        else:
+            assert words[2:] == ["rollout", "status", f"statefulset/{name}"], words
+            for pod in self.running():
+                pod.await_ready()
+        return 0, ""
+
+    def run_script(self, *words):
+        """Runs a script of an operator, whose `kubectl` leads to this object. Returns its exit
+        code."""
+        folder = tempfile.mkdtemp(dir=self.folder)
+        with open(os.path.join(folder, "kubectl"), "w", encoding="utf-8") as stream:
+            stream.write(KUBECTL)
+        os.chmod(os.path.join(folder, "kubectl"), 0o755)
+        ours, theirs = socket.socketpair()
+        path = f"{folder}:{os.environ['PATH']}"
+        with theirs:
+            script = subprocess.Popen(
+                words, pass_fds=[theirs.fileno()],
+                env=dict(os.environ, PATH=path, KUBELET_FD=str(theirs.fileno())),
+            )
+        with ours, ours.makefile("r") as requests:
+            for request in requests:
+                code, output = self.kubectl(request.split())
+                ours.sendall(f"{code} {output}\0".encode())
+        return script.wait()
 
     def new_address(self):
         self._next_address += 1
@@ -268,13 +360,13 @@ class Kubelet:
         that are not ready."""
         service = self.stateful_set["spec"]["serviceName"]
         assert self.manifests.get("Service", service)["spec"]["publishNotReadyAddresses"]
-        lines = ["127.0.0.1 localhost"]
-        for pod in self.pods.values():
-            if pod.address is not None:
-                lines.append(f"{pod.address} {pod.name}.{service}.{NAMESPACE}.svc")
+        domain = f"{service}.{self.namespace}.svc"
         # Do not replace the file, because the containers have mounted it.
-        with open(self.hosts, "w", encoding="utf-8") as stream:
-            stream.write("\n".join(lines) + "\n")
+        with self._hosts_lock, open(self.hosts, "w", encoding="utf-8") as stream:
+            stream.write("127.0.0.1 localhost\n")
+            for name, address in [(pod.name, pod.address) for pod in self.pods.values()]:
+                if address is not None:
+                    stream.write(f"{address} {name}.{domain}\n{address} {domain}\n")
 
     def own(self, volume):
         """Sets the group and the mode of a volume, as the kubelet does for fsGroup."""
@@ -321,6 +413,8 @@ class Kubelet:
             shutil.copy(program, root + "/usr/local/bin/")
         with open(root + "/etc/nsswitch.conf", "w", encoding="utf-8") as stream:
             stream.write("hosts: files\n")
+        with open(root + "/etc/host.conf", "w", encoding="utf-8") as stream:
+            stream.write("multi on\n")
         with open(root + "/etc/hosts", "w", encoding="utf-8"):
             pass
         self._bind(self.hosts, root + "/etc/hosts")

@@ -46,7 +46,7 @@ struct Reading {
 
 class SnapshotsTest : public testing::Test {
  protected:
-  // Node 4 is formatted, and only one test starts it.
+  // Node 4 is formatted, and only a few tests start it.
   SnapshotsTest() : cluster_(ClusterOptions{3, 1}) {}
 
   void Start(const Table& config, const std::vector<std::string>& flags = {},
@@ -313,6 +313,40 @@ TEST_F(SnapshotsTest, Compaction_ANodeIsKilledInASlowDownload_ItEndsWithTheSameT
   EXPECT_TRUE(AwaitTable(follower_));
   ASSERT_EQ(follower().Terminate(), 0);
   EXPECT_EQ(follower().Run({"verify"}).exit_code, 0);
+}
+
+TEST_F(SnapshotsTest, Move_ANodeStaysReadyWhileItsNewReplicaLoads_AndVotesOnlyIfItIsReached) {
+  ASSERT_NO_FATAL_FAILURE(Start({{"cleanup.policy", "compact"}, {"segment.bytes", "50000"}},
+                                {"--snapshot-rate=100000", "--balance-after-ms=0"}));
+  for (const char letter : {'a', 'b'}) Fill(30, letter);
+  ASSERT_TRUE(AwaitDescribed([](const auto& quorum) { return quorum.log_start_offset() > 30; }));
+  Node& joiner = cluster_.node(4);
+  joiner.settings().flags.push_back("--advertised-address=127.0.0.1:1");
+  joiner.Start();
+  ASSERT_TRUE(cluster_.AwaitHealth(4, kReady));
+  v1::AlterQuorumRequest request;
+  request.add_topics()->set_topic(kTopic);
+  auto* entry = request.mutable_topics(0)->add_partitions();
+  entry->set_partition(0);
+  for (const int32_t id : cluster_.ids()) entry->add_target_replicas()->set_node_id(id);
+  Ask(admin(), &Admin::AlterQuorum, request);
+
+  ASSERT_TRUE(AwaitMetric(4, "quorum_loading_replicas"));
+  EXPECT_EQ(Metric(4, "quorum_joining_replicas"), 1);
+  EXPECT_TRUE(Await("the snapshot is installed", [&]() -> std::string {
+    EXPECT_EQ(Metric(4, "quorum_ready"), 1);
+    return Metric(4, "quorum_snapshot_installs_total") > 0 ? "" : "not yet";
+  }));
+  ASSERT_TRUE(AwaitMetric(leader_, "quorum_waiting_plans{reason=\"unreachable\"}"));
+  EXPECT_EQ(Metric(leader_, "quorum_partitions_moving"), 1);
+  EXPECT_EQ(Metric(leader_, "quorum_partitions_short_of_voters"), 1);
+  EXPECT_EQ(Metric(leader_, "quorum_voter_changes_total{change=\"added\"}"), 0);
+
+  ASSERT_EQ(joiner.Terminate(), 0);
+  joiner.settings().flags.pop_back();
+  joiner.Start();
+  EXPECT_TRUE(AwaitDescribed([](const auto& quorum) { return quorum.current_voters_size() == 4; }));
+  EXPECT_TRUE(AwaitTable(4));
 }
 
 TEST_F(SnapshotsTest, Upload_ReachesAnAbsentNodeAndAnOutsideObserver) {

@@ -22,12 +22,16 @@ constexpr Duration kCallLimit = std::chrono::seconds(5);
 
 // Opens connections to each node for one client alone. Otherwise a connection that breaks in the
 // test would break for all clients.
-std::vector<std::unique_ptr<Stubs>> StubsOf(Cluster* cluster, const std::vector<int32_t>& nodes) {
+std::vector<std::unique_ptr<Stubs>> StubsOf(const std::vector<std::string>& addresses) {
   std::vector<std::unique_ptr<Stubs>> stubs;
-  for (const int32_t id : nodes) {
-    stubs.push_back(std::make_unique<Stubs>(cluster->node(id).address()));
-  }
+  for (const std::string& address : addresses) stubs.push_back(std::make_unique<Stubs>(address));
   return stubs;
+}
+
+std::vector<std::string> AddressesOf(Cluster* cluster) {
+  std::vector<std::string> addresses;
+  for (const int32_t id : cluster->ids()) addresses.push_back(cluster->node(id).address());
+  return addresses;
 }
 
 v1::TailRequest TailFrom(const std::string& topic, uint32_t partition, int64_t offset) {
@@ -49,23 +53,38 @@ testing::AssertionResult ReadReplicas(Cluster* cluster, const std::string& topic
   history->leaders.push_back(
       LeaderSighting{quorum.leader_epoch(), quorum.leader_id(), "DescribeQuorum"});
   for (const auto& voter : quorum.current_voters()) {
-    v1::TailRequest request = TailFrom(topic, partition, 0);
-    request.set_no_forward(true);
-    TailRun run = RunTail(*cluster->stubs(voter.node_id()).log, request, kWaitMax,
-                          [end](const TailRun& so_far) { return so_far.next_offset >= end; });
-    if (!run.status.ok()) {
-      return testing::AssertionFailure()
-             << topic << ":" << partition << " at node " << voter.node_id() << ", up to "
-             << run.next_offset.value_or(-1) << " of " << end << ": " << FailureOf(run.status);
+    const int32_t node = voter.node_id();
+    if (auto read = ReadReplica(cluster->stubs(node), node, topic, partition, end, history);
+        !read) {
+      return read;
     }
-    history->replicas.push_back(ReplicaLog{absl::StrCat("node ", voter.node_id()), *run.next_offset,
-                                           std::move(run.records)});
   }
   return testing::AssertionSuccess();
 }
 
+testing::AssertionResult ReadReplica(const Stubs& stubs, int32_t node, const std::string& topic,
+                                     uint32_t partition, int64_t end, PartitionHistory* history) {
+  v1::TailRequest request = TailFrom(topic, partition, 0);
+  request.set_no_forward(true);
+  TailRun run = RunTail(*stubs.log, request, kWaitMax,
+                        [end](const TailRun& so_far) { return so_far.next_offset >= end; });
+  if (!run.status.ok()) {
+    return testing::AssertionFailure()
+           << topic << ":" << partition << " at node " << node << ", up to "
+           << run.next_offset.value_or(-1) << " of " << end << ": " << FailureOf(run.status);
+  }
+  history->replicas.push_back(
+      ReplicaLog{absl::StrCat("node ", node), *run.next_offset, std::move(run.records)});
+  return testing::AssertionSuccess();
+}
+
 Workload::Workload(Cluster* cluster, WorkloadOptions options)
-    : cluster_(cluster), options_(std::move(options)), nodes_(cluster->ids()) {
+    : Workload(AddressesOf(cluster), std::move(options)) {
+  cluster_ = cluster;
+}
+
+Workload::Workload(std::vector<std::string> addresses, WorkloadOptions options)
+    : options_(std::move(options)), addresses_(std::move(addresses)) {
   {
     MutexLock lock(&mutex_);
     histories_.resize(options_.partitions);
@@ -100,7 +119,7 @@ bool Workload::Pause(Duration time) {
 }
 
 void Workload::Write(int writer) {
-  const auto stubs = StubsOf(cluster_, nodes_);
+  const auto stubs = StubsOf(addresses_);
   Prng prng(static_cast<uint64_t>(writer) + 1);
   size_t target = static_cast<size_t>(writer);
   int next_payload = 0;
@@ -141,7 +160,7 @@ void Workload::Note(uint32_t partition, AppendOperation operation,
 }
 
 void Workload::Read(int reader) {
-  const auto stubs = StubsOf(cluster_, nodes_);
+  const auto stubs = StubsOf(addresses_);
   const auto partition = static_cast<uint32_t>(reader) % options_.partitions;
   ReadOperation read;
   read.reader = absl::StrCat("reader ", reader);
@@ -183,17 +202,40 @@ testing::AssertionResult Workload::AwaitAcks(int count) {
 }
 
 void Workload::StopAndCheck() {
+  CHECK(cluster_ != nullptr);
+  StopAndCheck([this](uint32_t partition, PartitionHistory* history) {
+    return ReadReplicas(cluster_, options_.topic, partition, history);
+  });
+}
+
+void Workload::StopAndCheck(const ReplicaReader& read_replicas) {
   Stop();
   for (uint32_t partition = 0; partition < options_.partitions; ++partition) {
     MutexLock lock(&mutex_);
     PartitionHistory& history = histories_[partition];
-    ASSERT_TRUE(ReadReplicas(cluster_, options_.topic, partition, &history));
+    ASSERT_TRUE(read_replicas(partition, &history));
     EXPECT_THAT(CheckHistory(history), testing::IsEmpty());
   }
   const OutcomeCounts found = counts();
   EXPECT_GT(found.committed, 0);
   LOG(INFO) << "appends: " << found.committed << " committed, " << found.refused << " refused, "
             << found.unknown << " unknown";
+}
+
+Duration Workload::LongestGap(MonoTime since) const {
+  Duration longest = Duration::zero();
+  MutexLock lock(&mutex_);
+  for (const PartitionHistory& history : histories_) {
+    std::vector<MonoTime> acks;
+    for (const AppendOperation& append : history.appends) {
+      if (append.outcome == Outcome::kCommitted) acks.push_back(*append.returned);
+    }
+    std::sort(acks.begin(), acks.end());
+    for (size_t i = 1; i < acks.size(); ++i) {
+      if (acks[i] > since) longest = std::max(longest, acks[i] - acks[i - 1]);
+    }
+  }
+  return longest;
 }
 
 OutcomeCounts Workload::counts() const {

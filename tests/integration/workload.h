@@ -17,6 +17,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 #include <thread>
@@ -49,10 +50,16 @@ struct OutcomeCounts {
 testing::AssertionResult ReadReplicas(Cluster* cluster, const std::string& topic,
                                       uint32_t partition, PartitionHistory* history);
 
+// Adds the log of the replica at one node to the history, up to the offset `end` at least.
+testing::AssertionResult ReadReplica(const Stubs& stubs, int32_t node, const std::string& topic,
+                                     uint32_t partition, int64_t end, PartitionHistory* history);
+
 class Workload {
  public:
   // Starts the clients. The cluster must outlive them.
   Workload(Cluster* cluster, WorkloadOptions options);
+  // Starts clients of nodes that this program does not own. Some addresses may be unused.
+  Workload(std::vector<std::string> addresses, WorkloadOptions options);
   // Stops them.
   ~Workload();
   Workload(const Workload&) = delete;
@@ -64,6 +71,13 @@ class Workload {
   // Ends the clients, reads the logs of all replicas, and fails the test if the history breaks a
   // promise. All replicas must run.
   void StopAndCheck();
+
+  // The same without a Cluster. `read_replicas` does the work of ReadReplicas.
+  using ReplicaReader = std::function<testing::AssertionResult(uint32_t, PartitionHistory*)>;
+  void StopAndCheck(const ReplicaReader& read_replicas);
+
+  // The longest time between two acknowledgements of one partition that has ended after `since`.
+  Duration LongestGap(MonoTime since) const;
 
   // Call this after StopAndCheck.
   OutcomeCounts counts() const;
@@ -77,9 +91,10 @@ class Workload {
   void Note(uint32_t partition, AppendOperation operation, const v1::AppendResponse& response);
   void Stop();
 
-  Cluster* const cluster_;
+  // Null if this program does not own the nodes.
+  Cluster* cluster_ = nullptr;
   const WorkloadOptions options_;
-  const std::vector<int32_t> nodes_;
+  const std::vector<std::string> addresses_;
   std::atomic<bool> stopping_{false};
   mutable Mutex mutex_;
   CondVar stopped_;

@@ -15,7 +15,7 @@ _TRANSPORT = [
     "service/base/", "service/raft/", "service/shard/", "service/transport/common/", "quorum/v1/",
     # The interfaces that the two layers share; nothing else of the controller.
     "service/controller/catalog_api.h", "service/controller/controller_link.h",
-    "service/controller/topic_config.h",
+    "service/controller/topic_config.h", "service/controller/move_reason.h",
 ]
 
 # Layer -> prefixes of the includes of ours that it may see (docs/architecture.md, section 2).
