@@ -192,6 +192,13 @@ void AwaitCampaign(State& state, const StepContext& context) {
   }
 }
 
+// A replica that stands back lets others campaign first. If it has to refuse one poll after the
+// other because its log is longer, nobody else can win, and further waiting only delays the leader.
+void StandBackLess(State& state, const VoteRequest& request) {
+  if (!request.pre_vote || IsUpToDate(state, request) || HasLiveLeader(state)) return;
+  if (state.stand_back > 0) --*state.stand_back;
+}
+
 // Notes the answer of a voter. A voter may change its answer to a poll, but not its real vote.
 void Count(State& state, Election::Ballot& ballot, bool granted, StepContext& context) {
   const Election::Answer answer = granted ? Election::Answer::kGranted : Election::Answer::kRefused;
@@ -255,6 +262,7 @@ void OnVoteRequest(State& state, const VoteRequested& event, StepContext& contex
     GiveWay(state, request.candidate, context);
     AwaitCampaign(state, context);
   }
+  StandBackLess(state, request);
   TraceVote(state, request, granted, context);
   Reply(state, event.token, RaftError::kNone, granted, context);
 }
