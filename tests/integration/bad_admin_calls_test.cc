@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "google/protobuf/text_format.h"
+#include "tests/integration/await.h"
 #include "tests/integration/bad_call.h"
 
 namespace quorum::integration {
@@ -22,7 +23,25 @@ constexpr char kInvalidRequest[] = "INVALID_REQUEST";
 constexpr char kUnknown[] = "UNKNOWN_TOPIC_OR_PARTITION";
 constexpr char kOtherCluster[] = "INCONSISTENT_CLUSTER_ID";
 
-TEST_P(BadCallTest, IsAnswered) { Check(GetParam()); }
+// Empty if the node knows that all partitions of the topic are created.
+std::string WhatIsCreating(const Stubs& node) {
+  v1::DescribeTopicRequest request;
+  request.set_name(kOrders);
+  v1::DescribeTopicResponse response;
+  if (!Call(*node.admin, &Admin::DescribeTopic, request, &response).ok()) return "no answer";
+  for (const auto& partition : response.topic().partitions()) {
+    if (partition.state() != v1::PARTITION_STATE_CREATED) return "a partition is being created";
+  }
+  return "";
+}
+
+TEST_P(BadCallTest, IsAnswered) {
+  // Until then, each change of the voters is refused with PARTITION_CREATING.
+  for (const int32_t id : cluster().ids()) {
+    ASSERT_TRUE(Await("the topic is created", [&] { return WhatIsCreating(cluster().stubs(id)); }));
+  }
+  Check(GetParam());
+}
 
 BadCall Create(const std::string& name, const std::function<void(v1::CreateTopicRequest&)>& change,
                StatusCode code, const std::string& reason, const std::string& field = "") {
