@@ -88,6 +88,8 @@ def write_calls(channel):
         "AlterQuorum": lambda: admin.AlterQuorum(admin_pb2.AlterQuorumRequest()),
         "AddVoter": lambda: admin.AddVoter(admin_pb2.AddVoterRequest()),
         "RemoveVoter": lambda: admin.RemoveVoter(admin_pb2.RemoveVoterRequest()),
+        "DrainNode": lambda: admin.DrainNode(admin_pb2.DrainNodeRequest()),
+        "RemoveNode": lambda: admin.RemoveNode(admin_pb2.RemoveNodeRequest()),
         "ElectLeader": lambda: admin.ElectLeader(admin_pb2.ElectLeaderRequest()),
         "AllocateProducerIds": lambda: admin.AllocateProducerIds(
             admin_pb2.AllocateProducerIdsRequest()
