@@ -22,7 +22,7 @@ void Faults::OnLeaderStep(SimNode& leader, PartitionId partition, const raft::Tr
   const bool leaves = !appends && !world_.catalog.Fact(partition).NamesVoter(leader.key());
   if (leaves) world_.statistics.Add(Counter::kPlanHandOvers);
   if (appends ? !event.peer.has_value() : !leaves) return;
-  if (appends && std::exchange(kills_, false)) return Kill(leader, partition, *event.peer);
+  if (appends && kills_) return Kill(leader, partition, *event.peer);
 
   const SimOptions& options = world_.options;
   if (healed_ || world_.queue.now() < changes_undisturbed_until_) return;
@@ -122,7 +122,8 @@ void Faults::Kill(SimNode& leader, PartitionId partition, const ReplicaKey& chan
   const std::function<void()> mend =
       voter_prng_.Chance(700'000) ? HideChange(leader, partition, changed.id) : [] {};
   world_.queue.After(DrawTurn(), [this, &leader, mend] {
-    if (leader.up()) {
+    // EndKill may have come first, and then nobody would start the node again.
+    if (leader.up() && std::exchange(kills_, false)) {
       world_.statistics.Add(Counter::kLeadersKilled);
       leader.Crash(voter_prng_.Chance(500'000));
       OnStopped(leader);
