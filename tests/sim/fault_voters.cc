@@ -159,6 +159,8 @@ void Faults::SwapDisks(SimNode& node) {
     OnStopped(node);
   }
   if (swapped_.erase(node.id()) == 0) swapped_.insert(node.id());
+  // A limit of the room belongs to the disk that goes.
+  node.images().SetRoom(std::nullopt);
   node.PlugIn(std::exchange(spare_disks_.at(node.id()), node.Unplug()));
   node.Start();
 }
