@@ -33,7 +33,7 @@ class VoterMovers {
       : world_(*world), nodes_(*nodes), faults_(*faults), prng_(prng), calls_(world) {}
 
   void Start();
-  // Gives no more commands by itself.
+  // Stops giving commands by itself.
   void Stop() { stopped_ = true; }
   // The catalog has begun to create the partition. Sometimes tries to move it at once.
   void OnCreating(PartitionId partition);
