@@ -298,7 +298,11 @@ void SimCluster::CheckIdle() {
   tracer_.Note(NodeId(0), "nothing is asked for any more");
   faults_->DisturbOnce(3 * fetch);
   RunFor(3 * fetch);
-  RunUntil(20 * (fetch + options_.disk.worn_extra), "not up to date after a disturbance",
+  // The controller may move the replicas of the node that was cut off. Whole logs are copied then.
+  NoteTargets();
+  const bool may_move = options_.voters.move_after > Duration::zero();
+  const Duration copying = may_move ? TransferTime() : Duration::zero();
+  RunUntil(20 * (fetch + options_.disk.worn_extra) + copying, "not up to date after a disturbance",
            [this] { return WhatMembersMiss(); });
   // The disturbance may have swallowed a Fetch. Its sender notices that only after a timeout, which
   // is ten ordinary waits long in an idle session.
