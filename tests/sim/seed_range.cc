@@ -72,8 +72,8 @@ RangeResult RunRange(const SeedRange& range, const RunOneSeed& run) {
 }
 
 std::vector<std::string> NotSeen(const RangeResult& result) {
-  if (result.failed > 0 || result.passed < kSeedsThatSeeAll) return {};
-  const std::vector<const char*> missing = result.statistics.Missing();
+  if (result.failed > 0) return {};
+  const std::vector<const char*> missing = result.statistics.Missing(result.passed);
   return {missing.begin(), missing.end()};
 }
 

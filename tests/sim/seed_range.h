@@ -37,10 +37,8 @@ using RunOneSeed = std::function<bool(uint64_t seed, Statistics* statistics)>;
 // crashed. A process that crashed counts as one failed seed, and its statistics are lost.
 RangeResult RunRange(const SeedRange& range, const RunOneSeed& run);
 
-// So many seeds must together have seen every event that Statistics requires.
-inline constexpr uint64_t kSeedsThatSeeAll = 200;
-// The names of the required events that no seed has seen. Always empty for a run of fewer seeds,
-// and for one in which a seed failed.
+// The names of the events that so many seeds must see, but that none has seen. Always empty for a
+// run in which a seed failed.
 std::vector<std::string> NotSeen(const RangeResult& result);
 
 }  // namespace quorum::sim

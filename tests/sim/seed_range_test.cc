@@ -59,7 +59,17 @@ TEST(SeedRange, ACounterThatIsZeroInAllProcessesIsMissing) {
 }
 
 TEST(SeedRange, FewSeedsNeedNotSeeEverything) {
-  EXPECT_THAT(NotSeen(RunRange(Range(kSeedsThatSeeAll - 1, 4), SeeOneButNoElection)), IsEmpty());
+  EXPECT_THAT(NotSeen(RunRange(Range(kSeedsThatSeeMost - 1, 4), SeeOneButNoElection)), IsEmpty());
+}
+
+TEST(SeedRange, OnlyALongRunMustSeeARareEvent) {
+  const auto see = [](uint64_t seed, Statistics* statistics) {
+    const auto counter = static_cast<Counter>(seed % kCounters);
+    if (counter != Counter::kObserversMoved) statistics->Add(counter);
+    return true;
+  };
+  EXPECT_THAT(NotSeen(RunRange(Range(kSeedsThatSeeAll - 1, 4), see)), IsEmpty());
+  EXPECT_THAT(NotSeen(RunRange(Range(kSeedsThatSeeAll, 4), see)), ElementsAre("observers moved"));
 }
 
 TEST(SeedRange, EachSeedRunsOnce) {

@@ -134,6 +134,11 @@ enum class Counter : size_t {
   kCount,
 };
 
+// So many seeds must together have seen every event but the rare ones, and every event. A rare event
+// happens in about one seed of 80, so a short run may miss it by chance.
+inline constexpr uint64_t kSeedsThatSeeMost = 200;
+inline constexpr uint64_t kSeedsThatSeeAll = 2'000;
+
 class Statistics {
  public:
   void Add(Counter counter, uint64_t amount = 1) {
@@ -155,8 +160,8 @@ class Statistics {
   static Statistics Decode(const std::string& text);
 
   void Print(std::ostream& out) const;
-  // The names of the required counters that are zero.
-  std::vector<const char*> Missing() const;
+  // The names of the counters that are zero, although a run of `seeds` seeds must see their events.
+  std::vector<const char*> Missing(uint64_t seeds) const;
 
  private:
   std::array<uint64_t, static_cast<size_t>(Counter::kCount)> values_{};
