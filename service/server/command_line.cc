@@ -16,9 +16,6 @@
 namespace quorum::server {
 namespace {
 
-using storage::ConfigError;
-using storage::StoreError;
-
 // A flag as it was written, without its dashes.
 struct Setting {
   std::string name;
@@ -66,7 +63,7 @@ void CompleteBool(Setting* setting) {
   }
 }
 
-std::optional<StoreError> Set(const Setting& setting) {
+std::optional<FatalError> Set(const Setting& setting) {
   const std::string& value = *setting.value;
   if (!gflags::SetCommandLineOption(setting.name.c_str(), value.c_str()).empty()) {
     return std::nullopt;
@@ -77,18 +74,18 @@ std::optional<StoreError> Set(const Setting& setting) {
                                             "\": ", info.description));
 }
 
-std::optional<StoreError> UnknownFlag(const std::string& name) {
+std::optional<FatalError> UnknownFlag(const std::string& name) {
   return ConfigError(kUsage,
                      absl::StrCat("There is no flag ", Shown(name), "; see quorumd --help."));
 }
 
-StoreError Unreadable(const std::string& path) {
+FatalError Unreadable(const std::string& path) {
   return ConfigError(kUsage, absl::StrCat("The flag file ", path, " cannot be read."));
 }
 
 // Sets the flags in the file. A flag file cannot name another one, so that the whole configuration
 // stands in one place.
-std::optional<StoreError> ReadFlagFile(const std::string& path) {
+std::optional<FatalError> ReadFlagFile(const std::string& path) {
   std::ifstream file(path);
   if (!file) return Unreadable(path);
   std::string line;
@@ -113,7 +110,7 @@ std::optional<StoreError> ReadFlagFile(const std::string& path) {
 }
 
 // Sets the flag at `index`. The next argument is its value if it has none of its own.
-std::optional<StoreError> TakeFlag(const std::vector<std::string>& arguments, size_t* index) {
+std::optional<FatalError> TakeFlag(const std::vector<std::string>& arguments, size_t* index) {
   Setting setting = SplitSetting(arguments[*index]);
   CompleteBool(&setting);
   if (!IsFlag(setting.name)) return UnknownFlag(setting.name);
@@ -129,7 +126,7 @@ std::optional<StoreError> TakeFlag(const std::vector<std::string>& arguments, si
 
 }  // namespace
 
-std::optional<StoreError> ParseCommandLine(const std::vector<std::string>& arguments,
+std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& arguments,
                                            CommandLine* result) {
   *result = CommandLine();
   bool verb_given = false;

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/layout/store_error.h"
+#include "service/base/fatal_error.h"
 
 namespace quorum::server {
 
@@ -30,7 +30,7 @@ struct CommandLine {
 };
 
 // Returns USAGE for a malformed command line, BAD_FLAG for a value that a flag does not accept.
-std::optional<storage::StoreError> ParseCommandLine(const std::vector<std::string>& arguments,
-                                                    CommandLine* result);
+std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& arguments,
+                                           CommandLine* result);
 
 }  // namespace quorum::server

@@ -56,7 +56,7 @@ __attribute__((noreturn)) void ExitOfAssertion() {
 
 }  // namespace
 
-int Report(const storage::StoreError& error) {
+int Report(const FatalError& error) {
   std::ostringstream line;
   line << "FATAL " << error;
   std::string text = line.str();
@@ -66,7 +66,7 @@ int Report(const storage::StoreError& error) {
   return error.exit_code;
 }
 
-void EndWith(const storage::StoreError& error) {
+void EndWith(const FatalError& error) {
   const SystemClock clock;
   Waker written;
   // The write may block forever, so another thread does it, and this one ends the process in time.
@@ -80,9 +80,9 @@ void EndWith(const storage::StoreError& error) {
 
 void EndOfStuckDisk(Duration outstanding) {
   const auto out = std::chrono::duration_cast<std::chrono::milliseconds>(outstanding);
-  EndWith(storage::DamageError(
-      kDiskStuck, absl::StrCat("The disk has not answered a sync for ", out.count(),
-                               " ms. Check the disk before you start the node again.")));
+  EndWith(DamageError(kDiskStuck,
+                      absl::StrCat("The disk has not answered a sync for ", out.count(),
+                                   " ms. Check the disk before you start the node again.")));
 }
 
 void EndOfStop() {

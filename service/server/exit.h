@@ -7,7 +7,8 @@
 //   4  the storage is damaged, or could not be read or written
 //   5  an internal assertion failed
 //
-// storage/layout/store_error.h defines codes 2 to 4 and their tokens; this file adds the others.
+// service/base/fatal_error.h defines codes 2 to 4, and storage/layout/store_error.h the tokens of
+// the store. This file adds the others.
 //
 // Thread: any.
 
@@ -15,6 +16,7 @@
 
 #include <string>
 
+#include "service/base/fatal_error.h"
 #include "service/base/time.h"
 #include "storage/layout/store_error.h"
 
@@ -23,7 +25,7 @@ namespace quorum::server {
 inline constexpr int kExitStopped = 0;
 inline constexpr int kExitAssertion = 5;
 
-// Tokens with storage::kExitBadConfig.
+// Tokens with kExitBadConfig.
 inline constexpr char kUsage[] = "USAGE";
 inline constexpr char kBadFlag[] = "BAD_FLAG";
 inline constexpr char kBadConfig[] = "BAD_CONFIG";
@@ -31,15 +33,15 @@ inline constexpr char kPortInUse[] = "PORT_IN_USE";
 inline constexpr char kTraceFile[] = "TRACE_FILE";
 inline constexpr char kLossNotAccepted[] = "LOSS_NOT_ACCEPTED";
 using storage::kFenced;
-// With storage::kExitDamage: a sync has taken so long that the disk counts as lost.
+// With kExitDamage: a sync has taken so long that the disk counts as lost.
 inline constexpr char kDiskStuck[] = "DISK_STUCK";
 
 // Prints the FATAL line and returns the exit code.
-int Report(const storage::StoreError& error);
+int Report(const FatalError& error);
 
 // Prints the FATAL line like Report, and ends the process with that code. It ends even if the line
 // cannot be written, because standard error may be a file on a disk that does not answer.
-[[noreturn]] void EndWith(const storage::StoreError& error);
+[[noreturn]] void EndWith(const FatalError& error);
 
 // Ends the process because a sync never ends. Only a new process, perhaps on another disk, can
 // help.

@@ -5,30 +5,30 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/fatal_error.h"
 #include "service/controller/catalog_api.h"
 #include "service/server/exit.h"
 #include "storage/directory/acked_floor.h"
 #include "storage/directory/data_directory.h"
-#include "storage/layout/store_error.h"
 
 namespace quorum::server {
 
 void EndOfFenced(const std::string& data_dir, const std::string& reason, bool for_good) {
   if (!for_good) {
-    EndWith(storage::IdentityError(
-        kFenced,
-        reason.empty() ? "A newer process of this data directory has registered." : reason));
+    EndWith(IdentityError(kFenced, reason.empty()
+                                       ? "A newer process of this data directory has registered."
+                                       : reason));
   }
   // A controller of format level 0 gives no reason.
   const std::string why =
       absl::StrCat("The cluster has refused ", data_dir,
                    " permanently: ", reason.empty() ? controller::kForgetfulDirectory : reason,
                    ". Empty it and run `quorumd format --join`.");
-  const std::optional<storage::StoreError> error =
+  const std::optional<FatalError> error =
       storage::AckedFloor::Fence(storage::FloorPath(data_dir), why);
   LOG_IF(ERROR, error.has_value())
       << "the refusal could not be written into the directory: " << *error;
-  EndWith(storage::IdentityError(kFenced, why));
+  EndWith(IdentityError(kFenced, why));
 }
 
 bool FencedNotice::Look(const KnownStarts& starts, MonoTime now) {

@@ -287,9 +287,6 @@ DEFINE_bool(check_config, false,
 namespace quorum::server {
 namespace {
 
-using storage::ConfigError;
-using storage::StoreError;
-
 constexpr char kVerbs[] = R"(quorumd: a node of a Quorum cluster; replicated logs over gRPC.
 
 usage: quorumd [serve] --data-dir=DIR --cluster-id=NAME [--node-id=N] [FLAGS]
@@ -316,11 +313,11 @@ With every code except 0, the last line on standard error is FATAL reason=TOKEN 
 flags ('-' and '_' are the same in a name; --flagfile=PATH reads flags from a file):
 )";
 
-std::optional<StoreError> Missing(const char* flag) {
+std::optional<FatalError> Missing(const char* flag) {
   return ConfigError(kBadFlag, absl::StrCat(flag, " is required."));
 }
 
-std::optional<StoreError> CheckIdentityFlags() {
+std::optional<FatalError> CheckIdentityFlags() {
   if (FLAGS_data_dir.empty()) return Missing("--data-dir");
   if (FLAGS_cluster_id.empty()) return Missing("--cluster-id");
   return std::nullopt;
@@ -354,7 +351,7 @@ raft::Config RaftConfig() {
 
 // All log lines leave the process through standard error (log_output.h), so that neither a stuck
 // disk nor a reader that has stopped can stop the node.
-std::optional<StoreError> CheckLogFlags() {
+std::optional<FatalError> CheckLogFlags() {
   // The default may be a directory that the environment names for other programs, so it is ignored.
   if (FLAGS_log_dir.empty() || gflags::GetCommandLineFlagInfoOrDie("log_dir").is_default) {
     return std::nullopt;
@@ -365,7 +362,7 @@ std::optional<StoreError> CheckLogFlags() {
 }
 
 // Checks that concern several flags together.
-std::optional<StoreError> CheckServe(const ServeConfig& config) {
+std::optional<FatalError> CheckServe(const ServeConfig& config) {
   const std::string broken = raft::Validate(config.raft);
   if (!broken.empty()) return ConfigError(kBadConfig, broken);
   const std::optional<Address> advertised = ParseAddress(config.advertised_address);
@@ -413,7 +410,7 @@ std::string Shown(const gflags::CommandLineFlagInfo& flag) {
 
 }  // namespace
 
-std::optional<StoreError> LoadServeConfig(ServeConfig* config) {
+std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
   if (auto error = CheckIdentityFlags()) return error;
   if (auto error = CheckLogFlags()) return error;
   config->data_dir = FLAGS_data_dir;
@@ -457,7 +454,7 @@ std::optional<StoreError> LoadServeConfig(ServeConfig* config) {
   return CheckServe(*config);
 }
 
-std::optional<StoreError> LoadFormatConfig(FormatConfig* config) {
+std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
   if (auto error = CheckIdentityFlags()) return error;
   if (FLAGS_join == !FLAGS_initial_voters.empty()) {
     return ConfigError(
@@ -492,7 +489,7 @@ std::optional<StoreError> LoadFormatConfig(FormatConfig* config) {
   return std::nullopt;
 }
 
-std::optional<StoreError> LoadDumpConfig(const std::string& subject, DumpConfig* config) {
+std::optional<FatalError> LoadDumpConfig(const std::string& subject, DumpConfig* config) {
   if (FLAGS_data_dir.empty()) return Missing("--data-dir");
   config->data_dir = FLAGS_data_dir;
   config->format = FormatFlag();
@@ -514,14 +511,14 @@ std::optional<StoreError> LoadDumpConfig(const std::string& subject, DumpConfig*
   return std::nullopt;
 }
 
-std::optional<StoreError> LoadVerifyConfig(VerifyConfig* config) {
+std::optional<FatalError> LoadVerifyConfig(VerifyConfig* config) {
   if (FLAGS_data_dir.empty()) return Missing("--data-dir");
   config->data_dir = FLAGS_data_dir;
   config->format = FormatFlag();
   return std::nullopt;
 }
 
-std::optional<StoreError> LoadRecoverConfig(RecoverConfig* config) {
+std::optional<FatalError> LoadRecoverConfig(RecoverConfig* config) {
   if (FLAGS_data_dir.empty()) return Missing("--data-dir");
   config->data_dir = FLAGS_data_dir;
   config->accept_loss = static_cast<uint64_t>(FLAGS_accept_loss);

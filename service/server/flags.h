@@ -10,20 +10,20 @@
 #include <optional>
 #include <string>
 
+#include "service/base/fatal_error.h"
 #include "service/server/server_config.h"
-#include "storage/layout/store_error.h"
 
 namespace quorum::server {
 
 // `seed` is 0 if none was given.
-std::optional<storage::StoreError> LoadServeConfig(ServeConfig* config);
+std::optional<FatalError> LoadServeConfig(ServeConfig* config);
 // The directory id is zero if none was given.
-std::optional<storage::StoreError> LoadFormatConfig(FormatConfig* config);
+std::optional<FatalError> LoadFormatConfig(FormatConfig* config);
 // `subject` is the word after the verb: node, quorum-state or log.
-std::optional<storage::StoreError> LoadDumpConfig(const std::string& subject, DumpConfig* config);
-std::optional<storage::StoreError> LoadVerifyConfig(VerifyConfig* config);
+std::optional<FatalError> LoadDumpConfig(const std::string& subject, DumpConfig* config);
+std::optional<FatalError> LoadVerifyConfig(VerifyConfig* config);
 // Leaves `plan_file` alone.
-std::optional<storage::StoreError> LoadRecoverConfig(RecoverConfig* config);
+std::optional<FatalError> LoadRecoverConfig(RecoverConfig* config);
 
 // True for --check-config: check the configuration, but do not run the verb.
 bool CheckConfigOnly();

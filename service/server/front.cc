@@ -81,8 +81,8 @@ struct Front::Impl {
   std::unique_ptr<transport::GrpcServer> server;
 };
 
-std::optional<storage::StoreError> Front::Start(const ServeConfig& config, const Parts& parts,
-                                                std::unique_ptr<Front>* front) {
+std::optional<FatalError> Front::Start(const ServeConfig& config, const Parts& parts,
+                                       std::unique_ptr<Front>* front) {
   auto impl = std::make_unique<Impl>(config, parts);
   transport::GrpcServerOptions options;
   options.address = config.listen_address;
@@ -95,7 +95,7 @@ std::optional<storage::StoreError> Front::Start(const ServeConfig& config, const
                 &impl->log_service, &impl->admin_service, &impl->health_service,
                 &impl->reflection_v1, &impl->reflection_v1alpha});
   if (!server.ok()) {
-    return storage::ConfigError(kPortInUse, std::string(server.status().message()));
+    return ConfigError(kPortInUse, std::string(server.status().message()));
   }
   impl->server = *std::move(server);
   front->reset(new Front(std::move(impl)));

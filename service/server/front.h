@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "service/base/fatal_error.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/catalog_api.h"
@@ -21,7 +22,6 @@
 #include "service/transport/listener/error_counts.h"
 #include "service/transport/peers/voter_margin.h"
 #include "storage/api/recovery.h"
-#include "storage/layout/store_error.h"
 
 namespace quorum::server {
 
@@ -41,8 +41,8 @@ class Front {
   };
 
   // Starts to answer calls. Returns PORT_IN_USE if the address cannot be bound.
-  static std::optional<storage::StoreError> Start(const ServeConfig& config, const Parts& parts,
-                                                  std::unique_ptr<Front>* front);
+  static std::optional<FatalError> Start(const ServeConfig& config, const Parts& parts,
+                                         std::unique_ptr<Front>* front);
   // Like Shutdown without a grace period.
   ~Front();
   Front(const Front&) = delete;

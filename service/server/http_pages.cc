@@ -54,8 +54,8 @@ struct HttpPages::Impl {
 
 HttpPages::HttpPages(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-std::optional<storage::StoreError> HttpPages::Start(const std::string& address, Pages pages,
-                                                    std::unique_ptr<HttpPages>* started) {
+std::optional<FatalError> HttpPages::Start(const std::string& address, Pages pages,
+                                           std::unique_ptr<HttpPages>* started) {
   auto impl = std::make_unique<Impl>();
   impl->pages = std::move(pages);
   const char* options[] = {
@@ -66,8 +66,8 @@ std::optional<storage::StoreError> HttpPages::Start(const std::string& address, 
   callbacks.log_message = [](const mg_connection*, const char*) { return 1; };
   impl->context = mg_start(&callbacks, impl.get(), options);
   if (impl->context == nullptr) {
-    return storage::ConfigError(kPortInUse, absl::StrCat("Cannot bind --http-address ", address,
-                                                         "; another process may use the port."));
+    return ConfigError(kPortInUse, absl::StrCat("Cannot bind --http-address ", address,
+                                                "; another process may use the port."));
   }
   mg_set_request_handler(impl->context, "/", &Impl::Handle, impl.get());
   started->reset(new HttpPages(std::move(impl)));

@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "storage/layout/store_error.h"
+#include "service/base/fatal_error.h"
 
 namespace quorum::server {
 
@@ -25,8 +25,8 @@ class HttpPages {
   using Pages = std::map<std::string, std::function<HttpAnswer()>>;
 
   // Returns PORT_IN_USE if `address`, HOST:PORT, cannot be bound.
-  static std::optional<storage::StoreError> Start(const std::string& address, Pages pages,
-                                                  std::unique_ptr<HttpPages>* started);
+  static std::optional<FatalError> Start(const std::string& address, Pages pages,
+                                         std::unique_ptr<HttpPages>* started);
   // Returns when no page is being made.
   ~HttpPages();
   HttpPages(const HttpPages&) = delete;

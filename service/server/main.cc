@@ -26,7 +26,7 @@ int CheckedOnly() {
 int RunRecover(const std::vector<std::string>& words) {
   const bool inspects = words.size() == 1 && words[0] == "inspect";
   if (!inspects && (words.size() != 2 || words[0] != "apply")) {
-    return Report(storage::ConfigError(
+    return Report(ConfigError(
         kUsage, "recover takes \"inspect\", or \"apply\" and a plan file; see quorumd --help."));
   }
   RecoverConfig config;
@@ -41,11 +41,11 @@ int Run(const CommandLine& line) {
   if (line.verb == "recover") return RunRecover(line.arguments);
   const bool wants_argument = line.verb == "dump";
   if (line.arguments.size() != (wants_argument ? 1 : 0)) {
-    return Report(storage::ConfigError(
+    return Report(ConfigError(
         kUsage, absl::StrCat("\"", line.verb, "\" takes ", wants_argument ? "one" : "no",
                              " argument in addition to its flags; see quorumd --help.")));
   }
-  std::optional<storage::StoreError> error;
+  std::optional<FatalError> error;
   if (line.verb == "serve") {
     ServeConfig config;
     if ((error = LoadServeConfig(&config))) return Report(*error);
@@ -66,7 +66,7 @@ int Run(const CommandLine& line) {
     if ((error = LoadVerifyConfig(&config))) return Report(*error);
     return RunVerify(config);
   }
-  return Report(storage::ConfigError(
+  return Report(ConfigError(
       kUsage, absl::StrCat("There is no verb \"", line.verb, "\"; see quorumd --help.")));
 }
 

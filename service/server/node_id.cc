@@ -74,13 +74,13 @@ bool IsFinal(ControllerError error) {
 
 }  // namespace
 
-std::optional<storage::StoreError> ObtainNodeId(const std::vector<std::string>& bootstrap,
-                                                const std::function<void(Duration)>& pause,
-                                                storage::NodeIdentity* node) {
+std::optional<FatalError> ObtainNodeId(const std::vector<std::string>& bootstrap,
+                                       const std::function<void(Duration)>& pause,
+                                       storage::NodeIdentity* node) {
   if (bootstrap.empty()) {
-    return storage::ConfigError(kBadConfig,
-                                "The directory has no node id yet, and only its cluster can give "
-                                "one. Name nodes of the cluster with --bootstrap.");
+    return ConfigError(kBadConfig,
+                       "The directory has no node id yet, and only its cluster can give "
+                       "one. Name nodes of the cluster with --bootstrap.");
   }
   const v1::RegisterBrokerRequest request = MakeRequest(*node);
   std::set<std::string> reported;
@@ -99,7 +99,7 @@ std::optional<storage::StoreError> ObtainNodeId(const std::vector<std::string>& 
       return std::nullopt;
     }
     if (IsFinal(result.error)) {
-      return storage::IdentityError(
+      return IdentityError(
           kFenced, absl::StrCat("The cluster gives this directory no node id: ", result.message));
     }
     const std::string failure = absl::StrCat(address, ": ", result.message);

@@ -13,17 +13,17 @@
 #include <string>
 #include <vector>
 
+#include "service/base/fatal_error.h"
 #include "service/base/time.h"
 #include "storage/api/recovery.h"
-#include "storage/layout/store_error.h"
 
 namespace quorum::server {
 
 // Asks the nodes of `bootstrap` in turn, and the controller that they name, until one gives the id.
 // Sets `node->node`. `pause` is called between two questions, and must wait for the given time.
 // Errors: BAD_CONFIG without a bootstrap list; FENCED if the cluster will never take the directory.
-std::optional<storage::StoreError> ObtainNodeId(const std::vector<std::string>& bootstrap,
-                                                const std::function<void(Duration)>& pause,
-                                                storage::NodeIdentity* node);
+std::optional<FatalError> ObtainNodeId(const std::vector<std::string>& bootstrap,
+                                       const std::function<void(Duration)>& pause,
+                                       storage::NodeIdentity* node);
 
 }  // namespace quorum::server

@@ -6,13 +6,13 @@
 #include <string>
 #include <utility>
 
+#include "service/base/fatal_error.h"
 #include "service/server/entropy.h"
 #include "service/server/exit.h"
 #include "service/server/verbs.h"
 #include "storage/directory/format.h"
 #include "storage/directory/read_only_store.h"
 #include "storage/layout/dump.h"
-#include "storage/layout/store_error.h"
 #include "storage/rocksdb/rocks_engine.h"
 
 namespace quorum::server {
@@ -20,7 +20,7 @@ namespace {
 
 void PrintLine(const std::string& line) { std::cout << line << "\n"; }
 
-std::optional<storage::StoreError> Dump(const DumpConfig& config) {
+std::optional<FatalError> Dump(const DumpConfig& config) {
   std::unique_ptr<storage::ReadOnlyStore> store;
   if (auto error = storage::ReadOnlyStore::Open(config.data_dir, storage::RocksEngine(), &store)) {
     return error;
@@ -60,13 +60,13 @@ int RunFormat(FormatConfig config) {
 }
 
 int RunDump(const DumpConfig& config) {
-  const std::optional<storage::StoreError> error = Dump(config);
+  const std::optional<FatalError> error = Dump(config);
   std::cout << std::flush;
   return error.has_value() ? Report(*error) : kExitStopped;
 }
 
 int RunVerify(const VerifyConfig& config) {
-  const std::optional<storage::StoreError> error =
+  const std::optional<FatalError> error =
       storage::VerifyDirectory(config.data_dir, storage::RocksEngine(), config.format, PrintLine);
   std::cout << std::flush;
   return error.has_value() ? Report(*error) : kExitStopped;

@@ -12,11 +12,11 @@
 #include "quorum/storage/v1/storage.pb.h"
 #include "service/base/check.h"
 #include "service/base/crc32c.h"
+#include "service/base/fatal_error.h"
 #include "service/base/known_address.h"
 #include "service/base/little_endian.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "storage/directory/data_directory.h"
-#include "storage/layout/store_error.h"
 
 namespace quorum::server {
 namespace {
@@ -75,7 +75,7 @@ void PeersFile::Save() {
   std::string bytes = message.SerializeAsString();
   AddLittleEndian(Crc32c(bytes), kChecksumBytes, &bytes);
   if (bytes == stored_) return;
-  const std::optional<storage::StoreError> error = storage::ReplaceFile(data_dir_, kName, bytes);
+  const std::optional<FatalError> error = storage::ReplaceFile(data_dir_, kName, bytes);
   LOG_IF(WARNING, error.has_value() && !failing_)
       << "the addresses of the other nodes cannot be stored, so the next start may need "
       << "--bootstrap: " << error->message;

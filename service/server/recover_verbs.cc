@@ -23,11 +23,8 @@
 namespace quorum::server {
 namespace {
 
-using storage::ConfigError;
-using storage::StoreError;
-
 // Makes the checks of a server's start, because a directory that cannot start is no survivor.
-std::optional<StoreError> ReadStore(const std::string& directory, storage::RecoveredStore* result) {
+std::optional<FatalError> ReadStore(const std::string& directory, storage::RecoveredStore* result) {
   std::unique_ptr<storage::ReadOnlyStore> store;
   if (auto error = storage::ReadOnlyStore::Open(directory, storage::RocksEngine(), &store)) {
     return error;
@@ -44,7 +41,7 @@ std::optional<StoreError> ReadStore(const std::string& directory, storage::Recov
   return std::nullopt;
 }
 
-std::optional<StoreError> ReadPlan(const RecoverConfig& config, RecoveryPlan* plan) {
+std::optional<FatalError> ReadPlan(const RecoverConfig& config, RecoveryPlan* plan) {
   std::ifstream file(config.plan_file, std::ios::binary);
   std::ostringstream text;
   if (!(text << file.rdbuf())) {
@@ -69,7 +66,7 @@ std::optional<StoreError> ReadPlan(const RecoverConfig& config, RecoveryPlan* pl
 
 // The plan is checked before the store is opened for writing, so that a refusal changes nothing. It
 // is checked again afterwards, because the directory was not locked in between.
-std::optional<StoreError> Apply(const RecoverConfig& config, storage::RecoveryWrite* write) {
+std::optional<FatalError> Apply(const RecoverConfig& config, storage::RecoveryWrite* write) {
   RecoveryPlan plan;
   if (auto error = ReadPlan(config, &plan)) return error;
   const SystemClock clock;
@@ -102,7 +99,7 @@ int RunInspect(const RecoverConfig& config) {
   storage::RecoveredStore store;
   if (auto error = ReadStore(config.data_dir, &store)) return Report(*error);
   if (std::cout << EncodeInspection(storage::Inspect(store)) << std::flush) return kExitStopped;
-  return Report(storage::DamageError(storage::kIoError, "The inspection could not be written."));
+  return Report(DamageError(storage::kIoError, "The inspection could not be written."));
 }
 
 int RunApply(const RecoverConfig& config) {

@@ -65,8 +65,6 @@
 namespace quorum::server {
 namespace {
 
-using storage::StoreError;
-
 // How often the node checks its own health, and looks for its cluster while it has no leader.
 constexpr Duration kHousekeepingPeriod = std::chrono::milliseconds(250);
 // After the hand-over, running calls get this long to end.
@@ -87,15 +85,15 @@ struct Server::Node {
           if (front != nullptr) front->SetHealth(name, serving);
         }) {}
 
-  std::optional<StoreError> OpenStore();
+  std::optional<FatalError> OpenStore();
   void MakeTransport();
   void MakeShards();
   void MakeController();
   void MakeHealth();
   std::string NameTopic(TopicId id) const;
   void OpenReplicas();
-  std::optional<StoreError> Listen();
-  std::optional<StoreError> StartPages();
+  std::optional<FatalError> Listen();
+  std::optional<FatalError> StartPages();
   void StartThreads();
   MonoTime KeepFiles();
   MonoTime KeepHouse();
@@ -174,7 +172,7 @@ struct Server::Node {
   std::unique_ptr<LoopThread> files_thread;
 };
 
-std::optional<StoreError> Server::Node::OpenStore() {
+std::optional<FatalError> Server::Node::OpenStore() {
   if (!config.trace_file.empty()) {
     if (auto error = TraceFile::Open(config.trace_file, &clock, &trace)) return error;
   }
@@ -347,14 +345,14 @@ void Server::Node::OpenReplicas() {
   store_state.replicas.clear();
 }
 
-std::optional<StoreError> Server::Node::Listen() {
+std::optional<FatalError> Server::Node::Listen() {
   return Front::Start(config,
                       Front::Parts{identity(), *shards, controller->view(), *controller, hints,
                                    channels, founding, margins, clock},
                       &front);
 }
 
-std::optional<StoreError> Server::Node::StartPages() {
+std::optional<FatalError> Server::Node::StartPages() {
   if (config.http_address.empty()) return std::nullopt;
   HttpPages::Pages made = HealthPages(health);
   made["/metrics"] = [this] { return HttpAnswer{200, MetricsPage(Stats())}; };
@@ -487,7 +485,7 @@ NodeStats Server::Node::Stats() const {
   return stats;
 }
 
-std::optional<StoreError> Server::Start(const ServeConfig& config,
+std::optional<FatalError> Server::Start(const ServeConfig& config,
                                         std::unique_ptr<Server>* server) {
   auto node = std::make_unique<Node>(config);
   if (auto error = node->OpenStore()) return error;

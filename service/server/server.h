@@ -16,8 +16,8 @@
 #include <memory>
 #include <optional>
 
+#include "service/base/fatal_error.h"
 #include "service/server/server_config.h"
-#include "storage/layout/store_error.h"
 
 namespace quorum::server {
 
@@ -25,8 +25,8 @@ class Server {
  public:
   // Opens the data directory under a new incarnation, and begins to serve. If it fails, nothing
   // keeps running. The error is PORT_IN_USE, TRACE_FILE, or one of RocksStore::Open.
-  static std::optional<storage::StoreError> Start(const ServeConfig& config,
-                                                  std::unique_ptr<Server>* server);
+  static std::optional<FatalError> Start(const ServeConfig& config,
+                                         std::unique_ptr<Server>* server);
   // Like Stop.
   ~Server();
   Server(const Server&) = delete;

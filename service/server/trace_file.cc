@@ -34,12 +34,12 @@ std::string EventFields(const raft::TraceEvent& event) {
 
 }  // namespace
 
-std::optional<storage::StoreError> TraceFile::Open(const std::string& path, const Clock* clock,
-                                                   std::unique_ptr<TraceFile>* file) {
+std::optional<FatalError> TraceFile::Open(const std::string& path, const Clock* clock,
+                                          std::unique_ptr<TraceFile>* file) {
   const int descriptor = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (descriptor < 0) {
-    return storage::ConfigError(kTraceFile, absl::StrCat("Cannot open the trace file ", path, ": ",
-                                                         std::strerror(errno), "."));
+    return ConfigError(kTraceFile, absl::StrCat("Cannot open the trace file ", path, ": ",
+                                                std::strerror(errno), "."));
   }
   file->reset(new TraceFile(descriptor, clock));
   return std::nullopt;

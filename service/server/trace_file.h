@@ -17,11 +17,11 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
+#include "service/base/fatal_error.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/raft/trace.h"
-#include "storage/layout/store_error.h"
 
 namespace quorum::server {
 
@@ -29,8 +29,8 @@ class TraceFile {
  public:
   // Appends to the file at `path`, and makes it if it is missing. Returns TRACE_FILE if it cannot
   // be opened. `clock` outlives the file.
-  static std::optional<storage::StoreError> Open(const std::string& path, const Clock* clock,
-                                                 std::unique_ptr<TraceFile>* file);
+  static std::optional<FatalError> Open(const std::string& path, const Clock* clock,
+                                        std::unique_ptr<TraceFile>* file);
   ~TraceFile();
   TraceFile(const TraceFile&) = delete;
   TraceFile& operator=(const TraceFile&) = delete;

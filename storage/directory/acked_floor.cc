@@ -55,11 +55,11 @@ bool WriteAll(int descriptor, absl::string_view bytes, size_t position) {
 
 }  // namespace
 
-std::optional<StoreError> AckedFloor::Create(const std::string& path, DirectoryId directory) {
+std::optional<FatalError> AckedFloor::Create(const std::string& path, DirectoryId directory) {
   const int descriptor = open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (descriptor < 0) return ErrnoError("Cannot make", path);
   const std::string slot = EncodeSlot(directory, 0);
-  std::optional<StoreError> error;
+  std::optional<FatalError> error;
   if (!WriteAll(descriptor, slot + slot, 0) || fsync(descriptor) != 0) {
     error = ErrnoError("Cannot write", path);
   }
@@ -67,7 +67,7 @@ std::optional<StoreError> AckedFloor::Create(const std::string& path, DirectoryI
   return error;
 }
 
-std::optional<StoreError> AckedFloor::Fence(const std::string& path, const std::string& why) {
+std::optional<FatalError> AckedFloor::Fence(const std::string& path, const std::string& why) {
   const int descriptor = open(path.c_str(), O_RDWR | O_CLOEXEC);
   if (descriptor < 0) return ErrnoError("Cannot open", path);
   const absl::string_view text = absl::string_view(why).substr(0, kFenceTextMax);
@@ -76,7 +76,7 @@ std::optional<StoreError> AckedFloor::Fence(const std::string& path, const std::
   AddLittleEndian(text.size(), 4, &fence);
   AddLittleEndian(Crc32c(text), 4, &fence);
   fence.append(text.data(), text.size());
-  std::optional<StoreError> error;
+  std::optional<FatalError> error;
   if (!WriteAll(descriptor, fence, kFencePlace) ||
       !WriteAll(descriptor, fence, kSlotSize + kFencePlace) || fdatasync(descriptor) != 0) {
     error = ErrnoError("Cannot write", path);
@@ -85,7 +85,7 @@ std::optional<StoreError> AckedFloor::Fence(const std::string& path, const std::
   return error;
 }
 
-std::optional<StoreError> AckedFloor::Open(const std::string& path,
+std::optional<FatalError> AckedFloor::Open(const std::string& path,
                                            std::unique_ptr<AckedFloor>* floor) {
   const int descriptor = open(path.c_str(), O_RDWR | O_CLOEXEC);
   if (descriptor < 0 && errno == ENOENT) {
@@ -153,20 +153,20 @@ void AckedFloor::TakeFence(size_t slot, const std::string& bytes) {
   if (ReadLittleEndian(fence.substr(8, 4)) == Crc32c(text)) fence_ = std::string(text);
 }
 
-std::optional<StoreError> AckedFloor::Raise(uint64_t number) {
+std::optional<FatalError> AckedFloor::Raise(uint64_t number) {
   if (number <= number_) return std::nullopt;
   number_ = number;
   slot_ = 1 - slot_;
   return WriteSlot(slot_, kRaised);
 }
 
-std::optional<StoreError> AckedFloor::RewriteBoth() {
+std::optional<FatalError> AckedFloor::RewriteBoth() {
   // The slot without the number is written first, so that one valid slot exists at each moment.
   if (auto error = WriteSlot(1 - slot_, kSlotSize)) return error;
   return WriteSlot(slot_, kSlotSize);
 }
 
-std::optional<StoreError> AckedFloor::WriteSlot(size_t slot, size_t size) {
+std::optional<FatalError> AckedFloor::WriteSlot(size_t slot, size_t size) {
   const std::string content = EncodeSlot(directory_, number_).substr(0, size);
   const bool written =
       WriteAll(descriptor_, content, slot * kSlotSize) && fdatasync(descriptor_) == 0;

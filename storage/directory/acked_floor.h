@@ -44,16 +44,16 @@ class AckedFloor {
   static constexpr size_t kFileSize = 2 * kSlotSize;
 
   // Creates the file with number 0 and syncs it. The caller syncs the directory.
-  static std::optional<StoreError> Create(const std::string& path, DirectoryId directory);
+  static std::optional<FatalError> Create(const std::string& path, DirectoryId directory);
 
   // Opens and reads the file without changing it. ACKED_FLOOR_MISSING if there is none, CORRUPT if
   // no slot is valid, UNKNOWN_VERSION if a slot has another version.
-  static std::optional<StoreError> Open(const std::string& path,
+  static std::optional<FatalError> Open(const std::string& path,
                                         std::unique_ptr<AckedFloor>* floor);
 
   // Writes a fence into both slots of the file `path`, and syncs it. `why` is for people; a text
   // that is too long is cut.
-  static std::optional<StoreError> Fence(const std::string& path, const std::string& why);
+  static std::optional<FatalError> Fence(const std::string& path, const std::string& why);
 
   ~AckedFloor();
   AckedFloor(const AckedFloor&) = delete;
@@ -65,11 +65,11 @@ class AckedFloor {
   const std::optional<std::string>& fence() const { return fence_; }
 
   // Writes the other slot and syncs it. Does nothing if `number` is not above the floor.
-  std::optional<StoreError> Raise(uint64_t number);
+  std::optional<FatalError> Raise(uint64_t number);
 
   // Writes both slots completely, which repairs a damaged one. Called after the directory was
   // accepted. It erases a fence, but a directory with a fence is refused before.
-  std::optional<StoreError> RewriteBoth();
+  std::optional<FatalError> RewriteBoth();
 
  private:
   AckedFloor(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
@@ -78,7 +78,7 @@ class AckedFloor {
   bool TakeSlot(size_t slot, const std::string& bytes, bool* unknown_version);
   void TakeFence(size_t slot, const std::string& bytes);
   // Writes the first `size` bytes of the slot and syncs them.
-  std::optional<StoreError> WriteSlot(size_t slot, size_t size);
+  std::optional<FatalError> WriteSlot(size_t slot, size_t size);
 
   const std::string path_;
   const int descriptor_;

@@ -40,7 +40,7 @@ std::string UnfinishedFloorPath(const std::string& directory) {
 std::string DatabasePath(const std::string& directory) { return directory + "/db"; }
 std::string ReservePath(const std::string& directory) { return directory + "/reserve"; }
 
-StoreError ErrnoError(const std::string& action, const std::string& path) {
+FatalError ErrnoError(const std::string& action, const std::string& path) {
   const int code = errno;
   return DamageError(kIoError, absl::StrCat(action, " ", path, ": ", std::strerror(code), "."));
 }
@@ -50,7 +50,7 @@ bool FileExists(const std::string& path) {
   return stat(path.c_str(), &info) == 0;
 }
 
-std::optional<StoreError> ReplaceFile(const std::string& directory, const std::string& name,
+std::optional<FatalError> ReplaceFile(const std::string& directory, const std::string& name,
                                       const std::string& content) {
   const std::string path = absl::StrCat(directory, "/", name);
   const std::string unfinished = path + ".new";
@@ -60,7 +60,7 @@ std::optional<StoreError> ReplaceFile(const std::string& directory, const std::s
   errno = ENOSPC;
   const bool written =
       write(descriptor, content.data(), content.size()) == static_cast<ssize_t>(content.size());
-  std::optional<StoreError> error;
+  std::optional<FatalError> error;
   if (!written || fsync(descriptor) != 0) error = ErrnoError("Cannot write", unfinished);
   close(descriptor);
   if (error.has_value()) return error;
@@ -68,7 +68,7 @@ std::optional<StoreError> ReplaceFile(const std::string& directory, const std::s
   return SyncDirectory(directory);
 }
 
-std::optional<StoreError> ReadDiskSpace(const std::string& path, DiskSpace* space) {
+std::optional<FatalError> ReadDiskSpace(const std::string& path, DiskSpace* space) {
   struct statvfs info;
   if (statvfs(path.c_str(), &info) != 0) return ErrnoError("Cannot measure the space of", path);
   space->size = uint64_t{info.f_blocks} * info.f_frsize;
@@ -89,7 +89,7 @@ uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix) {
   return bytes;
 }
 
-std::optional<StoreError> InspectDirectory(const std::string& directory, DirectoryState* state) {
+std::optional<FatalError> InspectDirectory(const std::string& directory, DirectoryState* state) {
   DIR* listing = opendir(directory.c_str());
   if (listing == nullptr) {
     if (errno != ENOENT) return ErrnoError("Cannot list", directory);
@@ -109,7 +109,7 @@ std::optional<StoreError> InspectDirectory(const std::string& directory, Directo
   return std::nullopt;
 }
 
-std::optional<StoreError> MakeDirectory(const std::string& directory) {
+std::optional<FatalError> MakeDirectory(const std::string& directory) {
   if (IsDirectory(directory)) return std::nullopt;
   const std::string parent = ParentOf(directory);
   if (auto error = MakeDirectory(parent)) return error;
@@ -119,23 +119,23 @@ std::optional<StoreError> MakeDirectory(const std::string& directory) {
   return SyncDirectory(parent);
 }
 
-std::optional<StoreError> SyncDirectory(const std::string& directory) {
+std::optional<FatalError> SyncDirectory(const std::string& directory) {
   const int descriptor = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (descriptor < 0) return ErrnoError("Cannot open", directory);
   const bool synced = fsync(descriptor) == 0;
-  std::optional<StoreError> error;
+  std::optional<FatalError> error;
   if (!synced) error = ErrnoError("Cannot sync", directory);
   close(descriptor);
   return error;
 }
 
-std::optional<StoreError> SyncParentOf(const std::string& directory) {
+std::optional<FatalError> SyncParentOf(const std::string& directory) {
   const std::string parent = ParentOf(directory);
   if (access(parent.c_str(), R_OK) != 0 && errno == EACCES) return std::nullopt;
   return SyncDirectory(parent);
 }
 
-std::optional<StoreError> DirectoryLock::Take(const std::string& directory,
+std::optional<FatalError> DirectoryLock::Take(const std::string& directory,
                                               std::unique_ptr<DirectoryLock>* lock) {
   const std::string path = LockPath(directory);
   const int descriptor = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -146,7 +146,7 @@ std::optional<StoreError> DirectoryLock::Take(const std::string& directory,
     lock->reset(new DirectoryLock(descriptor));
     return std::nullopt;
   }
-  std::optional<StoreError> error;
+  std::optional<FatalError> error;
   if (errno == EWOULDBLOCK) {
     error = ConfigError(kLocked, absl::StrCat("Another process uses ", directory, "."));
   } else {

@@ -41,20 +41,20 @@ enum class DirectoryState {
   kOurs,
 };
 
-std::optional<StoreError> InspectDirectory(const std::string& directory, DirectoryState* state);
+std::optional<FatalError> InspectDirectory(const std::string& directory, DirectoryState* state);
 
 // Creates the directory and its missing parents, and syncs the parent of each new one.
-std::optional<StoreError> MakeDirectory(const std::string& directory);
+std::optional<FatalError> MakeDirectory(const std::string& directory);
 
-std::optional<StoreError> SyncDirectory(const std::string& directory);
+std::optional<FatalError> SyncDirectory(const std::string& directory);
 // Makes the directory's own name durable. Does nothing if this user may not read the parent, which
 // happens if the directory is a mount point, for example.
-std::optional<StoreError> SyncParentOf(const std::string& directory);
+std::optional<FatalError> SyncParentOf(const std::string& directory);
 
 bool FileExists(const std::string& path);
 
 // Gives the file `name` in `directory` this content. A crash leaves the old content or the new one.
-std::optional<StoreError> ReplaceFile(const std::string& directory, const std::string& name,
+std::optional<FatalError> ReplaceFile(const std::string& directory, const std::string& name,
                                       const std::string& content);
 
 // Size and free space of the file system that a path lies on, in bytes.
@@ -64,7 +64,7 @@ struct DiskSpace {
   uint64_t free = 0;
 };
 
-std::optional<StoreError> ReadDiskSpace(const std::string& path, DiskSpace* space);
+std::optional<FatalError> ReadDiskSpace(const std::string& path, DiskSpace* space);
 
 // The bytes of a data directory, by what holds them.
 struct DiskUse {
@@ -86,7 +86,7 @@ struct DiskUse {
 uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix);
 
 // IO_ERROR with `action`, `path` and the text of `errno`.
-StoreError ErrnoError(const std::string& action, const std::string& path);
+FatalError ErrnoError(const std::string& action, const std::string& path);
 
 // An exclusive lock on a data directory. It keeps out other processes, and also a second user
 // within this process. The lock ends with the object or with the process, even if the process is
@@ -94,7 +94,7 @@ StoreError ErrnoError(const std::string& action, const std::string& path);
 class DirectoryLock {
  public:
   // LOCKED if the directory is locked already. Creates the lock file if it is missing.
-  static std::optional<StoreError> Take(const std::string& directory,
+  static std::optional<FatalError> Take(const std::string& directory,
                                         std::unique_ptr<DirectoryLock>* lock);
   ~DirectoryLock();
   DirectoryLock(const DirectoryLock&) = delete;

@@ -49,11 +49,11 @@ class Engine {
   virtual bool Exists(const std::string& path) const = 0;
 
   // Makes an empty database in the folder `path`, which holds none, and opens it for writing.
-  virtual std::optional<StoreError> Create(const std::string& path,
+  virtual std::optional<FatalError> Create(const std::string& path,
                                            std::unique_ptr<Database>* database) const = 0;
 
   // Opens an existing database for reading. Nothing on disk changes.
-  virtual std::optional<StoreError> OpenReadOnly(const std::string& path,
+  virtual std::optional<FatalError> OpenReadOnly(const std::string& path,
                                                  std::unique_ptr<Database>* database) const = 0;
 };
 

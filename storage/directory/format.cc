@@ -18,7 +18,7 @@ namespace {
 constexpr size_t kClusterIdSizeMax = 255;
 constexpr uint32_t kLanesMax = 1024;
 
-std::optional<StoreError> CheckRequest(const FormatRequest& request) {
+std::optional<FatalError> CheckRequest(const FormatRequest& request) {
   if (request.cluster_id.empty() || request.cluster_id.size() > kClusterIdSizeMax) {
     return ConfigError(kBadRequest, "The cluster id must have 1 to 255 characters.");
   }
@@ -41,7 +41,7 @@ std::optional<StoreError> CheckRequest(const FormatRequest& request) {
 }
 
 // HALF_FORMATTED if the directory is blank or its formatting was interrupted.
-std::optional<StoreError> ReadFormatted(const std::string& directory, const FormatRequest& request,
+std::optional<FatalError> ReadFormatted(const std::string& directory, const FormatRequest& request,
                                         const Engine& engine, FormatResult* result) {
   std::unique_ptr<ReadOnlyStore> store;
   if (auto error = ReadOnlyStore::OpenUnderLock(directory, engine, &store)) return error;
@@ -61,7 +61,7 @@ std::optional<StoreError> ReadFormatted(const std::string& directory, const Form
 
 // Removes the files of an interrupted formatting. The floor is removed last: as long as it exists
 // and is 0, the directory is known to be unfinished.
-std::optional<StoreError> RemoveUnfinished(const std::string& directory) {
+std::optional<FatalError> RemoveUnfinished(const std::string& directory) {
   for (const std::string& path :
        {DatabasePath(directory), UnfinishedFloorPath(directory), FloorPath(directory)}) {
     std::error_code error;
@@ -76,7 +76,7 @@ std::optional<StoreError> RemoveUnfinished(const std::string& directory) {
 }
 
 // Writes the floor under another name first, so that a file named acked_floor is always complete.
-std::optional<StoreError> MakeFloor(const std::string& directory, DirectoryId id) {
+std::optional<FatalError> MakeFloor(const std::string& directory, DirectoryId id) {
   const std::string unfinished = UnfinishedFloorPath(directory);
   if (auto error = AckedFloor::Create(unfinished, id)) return error;
   if (rename(unfinished.c_str(), FloorPath(directory).c_str()) != 0) {
@@ -85,7 +85,7 @@ std::optional<StoreError> MakeFloor(const std::string& directory, DirectoryId id
   return SyncDirectory(directory);
 }
 
-std::optional<StoreError> WriteFormat(const std::string& directory, const FormatRequest& request,
+std::optional<FatalError> WriteFormat(const std::string& directory, const FormatRequest& request,
                                       const Engine& engine, FormatResult* result) {
   FormatPlan plan;
   plan.identity.cluster_id = request.cluster_id;
@@ -107,7 +107,7 @@ std::optional<StoreError> WriteFormat(const std::string& directory, const Format
 
 }  // namespace
 
-std::optional<StoreError> Format(const std::string& directory, const FormatRequest& request,
+std::optional<FatalError> Format(const std::string& directory, const FormatRequest& request,
                                  const Engine& engine, FormatResult* result) {
   *result = FormatResult();
   if (auto error = CheckRequest(request)) return error;
@@ -125,7 +125,7 @@ std::optional<StoreError> Format(const std::string& directory, const FormatReque
   std::unique_ptr<DirectoryLock> lock;
   if (auto error = DirectoryLock::Take(directory, &lock)) return error;
 
-  const std::optional<StoreError> unfinished = ReadFormatted(directory, request, engine, result);
+  const std::optional<FatalError> unfinished = ReadFormatted(directory, request, engine, result);
   if (!unfinished.has_value() || unfinished->reason != kHalfFormatted) return unfinished;
   if (auto error = RemoveUnfinished(directory)) return error;
   if (auto error = MakeFloor(directory, request.directory)) return error;

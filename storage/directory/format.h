@@ -48,7 +48,7 @@ struct FormatResult {
 
 // BAD_REQUEST, NOT_EMPTY (the directory holds other files), CLUSTER_MISMATCH, NODE_MISMATCH,
 // DIRECTORY_MISMATCH, LOCKED, or the error of a damaged store.
-std::optional<StoreError> Format(const std::string& directory, const FormatRequest& request,
+std::optional<FatalError> Format(const std::string& directory, const FormatRequest& request,
                                  const Engine& engine, FormatResult* result);
 
 }  // namespace quorum::storage

@@ -150,7 +150,7 @@ void LogWriterThread::TellDeleted(const WriteSet& set) const {
 void LogWriterThread::RaiseFloor() {
   if (!FloorIsBehind()) return;
   watchdog_->Begin(options_.clock->Now());
-  if (const std::optional<StoreError> error = floor_->Raise(synced_number_)) {
+  if (const std::optional<FatalError> error = floor_->Raise(synced_number_)) {
     options_.fatal(*error);
     LOG(FATAL) << "The fatal handler returned after a failed raise of the acked floor.";
   }

@@ -42,7 +42,7 @@
 #include "storage/api/sync_watchdog.h"
 #include "storage/directory/acked_floor.h"
 #include "storage/directory/engine.h"
-#include "storage/directory/fatal_error.h"
+#include "storage/directory/fatal_handler.h"
 #include "storage/directory/worker_thread.h"
 
 namespace quorum::storage {

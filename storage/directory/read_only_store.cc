@@ -10,7 +10,7 @@
 namespace quorum::storage {
 namespace {
 
-StoreError Unfinished(const std::string& directory) {
+FatalError Unfinished(const std::string& directory) {
   return IdentityError(kHalfFormatted,
                        absl::StrCat("Formatting of ", directory,
                                     " was interrupted. Run `quorumd format` again; it removes the "
@@ -19,7 +19,7 @@ StoreError Unfinished(const std::string& directory) {
 
 }  // namespace
 
-std::optional<StoreError> ReadOnlyStore::Open(const std::string& directory, const Engine& engine,
+std::optional<FatalError> ReadOnlyStore::Open(const std::string& directory, const Engine& engine,
                                               std::unique_ptr<ReadOnlyStore>* store) {
   DirectoryState state = DirectoryState::kMissing;
   if (auto error = InspectDirectory(directory, &state)) return error;
@@ -34,7 +34,7 @@ std::optional<StoreError> ReadOnlyStore::Open(const std::string& directory, cons
   return std::nullopt;
 }
 
-std::optional<StoreError> ReadOnlyStore::OpenUnderLock(const std::string& directory,
+std::optional<FatalError> ReadOnlyStore::OpenUnderLock(const std::string& directory,
                                                        const Engine& engine,
                                                        std::unique_ptr<ReadOnlyStore>* store) {
   std::unique_ptr<ReadOnlyStore> opened(new ReadOnlyStore());
@@ -58,11 +58,11 @@ bool ReadOnlyStore::IsUnfinished() const {
   return floor_error_->reason == kAckedFloorMissing && !FileExists(DatabasePath(directory_));
 }
 
-StoreError ReadOnlyStore::Judge(const StoreError& error) const {
+FatalError ReadOnlyStore::Judge(const FatalError& error) const {
   return error.reason == kCorrupt && IsUnfinished() ? Unfinished(directory_) : error;
 }
 
-std::optional<StoreError> ReadOnlyStore::CheckFloor(const FoundStore& found) const {
+std::optional<FatalError> ReadOnlyStore::CheckFloor(const FoundStore& found) const {
   if (floor_error_.has_value()) return floor_error_;
   if (floor_->directory() != found.store.node.directory) {
     return DamageError(kCorrupt, "The file acked_floor belongs to another data directory.");
@@ -84,9 +84,9 @@ void ReadOnlyStore::Release(std::unique_ptr<DirectoryLock>* lock,
   *floor = std::move(floor_);
 }
 
-std::optional<StoreError> ReadOnlyStore::ReadNode(FoundStore* result) const {
+std::optional<FatalError> ReadOnlyStore::ReadNode(FoundStore* result) const {
   *result = FoundStore();
-  const std::optional<StoreError> error = ReadNodeRecords(*database_, result);
+  const std::optional<FatalError> error = ReadNodeRecords(*database_, result);
   if (!error.has_value()) return std::nullopt;
   if (error->reason != kHalfFormatted) return Judge(*error);
   if (IsUnfinished()) return Unfinished(directory_);
@@ -96,7 +96,7 @@ std::optional<StoreError> ReadOnlyStore::ReadNode(FoundStore* result) const {
                      "and run `quorumd format --join`.");
 }
 
-std::optional<StoreError> ReadOnlyStore::Recover(const ExpectedIdentity& expected,
+std::optional<FatalError> ReadOnlyStore::Recover(const ExpectedIdentity& expected,
                                                  const RecoveryBudget& budget,
                                                  FoundStore* result) const {
   if (auto error = ReadNode(result)) return error;
@@ -113,7 +113,7 @@ std::optional<StoreError> ReadOnlyStore::Recover(const ExpectedIdentity& expecte
   return RecoverImage(*database_, whole_logs, result);
 }
 
-std::optional<StoreError> VerifyDirectory(const std::string& directory, const Engine& engine,
+std::optional<FatalError> VerifyDirectory(const std::string& directory, const Engine& engine,
                                           DumpFormat format, const LineSink& sink) {
   std::unique_ptr<ReadOnlyStore> store;
   if (auto error = ReadOnlyStore::Open(directory, engine, &store)) return error;
@@ -121,7 +121,7 @@ std::optional<StoreError> VerifyDirectory(const std::string& directory, const En
   if (auto error = store->ReadNode(&found)) return error;
   if (auto error = store->CheckFloor(found)) return error;
   // The images come first, so that the line for the whole store is the last one.
-  const std::optional<StoreError> images =
+  const std::optional<FatalError> images =
       VerifyImages(store->database(), ImageFolder(directory), format, sink);
   if (auto error = VerifyImage(store->database(), format, sink)) return error;
   return images;

@@ -27,23 +27,23 @@ class ReadOnlyStore {
  public:
   // Locks the directory and opens its database. Does not check which node the directory belongs to.
   // A missing or damaged acked floor is not an error yet, see CheckFloor.
-  static std::optional<StoreError> Open(const std::string& directory, const Engine& engine,
+  static std::optional<FatalError> Open(const std::string& directory, const Engine& engine,
                                         std::unique_ptr<ReadOnlyStore>* store);
   // As Open, for a caller that holds the directory's lock and keeps it.
-  static std::optional<StoreError> OpenUnderLock(const std::string& directory, const Engine& engine,
+  static std::optional<FatalError> OpenUnderLock(const std::string& directory, const Engine& engine,
                                                  std::unique_ptr<ReadOnlyStore>* store);
 
   const Database& database() const { return *database_; }
   // The error of an acked floor that cannot be used. BEHIND_ACKED_FLOOR if the newest write of
   // `found` is below the floor. CORRUPT if the floor belongs to another directory.
-  std::optional<StoreError> CheckFloor(const FoundStore& found) const;
+  std::optional<FatalError> CheckFloor(const FoundStore& found) const;
 
   // As ReadNodeRecords, except for a missing formatted marker under a floor above 0. Formatting has
   // finished there, so the database has lost the marker, and the error is BEHIND_ACKED_FLOOR.
-  std::optional<StoreError> ReadNode(FoundStore* result) const;
+  std::optional<FatalError> ReadNode(FoundStore* result) const;
 
   // Everything that a server checks before it writes: identity, fence, floor, then the replicas.
-  std::optional<StoreError> Recover(const ExpectedIdentity& expected, const RecoveryBudget& budget,
+  std::optional<FatalError> Recover(const ExpectedIdentity& expected, const RecoveryBudget& budget,
                                     FoundStore* result) const;
 
   // Closes the database, and gives the lock and the floor to the caller.
@@ -56,20 +56,20 @@ class ReadOnlyStore {
   // under a floor of 0 is the result of an interrupted formatting.
   bool IsUnfinished() const;
   // Turns CORRUPT into HALF_FORMATTED if the directory is unfinished.
-  StoreError Judge(const StoreError& error) const;
+  FatalError Judge(const FatalError& error) const;
 
   std::string directory_;
   // Null if the caller holds the lock.
   std::unique_ptr<DirectoryLock> lock_;
   std::unique_ptr<AckedFloor> floor_;
   // Why the acked floor cannot be used; absent if it can.
-  std::optional<StoreError> floor_error_;
+  std::optional<FatalError> floor_error_;
   std::unique_ptr<Database> database_;
 };
 
 // Checks the floor, and every image, value and batch of the store. Prints lines as VerifyImages and
 // VerifyImage do.
-std::optional<StoreError> VerifyDirectory(const std::string& directory, const Engine& engine,
+std::optional<FatalError> VerifyDirectory(const std::string& directory, const Engine& engine,
                                           DumpFormat format, const LineSink& sink);
 
 }  // namespace quorum::storage

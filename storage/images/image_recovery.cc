@@ -91,7 +91,7 @@ absl::StatusOr<FoundImages> RecoverImages(const Image& database, ImageFiles* fil
   return found;
 }
 
-std::optional<StoreError> VerifyImages(const Image& database, const ImageFiles& files,
+std::optional<FatalError> VerifyImages(const Image& database, const ImageFiles& files,
                                        DumpFormat format, const LineSink& sink) {
   FoundStore found;
   if (auto error = RecoverImage(database, RecoveryBudget{0, 1}, &found)) return error;

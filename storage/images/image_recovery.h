@@ -38,7 +38,7 @@ absl::StatusOr<FoundImages> RecoverImages(const Image& database, ImageFiles* fil
 
 // Reads all images of the living replicas, checks their checksums and digests, and prints one line
 // for each. CORRUPT if one is damaged, or if the image of a start is missing. Changes nothing.
-std::optional<StoreError> VerifyImages(const Image& database, const ImageFiles& files,
+std::optional<FatalError> VerifyImages(const Image& database, const ImageFiles& files,
                                        DumpFormat format, const LineSink& sink);
 
 }  // namespace quorum::storage

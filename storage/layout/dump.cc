@@ -138,7 +138,7 @@ FieldLine ReplicaLine(const RecoveredReplica& replica, DumpFormat format) {
 }
 
 // Checks the values of `snapshots`. Recovery does not read the manifests.
-std::optional<StoreError> CheckSnapshots(const Image& image) {
+std::optional<FatalError> CheckSnapshots(const Image& image) {
   const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kSnapshots);
   for (cursor->Seek(""); cursor->Valid(); cursor->Next()) {
     const auto payload = OpenValue({ColumnFamily::kSnapshots, cursor->key()}, cursor->value());
@@ -148,21 +148,21 @@ std::optional<StoreError> CheckSnapshots(const Image& image) {
   return std::nullopt;
 }
 
-StoreError NeverHeld() {
+FatalError NeverHeld() {
   return ConfigError(kBadRequest, "This directory never held that partition.");
 }
 
 // An empty log prints nothing. An error if the directory has no such replica at all.
-std::optional<StoreError> CheckHeld(const Image& image, PartitionId partition) {
+std::optional<FatalError> CheckHeld(const Image& image, PartitionId partition) {
   std::string value;
   const absl::Status found = image.Get(ColumnFamily::kQuorumState, PartitionKey(partition), &value);
   if (absl::IsNotFound(found)) return NeverHeld();
-  return found.ok() ? std::nullopt : std::optional<StoreError>(ErrorOfStatus(found));
+  return found.ok() ? std::nullopt : std::optional<FatalError>(ErrorOfStatus(found));
 }
 
 }  // namespace
 
-std::optional<StoreError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink) {
+std::optional<FatalError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink) {
   FoundStore found;
   if (auto error = ReadNodeRecords(image, &found)) return error;
   const NodeIdentity& node = found.store.node;
@@ -179,7 +179,7 @@ std::optional<StoreError> DumpNode(const Image& image, DumpFormat format, const 
   return std::nullopt;
 }
 
-std::optional<StoreError> DumpQuorumState(const Image& image, std::optional<PartitionId> only,
+std::optional<FatalError> DumpQuorumState(const Image& image, std::optional<PartitionId> only,
                                           DumpFormat format, const LineSink& sink) {
   const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kQuorumState);
   bool found = false;
@@ -208,7 +208,7 @@ std::optional<StoreError> DumpQuorumState(const Image& image, std::optional<Part
   return std::nullopt;
 }
 
-std::optional<StoreError> DumpLog(const Image& image, const DumpLogRequest& request,
+std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& request,
                                   DumpFormat format, const LineSink& sink) {
   const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kLog, request.partition);
   const std::string from = OffsetKey(request.partition, request.from);
@@ -235,7 +235,7 @@ std::optional<StoreError> DumpLog(const Image& image, const DumpLogRequest& requ
   return seen ? std::nullopt : CheckHeld(image, request.partition);
 }
 
-std::optional<StoreError> VerifyImage(const Image& image, DumpFormat format, const LineSink& sink) {
+std::optional<FatalError> VerifyImage(const Image& image, DumpFormat format, const LineSink& sink) {
   RecoveryBudget everything;
   everything.replica_bytes_min = std::numeric_limits<size_t>::max();
   FoundStore found;

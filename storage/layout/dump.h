@@ -27,10 +27,10 @@ enum class DumpFormat {
 using LineSink = std::function<void(const std::string&)>;
 
 // The node's identity, incarnation, catalog position and newest synced write: one line.
-std::optional<StoreError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink);
+std::optional<FatalError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink);
 
 // The quorum state of the replica `only`, or of all replicas, one line for each.
-std::optional<StoreError> DumpQuorumState(const Image& image, std::optional<PartitionId> only,
+std::optional<FatalError> DumpQuorumState(const Image& image, std::optional<PartitionId> only,
                                           DumpFormat format, const LineSink& sink);
 
 // The part of a log to print.
@@ -45,12 +45,12 @@ struct DumpLogRequest {
 
 // The headers of batches, one line each. A damaged batch gives a line with its damage, and the dump
 // continues after it; the result is then CORRUPT.
-std::optional<StoreError> DumpLog(const Image& image, const DumpLogRequest& request,
+std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& request,
                                   DumpFormat format, const LineSink& sink);
 
 // Checks every value of every column family and every batch. Prints one line for each replica with
 // its shape and its damage, then one line for the whole store. CORRUPT if a replica is damaged, or
 // the reason why the whole store is unusable.
-std::optional<StoreError> VerifyImage(const Image& image, DumpFormat format, const LineSink& sink);
+std::optional<FatalError> VerifyImage(const Image& image, DumpFormat format, const LineSink& sink);
 
 }  // namespace quorum::storage

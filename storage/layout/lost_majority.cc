@@ -56,7 +56,7 @@ InspectedReplica InspectReplica(const RecoveredReplica& replica) {
   return found;
 }
 
-StoreError Outdated(PartitionId partition, const char* why) {
+FatalError Outdated(PartitionId partition, const char* why) {
   return ConfigError(kPlanOutdated,
                      absl::StrCat("The plan does not fit replica ", partition.topic.value(), ":",
                                   partition.index, ": ", why, ". Nothing was changed. Stop all ",
@@ -89,13 +89,13 @@ class Preparation {
     }
   }
 
-  std::optional<StoreError> Add(const PlannedRecovery& planned);
+  std::optional<FatalError> Add(const PlannedRecovery& planned);
   void Finish();
 
  private:
-  std::optional<StoreError> AddBase(const PlannedRecovery& planned,
+  std::optional<FatalError> AddBase(const PlannedRecovery& planned,
                                     const RecoveredReplica& replica);
-  std::optional<StoreError> AddOther(const PlannedRecovery& planned, const Survivor& survivor,
+  std::optional<FatalError> AddOther(const PlannedRecovery& planned, const Survivor& survivor,
                                      const RecoveredReplica& replica);
   void Put(Write write) { result_.writes.writes.push_back(std::move(write)); }
 
@@ -108,7 +108,7 @@ class Preparation {
   std::map<PartitionId, ReportedPartition> noted_;
 };
 
-std::optional<StoreError> Preparation::Add(const PlannedRecovery& planned) {
+std::optional<FatalError> Preparation::Add(const PlannedRecovery& planned) {
   const ReplicaKey self = store_.node.key();
   const auto other = std::find_if(planned.others.begin(), planned.others.end(),
                                   [&](const Survivor& survivor) { return survivor.key == self; });
@@ -124,7 +124,7 @@ std::optional<StoreError> Preparation::Add(const PlannedRecovery& planned) {
   return planned.base == self ? AddBase(planned, replica) : AddOther(planned, *other, replica);
 }
 
-std::optional<StoreError> Preparation::AddBase(const PlannedRecovery& planned,
+std::optional<FatalError> Preparation::AddBase(const PlannedRecovery& planned,
                                                const RecoveredReplica& replica) {
   const PartitionId id = planned.partition;
   // Only the base itself can go beyond the first epoch.
@@ -159,7 +159,7 @@ std::optional<StoreError> Preparation::AddBase(const PlannedRecovery& planned,
 
 // The survivor keeps its log, or the base's disk would hold the only copy. A survivor that was
 // started before its turn has the new epoch already, but is superseded.
-std::optional<StoreError> Preparation::AddOther(const PlannedRecovery& planned,
+std::optional<FatalError> Preparation::AddOther(const PlannedRecovery& planned,
                                                 const Survivor& survivor,
                                                 const RecoveredReplica& replica) {
   // A new quorum state would hide the damage. Such a replica never takes part anyway.
@@ -201,7 +201,7 @@ Inspection Inspect(const RecoveredStore& store) {
   return inspection;
 }
 
-std::optional<StoreError> PrepareRecovery(const RecoveredStore& store, const RecoveryPlan& plan,
+std::optional<FatalError> PrepareRecovery(const RecoveredStore& store, const RecoveryPlan& plan,
                                           int64_t now_ms, RecoveryWrite* result) {
   *result = RecoveryWrite();
   if (plan.cluster_id != store.node.cluster_id) {

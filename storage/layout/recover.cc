@@ -33,7 +33,7 @@ std::string Name(PartitionId partition) {
 
 // Reads one node record. A formatted directory has all of them.
 template <typename T, typename Decode>
-std::optional<StoreError> ReadRecord(const Image& image, absl::string_view key, Decode decode,
+std::optional<FatalError> ReadRecord(const Image& image, absl::string_view key, Decode decode,
                                      T* result) {
   std::string value;
   const absl::Status found = image.Get(ColumnFamily::kDefault, key, &value);
@@ -48,7 +48,7 @@ std::optional<StoreError> ReadRecord(const Image& image, absl::string_view key, 
 }
 
 // Reads one replica record. A damaged bound or log start is damage of that replica only.
-std::optional<StoreError> TakeReplicaRecord(const Cursor& cursor, Births* births) {
+std::optional<FatalError> TakeReplicaRecord(const Cursor& cursor, Births* births) {
   const std::optional<ParsedReplicaKey> key = ParseReplicaKey(cursor.key());
   if (!key.has_value()) return DamageError(kCorrupt, "A replica record has a malformed key.");
   const ValuePlace place{ColumnFamily::kDefault, cursor.key()};
@@ -81,7 +81,7 @@ std::optional<StoreError> TakeReplicaRecord(const Cursor& cursor, Births* births
   return std::nullopt;
 }
 
-std::optional<StoreError> ReadReplicaRecords(const Image& image, Births* births) {
+std::optional<FatalError> ReadReplicaRecords(const Image& image, Births* births) {
   const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kDefault);
   const std::string prefix(1, kReplicaPrefix);
   for (cursor->Seek(prefix); cursor->Valid() && cursor->key().front() == kReplicaPrefix;
@@ -98,7 +98,7 @@ std::optional<StoreError> ReadReplicaRecords(const Image& image, Births* births)
   return std::nullopt;
 }
 
-std::optional<StoreError> ReadQuorumStates(const Image& image, Births* births) {
+std::optional<FatalError> ReadQuorumStates(const Image& image, Births* births) {
   const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kQuorumState);
   for (cursor->Seek(""); cursor->Valid(); cursor->Next()) {
     const std::optional<PartitionId> partition = ParsePartitionKey(cursor->key());
@@ -126,7 +126,7 @@ std::optional<StoreError> ReadQuorumStates(const Image& image, Births* births) {
 // If there is data of a replica that does not exist here, its birth and quorum state were lost.
 // Jumps from partition to partition instead of reading every key. A damaged block ends the loop
 // without an error here, because the recovery of the replica finds it.
-std::optional<StoreError> CheckOwners(const Image& image, ColumnFamily family,
+std::optional<FatalError> CheckOwners(const Image& image, ColumnFamily family,
                                       const Births& births) {
   const std::unique_ptr<Cursor> cursor = image.NewCursor(family);
   cursor->Seek("");
@@ -154,7 +154,7 @@ std::optional<StoreError> CheckOwners(const Image& image, ColumnFamily family,
   return std::nullopt;
 }
 
-std::optional<StoreError> RecoverReplicas(const Image& image, const RecoveryBudget& budget,
+std::optional<FatalError> RecoverReplicas(const Image& image, const RecoveryBudget& budget,
                                           const Births& births, RecoveredStore* store) {
   const size_t share = budget.total_bytes / std::max<size_t>(births.size(), 1);
   const size_t tail_bytes = std::max(share, budget.replica_bytes_min);
@@ -168,7 +168,7 @@ std::optional<StoreError> RecoverReplicas(const Image& image, const RecoveryBudg
 
 }  // namespace
 
-std::optional<StoreError> ReadNodeRecords(const Image& image, FoundStore* result) {
+std::optional<FatalError> ReadNodeRecords(const Image& image, FoundStore* result) {
   std::string value;
   const absl::Status marker = image.Get(ColumnFamily::kDefault, kFormattedKey, &value);
   if (absl::IsNotFound(marker)) {
@@ -201,7 +201,7 @@ std::optional<StoreError> ReadNodeRecords(const Image& image, FoundStore* result
   return ReadStarts(image, &result->starts);
 }
 
-std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
+std::optional<FatalError> CheckIdentity(const NodeIdentity& found,
                                         const ExpectedIdentity& expected) {
   if (found.cluster_id != expected.cluster_id) {
     return IdentityError(kClusterMismatch,
@@ -223,7 +223,7 @@ std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
   return std::nullopt;
 }
 
-std::optional<StoreError> RecoverImage(const Image& image, const RecoveryBudget& budget,
+std::optional<FatalError> RecoverImage(const Image& image, const RecoveryBudget& budget,
                                        FoundStore* result) {
   *result = FoundStore();
   if (auto error = ReadNodeRecords(image, result)) return error;

@@ -1,5 +1,5 @@
 // Recovery: reads a store that was just opened, and returns the state that the node starts from. It
-// changes nothing. If the whole store is unusable, the result is a StoreError. If only one replica
+// changes nothing. If the whole store is unusable, the result is a FatalError. If only one replica
 // is damaged and its quorum state is intact, the damage is noted in that replica, and the others
 // start.
 //
@@ -48,15 +48,15 @@ struct FoundStore {
 
 // Reads the identity, the incarnation, the known starts, the catalog position, and the number of
 // the newest synced write. HALF_FORMATTED if the formatted marker is absent.
-std::optional<StoreError> ReadNodeRecords(const Image& image, FoundStore* result);
+std::optional<FatalError> ReadNodeRecords(const Image& image, FoundStore* result);
 
 // CLUSTER_MISMATCH or NODE_MISMATCH.
-std::optional<StoreError> CheckIdentity(const NodeIdentity& found,
+std::optional<FatalError> CheckIdentity(const NodeIdentity& found,
                                         const ExpectedIdentity& expected);
 
 // Fills `result` completely, with the replicas sorted by partition, or returns the reason why the
 // store is unusable.
-std::optional<StoreError> RecoverImage(const Image& image, const RecoveryBudget& budget,
+std::optional<FatalError> RecoverImage(const Image& image, const RecoveryBudget& budget,
                                        FoundStore* result);
 
 }  // namespace quorum::storage

@@ -45,7 +45,7 @@ void EncodeRecoveries(const RecoveryReport& recoveries, OperationSink* sink) {
   sink->Put(kPlace.family, kPlace.key, SealValue(kPlace, payload));
 }
 
-std::optional<StoreError> ReadRecoveries(const Image& image, RecoveryReport* recoveries) {
+std::optional<FatalError> ReadRecoveries(const Image& image, RecoveryReport* recoveries) {
   std::string value;
   const absl::Status found = image.Get(kPlace.family, kPlace.key, &value);
   if (absl::IsNotFound(found)) return std::nullopt;

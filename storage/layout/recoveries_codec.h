@@ -16,6 +16,6 @@ namespace quorum::storage {
 void EncodeRecoveries(const RecoveryReport& recoveries, OperationSink* sink);
 
 // Leaves `recoveries` alone if the store has no such record.
-std::optional<StoreError> ReadRecoveries(const Image& image, RecoveryReport* recoveries);
+std::optional<FatalError> ReadRecoveries(const Image& image, RecoveryReport* recoveries);
 
 }  // namespace quorum::storage

@@ -194,7 +194,7 @@ absl::Status RebuildLog(const Image& image, const ReplicaRecords& records, size_
 
 }  // namespace
 
-std::optional<StoreError> RecoverReplica(const Image& image, PartitionId partition,
+std::optional<FatalError> RecoverReplica(const Image& image, PartitionId partition,
                                          const ReplicaRecords& records, size_t tail_bytes,
                                          RecoveredReplica* result) {
   result->partition = partition;

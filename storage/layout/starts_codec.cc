@@ -132,7 +132,7 @@ void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink) {
   }
 }
 
-std::optional<StoreError> ReadStarts(const Image& image, StoredStarts* result) {
+std::optional<FatalError> ReadStarts(const Image& image, StoredStarts* result) {
   std::string value;
   const absl::Status found = image.Get(ColumnFamily::kDefault, kStartChainKey, &value);
   if (absl::IsNotFound(found)) {
@@ -160,7 +160,7 @@ std::optional<StoreError> ReadStarts(const Image& image, StoredStarts* result) {
     result->others[*directory] = *std::move(starts);
   }
   return cursor->status().ok() ? std::nullopt
-                               : std::optional<StoreError>(ErrorOfStatus(cursor->status()));
+                               : std::optional<FatalError>(ErrorOfStatus(cursor->status()));
 }
 
 void BeginOwnStart(Incarnation number, uint64_t nonce, uint64_t last_write, StoredStarts* starts) {

@@ -36,7 +36,7 @@ void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink);
 void EncodeOwnStarts(const OwnStarts& own, OperationSink* sink);
 
 // Reads all records about starts.
-std::optional<StoreError> ReadStarts(const Image& image, StoredStarts* result);
+std::optional<FatalError> ReadStarts(const Image& image, StoredStarts* result);
 
 // Adds the new start of this node's directory after the newest one on disk. `last_write` is the
 // number of the newest synced write there.

@@ -69,7 +69,7 @@ void MemoryDisk::SetObservers(std::function<void()> writes_pending,
   reads_pending_ = std::move(reads_pending);
 }
 
-std::optional<StoreError> MemoryDisk::Format(const FormatPlan& plan) {
+std::optional<FatalError> MemoryDisk::Format(const FormatPlan& plan) {
   if (!image_.empty()) {
     FoundStore found;
     if (auto error = ReadNodeRecords(image_, &found)) return error;
@@ -86,7 +86,7 @@ std::optional<StoreError> MemoryDisk::Format(const FormatPlan& plan) {
   return std::nullopt;
 }
 
-std::optional<StoreError> MemoryDisk::CheckFloor(uint64_t recovered_number) const {
+std::optional<FatalError> MemoryDisk::CheckFloor(uint64_t recovered_number) const {
   if (fence_.has_value()) return IdentityError(kFenced, *fence_);
   if (!floor_.has_value()) {
     return DamageError(kAckedFloorMissing, "The file of the acked floor is missing.");
@@ -100,7 +100,7 @@ std::optional<StoreError> MemoryDisk::CheckFloor(uint64_t recovered_number) cons
   return std::nullopt;
 }
 
-std::optional<StoreError> MemoryDisk::Recover(const ExpectedIdentity& expected,
+std::optional<FatalError> MemoryDisk::Recover(const ExpectedIdentity& expected,
                                               RecoveredStore* result) {
   if (image_.empty()) return IdentityError(kNotFormatted, "The disk is blank.");
   MemoryImage recovered = image_;

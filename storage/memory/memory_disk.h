@@ -76,13 +76,13 @@ class MemoryDisk : public LogWriter, public LogReader {
   // Formats a blank disk. A disk that is already formatted for the same cluster, node and directory
   // is not changed. CLUSTER_MISMATCH, NODE_MISMATCH or DIRECTORY_MISMATCH if it is formatted for
   // others.
-  std::optional<StoreError> Format(const FormatPlan& plan);
+  std::optional<FatalError> Format(const FormatPlan& plan);
   bool formatted() const { return !image_.empty(); }
 
   // Opens the disk at the start of a process: checks identity, fence and floor, rebuilds the
   // replicas, writes the new start, and makes all surviving writes durable. A refusal changes
   // nothing.
-  std::optional<StoreError> Recover(const ExpectedIdentity& expected, RecoveredStore* result);
+  std::optional<FatalError> Recover(const ExpectedIdentity& expected, RecoveredStore* result);
 
   void Submit(WriteSet set, std::function<void()> on_durable) override;
   void Read(const ReadRequest& request, std::function<void(ReadResult)> done) override;
@@ -168,7 +168,7 @@ class MemoryDisk : public LogWriter, public LogReader {
   void RaiseFloor(uint64_t number);
   // Everything that was written is durable from now on.
   void CountSync();
-  std::optional<StoreError> CheckFloor(uint64_t recovered_number) const;
+  std::optional<FatalError> CheckFloor(uint64_t recovered_number) const;
 
   const Clock& clock_;
   std::function<void()> writes_pending_;

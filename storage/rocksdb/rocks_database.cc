@@ -77,7 +77,7 @@ std::set<std::string> MissingBlobFiles(rocksdb::DB* db, rocksdb::ColumnFamilyHan
   return missing;
 }
 
-StoreError OpenError(const rocksdb::Status& status) {
+FatalError OpenError(const rocksdb::Status& status) {
   const std::string message = absl::StrCat("Cannot open the database: ", status.ToString());
   const bool io = status.IsIOError() && status.subcode() != rocksdb::Status::kPathNotFound;
   return DamageError(io ? kIoError : kCorrupt, message);
@@ -137,7 +137,7 @@ rocksdb::Status RocksDatabase::OpenAs(Mode mode, const std::string& path, const 
   return status;
 }
 
-std::optional<StoreError> RocksDatabase::Create(const std::string& path, const RocksTuning& tuning,
+std::optional<FatalError> RocksDatabase::Create(const std::string& path, const RocksTuning& tuning,
                                                 const FatalHandler& fatal,
                                                 std::unique_ptr<RocksDatabase>* database) {
   const rocksdb::Status status = OpenAs(Mode::kCreate, path, tuning, fatal, nullptr, database);
@@ -145,7 +145,7 @@ std::optional<StoreError> RocksDatabase::Create(const std::string& path, const R
   return std::nullopt;
 }
 
-std::optional<StoreError> RocksDatabase::Open(const std::string& path, const RocksTuning& tuning,
+std::optional<FatalError> RocksDatabase::Open(const std::string& path, const RocksTuning& tuning,
                                               const FatalHandler& fatal,
                                               std::unique_ptr<RocksDatabase>* database) {
   const rocksdb::Status status = OpenAs(Mode::kReadWrite, path, tuning, fatal, nullptr, database);
@@ -153,10 +153,10 @@ std::optional<StoreError> RocksDatabase::Open(const std::string& path, const Roc
   return std::nullopt;
 }
 
-std::optional<StoreError> RocksDatabase::OpenReadOnly(const std::string& path,
+std::optional<FatalError> RocksDatabase::OpenReadOnly(const std::string& path,
                                                       const RocksTuning& tuning,
                                                       std::unique_ptr<RocksDatabase>* database) {
-  const std::optional<StoreError> error = OpenWholeReadOnly(path, tuning, database);
+  const std::optional<FatalError> error = OpenWholeReadOnly(path, tuning, database);
   if (!error.has_value() || error->reason != kCorrupt) return error;
   // RocksDB reports an unfinished last write as damage. If there is one, the database is read
   // without it.
@@ -171,7 +171,7 @@ std::optional<StoreError> RocksDatabase::OpenReadOnly(const std::string& path,
   return std::nullopt;
 }
 
-std::optional<StoreError> RocksDatabase::OpenWholeReadOnly(
+std::optional<FatalError> RocksDatabase::OpenWholeReadOnly(
     const std::string& path, const RocksTuning& tuning, std::unique_ptr<RocksDatabase>* database) {
   if (auto error = CheckWal(path, tuning)) return error;
   const rocksdb::Status status = OpenAs(Mode::kReadOnly, path, tuning, DieOf, nullptr, database);
@@ -179,7 +179,7 @@ std::optional<StoreError> RocksDatabase::OpenWholeReadOnly(
   return std::nullopt;
 }
 
-std::optional<StoreError> RocksDatabase::CheckWal(const std::string& path,
+std::optional<FatalError> RocksDatabase::CheckWal(const std::string& path,
                                                   const RocksTuning& tuning) {
   WalNumbers numbers;
   std::unique_ptr<RocksDatabase> tables;

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "storage/directory/engine.h"
-#include "storage/directory/fatal_error.h"
+#include "storage/directory/fatal_handler.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 #include "storage/rocksdb/rocks_options.h"
@@ -45,18 +45,18 @@ class RocksSink : public AtomicWrite {
 class RocksDatabase : public Database {
  public:
   // Creates a database with its column families. There must be none yet.
-  static std::optional<StoreError> Create(const std::string& path, const RocksTuning& tuning,
+  static std::optional<FatalError> Create(const std::string& path, const RocksTuning& tuning,
                                           const FatalHandler& fatal,
                                           std::unique_ptr<RocksDatabase>* database);
   // Opens an existing one for reading and writing. On return, the content of the WAL is in synced
   // tables.
-  static std::optional<StoreError> Open(const std::string& path, const RocksTuning& tuning,
+  static std::optional<FatalError> Open(const std::string& path, const RocksTuning& tuning,
                                         const FatalHandler& fatal,
                                         std::unique_ptr<RocksDatabase>* database);
   // Opens an existing one for reading, after checking that its WAL has no hole (wal_check.h). If a
   // power cut has interrupted the last write, that write is left out, see torn_tails(). Nothing on
   // disk changes.
-  static std::optional<StoreError> OpenReadOnly(const std::string& path, const RocksTuning& tuning,
+  static std::optional<FatalError> OpenReadOnly(const std::string& path, const RocksTuning& tuning,
                                                 std::unique_ptr<RocksDatabase>* database);
   ~RocksDatabase() override;
   RocksDatabase(const RocksDatabase&) = delete;
@@ -93,9 +93,9 @@ class RocksDatabase : public Database {
   static rocksdb::Status OpenAs(Mode mode, const std::string& path, const RocksTuning& tuning,
                                 const FatalHandler& fatal, rocksdb::WalFilter* wal_filter,
                                 std::unique_ptr<RocksDatabase>* database);
-  static std::optional<StoreError> CheckWal(const std::string& path, const RocksTuning& tuning);
+  static std::optional<FatalError> CheckWal(const std::string& path, const RocksTuning& tuning);
   // As OpenReadOnly, but an unfinished last write counts as damage.
-  static std::optional<StoreError> OpenWholeReadOnly(const std::string& path,
+  static std::optional<FatalError> OpenWholeReadOnly(const std::string& path,
                                                      const RocksTuning& tuning,
                                                      std::unique_ptr<RocksDatabase>* database);
 

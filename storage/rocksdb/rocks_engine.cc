@@ -3,14 +3,14 @@
 #include <utility>
 
 #include "storage/directory/data_directory.h"
-#include "storage/directory/fatal_error.h"
+#include "storage/directory/fatal_handler.h"
 #include "storage/rocksdb/rocks_database.h"
 
 namespace quorum::storage {
 
 bool RocksEngine::Exists(const std::string& path) const { return FileExists(path + "/CURRENT"); }
 
-std::optional<StoreError> RocksEngine::Create(const std::string& path,
+std::optional<FatalError> RocksEngine::Create(const std::string& path,
                                               std::unique_ptr<Database>* database) const {
   std::unique_ptr<RocksDatabase> created;
   if (auto error = RocksDatabase::Create(path, tuning_, DieOf, &created)) return error;
@@ -18,7 +18,7 @@ std::optional<StoreError> RocksEngine::Create(const std::string& path,
   return std::nullopt;
 }
 
-std::optional<StoreError> RocksEngine::OpenReadOnly(const std::string& path,
+std::optional<FatalError> RocksEngine::OpenReadOnly(const std::string& path,
                                                     std::unique_ptr<Database>* database) const {
   std::unique_ptr<RocksDatabase> opened;
   if (auto error = RocksDatabase::OpenReadOnly(path, tuning_, &opened)) return error;

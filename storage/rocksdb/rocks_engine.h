@@ -25,9 +25,9 @@ class RocksEngine : public Engine {
       : tuning_(tuning), torn_tails_(torn_tails) {}
 
   bool Exists(const std::string& path) const override;
-  std::optional<StoreError> Create(const std::string& path,
+  std::optional<FatalError> Create(const std::string& path,
                                    std::unique_ptr<Database>* database) const override;
-  std::optional<StoreError> OpenReadOnly(const std::string& path,
+  std::optional<FatalError> OpenReadOnly(const std::string& path,
                                          std::unique_ptr<Database>* database) const override;
 
  private:

@@ -13,7 +13,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "storage/directory/fatal_error.h"
+#include "storage/directory/fatal_handler.h"
 
 namespace quorum::storage {
 

@@ -13,7 +13,7 @@
 namespace quorum::storage {
 namespace {
 
-std::optional<StoreError> ObtainNodeId(const StoreOptions& options, NodeIdentity* node) {
+std::optional<FatalError> ObtainNodeId(const StoreOptions& options, NodeIdentity* node) {
   if (options.obtain_node_id == nullptr) {
     return IdentityError(kNodeMismatch, "The directory has no node id yet. Start a server on it.");
   }
@@ -24,7 +24,7 @@ std::optional<StoreError> ObtainNodeId(const StoreOptions& options, NodeIdentity
 
 // Writes and syncs the new start of the directory, and raises the floor to that write. The first
 // start also writes the node id, which the cluster may have generated a moment ago.
-std::optional<StoreError> WriteStart(uint64_t nonce, FoundStore* recovered, RocksDatabase* database,
+std::optional<FatalError> WriteStart(uint64_t nonce, FoundStore* recovered, RocksDatabase* database,
                                      AckedFloor* floor) {
   NodeIdentity& node = recovered->store.node;
   node.incarnation = Incarnation(node.incarnation.value() + 1);
@@ -51,7 +51,7 @@ uint64_t OpeningBytesMax(const RocksTuning& tuning) {
 
 }  // namespace
 
-std::optional<StoreError> RocksStore::Open(const StoreOptions& options,
+std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
                                            std::unique_ptr<RocksStore>* store) {
   CHECK_NE(options.start_nonce, 0u);
   TornTails torn_tails;
@@ -107,7 +107,7 @@ std::optional<StoreError> RocksStore::Open(const StoreOptions& options,
   return std::nullopt;
 }
 
-std::optional<StoreError> RocksStore::OpenImages(const StoreOptions& options) {
+std::optional<FatalError> RocksStore::OpenImages(const StoreOptions& options) {
   images_ =
       std::make_unique<ImageThreads>(directory_, options.images, database_.get(), writer_.get());
   // Until the owner names a limit, images leave as much free as the reserve does.

@@ -58,14 +58,14 @@ struct StoreOptions {
   // Called only for a directory that was formatted without a node id, while it is locked and before
   // anything is written. It sets `node->node`, and may block. If it is null, such a directory is
   // refused with NODE_MISMATCH.
-  std::function<std::optional<StoreError>(NodeIdentity* node)> obtain_node_id;
+  std::function<std::optional<FatalError>(NodeIdentity* node)> obtain_node_id;
 };
 
 class RocksStore {
  public:
   // NOT_FORMATTED, HALF_FORMATTED, LOCKED, CLUSTER_MISMATCH, NODE_MISMATCH, FENCED,
   // BEHIND_ACKED_FLOOR, ACKED_FLOOR_MISSING, CORRUPT, or another reason in store_error.h.
-  static std::optional<StoreError> Open(const StoreOptions& options,
+  static std::optional<FatalError> Open(const StoreOptions& options,
                                         std::unique_ptr<RocksStore>* store);
   // Completes all submitted writes, answers all queued reads, and unlocks the directory. Nobody may
   // submit or read any more.
@@ -98,7 +98,7 @@ class RocksStore {
 
  private:
   RocksStore();
-  std::optional<StoreError> OpenImages(const StoreOptions& options);
+  std::optional<FatalError> OpenImages(const StoreOptions& options);
 
   std::string directory_;
   RecoveredStore recovered_;

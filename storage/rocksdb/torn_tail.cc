@@ -201,12 +201,12 @@ std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, TornTails tail
       std::make_shared<CutFileSystem>(env->GetFileSystem(), std::move(tails)));
 }
 
-std::optional<StoreError> CutTornTails(const std::string& path, const TornTails& tails) {
+std::optional<FatalError> CutTornTails(const std::string& path, const TornTails& tails) {
   for (const auto& [name, size] : tails) {
     const std::string file = path + "/" + name;
     const int descriptor = open(file.c_str(), O_WRONLY | O_CLOEXEC);
     if (descriptor < 0) return ErrnoError("Cannot open", file);
-    std::optional<StoreError> error;
+    std::optional<FatalError> error;
     if (ftruncate(descriptor, static_cast<off_t>(size)) != 0 || fsync(descriptor) != 0) {
       error = ErrnoError("Cannot cut the unfinished last write off", file);
     }

@@ -51,6 +51,6 @@ TornTails FindTornTails(rocksdb::Env* env, const std::string& path);
 std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, TornTails tails);
 
 // Cuts the files of the database at `path` on disk, and syncs them.
-std::optional<StoreError> CutTornTails(const std::string& path, const TornTails& tails);
+std::optional<FatalError> CutTornTails(const std::string& path, const TornTails& tails);
 
 }  // namespace quorum::storage

@@ -56,7 +56,7 @@ rocksdb::WalFilter::WalProcessingOption WalNumbers::LogRecordFound(unsigned long
   return WalProcessingOption::kIgnoreCurrentRecord;
 }
 
-std::optional<StoreError> WalNumbers::Check(uint64_t flushed) const {
+std::optional<FatalError> WalNumbers::Check(uint64_t flushed) const {
   if (!break_.empty()) return DamageError(kCorrupt, break_);
   if (!first_.has_value()) return std::nullopt;
   if (*first_ > flushed + 1 || last_ < flushed) {

@@ -30,7 +30,7 @@ class WalNumbers : public rocksdb::WalFilter {
   const char* Name() const override { return "WalNumbers"; }
 
   // CORRUPT if writes are missing. `flushed` is the number in the tables, 0 if they have none.
-  std::optional<StoreError> Check(uint64_t flushed) const;
+  std::optional<FatalError> Check(uint64_t flushed) const;
 
  private:
   // The number of the first record; absent if there was none.

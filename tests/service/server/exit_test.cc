@@ -16,13 +16,13 @@ namespace {
 
 TEST(ReportTest, OneLineWithTheReasonAndTheExitCode) {
   testing::internal::CaptureStderr();
-  const int code = Report(storage::DamageError(storage::kCorrupt, "Two\nlines."));
+  const int code = Report(DamageError(storage::kCorrupt, "Two\nlines."));
   EXPECT_EQ(testing::internal::GetCapturedStderr(), "FATAL reason=CORRUPT Two lines.\n");
   EXPECT_EQ(code, 4);
 }
 
 TEST(ReportDeathTest, TheProcessEndsEvenIfStandardErrorBlocks) {
-  const storage::StoreError error = storage::DamageError(kDiskStuck, "It hangs.");
+  const FatalError error = DamageError(kDiskStuck, "It hangs.");
   EXPECT_EXIT(EndWith(error), testing::ExitedWithCode(4), "FATAL reason=DISK_STUCK It hangs.");
   const auto end_blocked = [&error] {
     int ends[2];

@@ -36,7 +36,7 @@ class FlagsTest : public testing::Test {
     if (!refused.empty()) return refused;
     const auto error = LoadServeConfig(&serve_);
     if (!error.has_value()) return "";
-    EXPECT_EQ(error->exit_code, storage::kExitBadConfig);
+    EXPECT_EQ(error->exit_code, kExitBadConfig);
     return error->reason;
   }
 

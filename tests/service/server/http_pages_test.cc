@@ -94,7 +94,7 @@ TEST_F(HttpPagesTest, APortInUseIsBadConfiguration) {
   std::unique_ptr<HttpPages> second;
   const auto error = HttpPages::Start(absl::StrCat("127.0.0.1:", port_), {}, &second);
   ASSERT_TRUE(error.has_value());
-  EXPECT_EQ(error->exit_code, storage::kExitBadConfig);
+  EXPECT_EQ(error->exit_code, kExitBadConfig);
   EXPECT_EQ(error->reason, kPortInUse);
 }
 

@@ -250,7 +250,7 @@ TEST(TraceFileTest, APathThatCannotBeOpenedIsBadConfiguration) {
   std::unique_ptr<TraceFile> trace;
   const auto error = TraceFile::Open("/does/not/exist/trace", &clock, &trace);
   ASSERT_TRUE(error.has_value());
-  EXPECT_EQ(error->exit_code, storage::kExitBadConfig);
+  EXPECT_EQ(error->exit_code, kExitBadConfig);
   EXPECT_EQ(error->reason, kTraceFile);
 }
 

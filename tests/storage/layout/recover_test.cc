@@ -38,7 +38,7 @@ class RecoverTest : public ::testing::Test {
     Apply(PutVoters{partition, Offset(0), ThreeVoters()});
   }
 
-  std::optional<StoreError> Recover() {
+  std::optional<FatalError> Recover() {
     return RecoverImage(image_, RecoveryBudget(), &recovered_);
   }
   std::string ReasonOfRecover() {

@@ -65,7 +65,7 @@ TEST(UnnamedDirectoryTest, StoresItsNodeIdWithItsFirstStart) {
   int asked = 0;
   options.obtain_node_id = [&asked](NodeIdentity* node) {
     node->node = NodeId(7 + asked++);
-    return std::optional<StoreError>();
+    return std::optional<FatalError>();
   };
   const std::string killed = FreshPath("killed");
   {

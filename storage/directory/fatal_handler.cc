@@ -1,4 +1,4 @@
-#include "storage/directory/fatal_error.h"
+#include "storage/directory/fatal_handler.h"
 
 #include <unistd.h>
 
@@ -7,7 +7,7 @@
 
 namespace quorum::storage {
 
-void DieOf(const StoreError& error) {
+void DieOf(const FatalError& error) {
   std::ostringstream line;
   line << "FATAL " << error << "\n";
   const std::string text = line.str();

@@ -14,9 +14,9 @@ namespace quorum::storage {
 
 // Prints `FATAL reason=<reason> <message>` to standard error and ends the process at once with the
 // error's exit code. Does not return.
-[[noreturn]] void DieOf(const StoreError& error);
+[[noreturn]] void DieOf(const FatalError& error);
 
 // Called when the store must no longer be used. It must not return. The default is DieOf.
-using FatalHandler = std::function<void(const StoreError&)>;
+using FatalHandler = std::function<void(const FatalError&)>;
 
 }  // namespace quorum::storage
