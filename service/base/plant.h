@@ -98,6 +98,8 @@ enum class Plant {
   kReadRoundCreditsNewVoter,
   // A reader below the start goes on without the whole image.
   kReaderSkipsTheImage,
+  // A reader in the middle of an image gets the rest of a newer one.
+  kReaderContinuesInAnotherImage,
   // A node deletes replicas because a half-loaded catalog lacks them.
   kHalfReadCatalogBuries,
   // Retention follows the leader's clock without a majority for it.

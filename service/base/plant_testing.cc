@@ -58,6 +58,7 @@ constexpr NamedPlant kPlants[] = {
     {"RefilledCampaigns", Plant::kRefilledCampaigns},
     {"ReadRoundCreditsNewVoter", Plant::kReadRoundCreditsNewVoter},
     {"ReaderSkipsTheImage", Plant::kReaderSkipsTheImage},
+    {"ReaderContinuesInAnotherImage", Plant::kReaderContinuesInAnotherImage},
     {"HalfReadCatalogBuries", Plant::kHalfReadCatalogBuries},
     {"RetentionTrustsOneClock", Plant::kRetentionTrustsOneClock},
     {"LateDownloadIsInstalled", Plant::kLateDownloadIsInstalled},

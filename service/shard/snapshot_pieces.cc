@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include "service/base/plant.h"
 #include "service/base/snapshot_codec.h"
 #include "service/shard/starts.h"
 
@@ -20,7 +21,13 @@ constexpr size_t kHeadsMax = 8;
 }  // namespace
 
 void SnapshotPieces::OnCall(ReadImageCall call) {
-  if (replicas_.Find(call.partition) == nullptr) {
+  const HostedReplica* hosted = replicas_.Find(call.partition);
+  if (Planted(Plant::kReaderContinuesInAnotherImage) && hosted != nullptr && call.position > 0 &&
+      call.partition != kMetadataPartition) {
+    const ImageId& adopted = hosted->points().start().image;
+    if (adopted.size >= call.image.size) call.image = adopted;
+  }
+  if (hosted == nullptr) {
     call.done(ReadImageResult{SnapshotError::kUnknownTopicOrPartition});
   } else if (!shelf_.Holds(call.partition, call.image) ||
              (!call.image.IsStored() && call.image.size > 0)) {

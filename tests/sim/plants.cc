@@ -75,6 +75,7 @@ const std::vector<KnownPlant>& KnownPlants() {
       {"RefilledVotesByItsNewLog", 185},
       {"RefilledCampaigns", 3},
       {"ReaderSkipsTheImage", 1},
+      {"ReaderContinuesInAnotherImage", 1},
       {"HalfReadCatalogBuries", 1},
       {"RetentionTrustsOneClock", 9},
       {"LateDownloadIsInstalled", 19},
