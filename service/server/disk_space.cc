@@ -11,6 +11,10 @@ namespace {
 
 // In this time a fast disk takes 100 MB, which is far less than the difference between two limits.
 constexpr Duration kPeriod = std::chrono::milliseconds(200);
+// With so much more room than the low-water mark, no disk can reach the mark within the longer
+// period. An idle node then wakes less often.
+constexpr uint64_t kAmpleBytes = uint64_t{8} << 30;
+constexpr Duration kAmplePeriod = std::chrono::seconds(1);
 // While room is short, the shards are told this often, so that they look again for successors with
 // room.
 constexpr Duration kTellPeriod = std::chrono::seconds(1);
@@ -50,7 +54,8 @@ MonoTime DiskSpaceMonitor::Round() {
   if (now >= tell_at_ && actions_.tell(room_)) {
     tell_at_ = room_ == shard::DiskRoom::kPlenty ? kNever : now + kTellPeriod;
   }
-  return now + kPeriod;
+  const bool ample = free_ > low_water_mark() + kAmpleBytes && tell_at_ == kNever;
+  return now + (ample ? kAmplePeriod : kPeriod);
 }
 
 void DiskSpaceMonitor::Log(shard::DiskRoom room) const {

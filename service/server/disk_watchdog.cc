@@ -10,7 +10,7 @@ namespace quorum::server {
 namespace {
 
 // The watchdog notices a stall late by this much at most, or by a quarter of the limit if that is
-// less.
+// less. It looks so often only while a sync is near a limit or over it.
 constexpr Duration kPeriodMax = std::chrono::milliseconds(100);
 
 int64_t Milliseconds(Duration duration) {
@@ -31,7 +31,8 @@ MonoTime DiskWatchdog::Round() {
   stalled_ = outstanding > limits_.resign;
   if (!stalled_) {
     resign_at_.reset();
-    return next;
+    // No sync can pass a limit earlier, so an idle node need not wake before.
+    return std::max(next, now + std::min(limits_.resign, limits_.give_up) - outstanding);
   }
   if (!resign_at_.has_value()) {
     ++stalls_;

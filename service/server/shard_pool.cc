@@ -79,7 +79,8 @@ struct ShardPool::Runner {
       gauges_at = now;
       CountGauges();
     }
-    if (now >= count_voters_at) CountVoters(now);
+    if (shard.resting_count() != stats.replicas) rests_since_count = false;
+    if (now >= count_voters_at && !VotersAreAsCounted()) CountVoters(now);
     if (now - fold_at >=
         (shard.step_count() == fold_steps ? kIdleFoldPeriod : WalkPeriod(counted))) {
       stats.largest_fold_bytes = shard.LargestFold();
@@ -94,6 +95,12 @@ struct ShardPool::Runner {
   // True if the numbers can differ from those of the last walk. A lag grows without any step.
   bool HasChanged() const {
     return stats.replicas != counted || shard.step_count() != counted_steps || stats.lag_ms > 0;
+  }
+  // A replica rests only while it hears its leader or all its voters, and it wakes when one of them
+  // falls silent (replica_timers.h). So nothing can have changed while all replicas have rested.
+  bool VotersAreAsCounted() const {
+    return rests_since_count && shard.step_count() == voters_steps &&
+           stats.replicas == voters_replicas;
   }
   void CountGauges();
   void Count(PartitionId id, const raft::Replica& replica, Gauges* gauges) const;
@@ -114,6 +121,10 @@ struct ShardPool::Runner {
   Board<Voters> voters;
   MonoTime gauges_at;
   MonoTime count_voters_at;
+  // Whether all replicas have rested since CountVoters, and the replicas and steps at that time.
+  bool rests_since_count = false;
+  uint64_t voters_replicas = 0;
+  uint64_t voters_steps = 0;
   // The number of replicas at the last walk, and the shard's steps until then.
   uint64_t counted = 0;
   uint64_t counted_steps = 0;
@@ -237,6 +248,10 @@ void ShardPool::Runner::CountVoters(MonoTime now) {
   voters.Set(std::move(seen));
   observer.NoteWaitingPlans(waiting);
   count_voters_at = now + WalkPeriod(stats.replicas);
+  // The wait of a plan is reported when it has lasted long, so it must be looked at again.
+  rests_since_count = waiting.empty() && shard.resting_count() == stats.replicas;
+  voters_steps = shard.step_count();
+  voters_replicas = stats.replicas;
 }
 
 shard::SnapshotConfig ShareOf(const shard::SnapshotConfig& node, size_t count) {

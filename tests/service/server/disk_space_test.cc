@@ -45,6 +45,14 @@ TEST_F(DiskSpaceMonitorTest, PlentyOfRoomIsNotReported) {
   EXPECT_EQ(monitor_.space().size, 10'000u);
 }
 
+TEST_F(DiskSpaceMonitorTest, ADiskFarFromTheMarkIsMeasuredLessOften) {
+  EXPECT_EQ(monitor_.Round() - clock_.Now(), std::chrono::milliseconds(200));
+  space_ = storage::DiskSpace{uint64_t{20} << 30, uint64_t{9} << 30};
+  EXPECT_EQ(monitor_.Round() - clock_.Now(), std::chrono::seconds(1));
+  largest_fold_ = uint64_t{2} << 30;
+  EXPECT_EQ(monitor_.Round() - clock_.Now(), std::chrono::milliseconds(200));
+}
+
 TEST_F(DiskSpaceMonitorTest, LackOfRoomIsReportedAtOnceAndEachSecond) {
   space_->free = 700;
   monitor_.Round();

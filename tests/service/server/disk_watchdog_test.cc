@@ -39,6 +39,15 @@ TEST_F(DiskWatchdogTest, AnIdleDiskIsLeftAlone) {
   EXPECT_EQ(resigned_, 0);
 }
 
+TEST_F(DiskWatchdogTest, TheNextLookIsWhenASyncCanFirstPassTheLimit) {
+  EXPECT_EQ(watchdog_.Round() - clock_.Now(), std::chrono::seconds(2));
+  syncs_.Begin(clock_.Now());
+  clock_.Advance(std::chrono::milliseconds(1500));
+  EXPECT_EQ(watchdog_.Round() - clock_.Now(), std::chrono::milliseconds(500));
+  clock_.Advance(std::chrono::milliseconds(500));
+  EXPECT_EQ(watchdog_.Round() - clock_.Now(), std::chrono::milliseconds(100));
+}
+
 TEST_F(DiskWatchdogTest, ASyncAtTheLimitIsStillFine) {
   syncs_.Begin(clock_.Now());
   clock_.Advance(std::chrono::seconds(2));
