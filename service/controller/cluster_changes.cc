@@ -169,6 +169,7 @@ Judgement Judge(const ControllerState& state, const BrokerRegistration& registra
   }
   if (auto refusal = RefuseRetired(state, registration.key.directory)) return *std::move(refusal);
   if (registration.wants_node_id) return GiveNodeId(state, registration.key.directory);
+  if (auto refusal = RefuseForeign(state, registration.key)) return *std::move(refusal);
   const StartVerdict verdict = JudgeStart(state, registration);
   if (verdict != StartVerdict::kAccepted) return RefuseStart(state, registration, verdict);
   Broker broker = MakeBroker(registration);

@@ -61,6 +61,16 @@ std::string ExplainDuplicate(const ControllerState& state, const ReplicaKey& pre
                       "format its directory with another node id");
 }
 
+// The node id that the directory belongs to; absent if it is new. A founder has its id before it
+// registers.
+std::optional<NodeId> FindOwner(const ControllerState& state, const DirectoryId& id) {
+  if (const Directory* known = state.catalog.FindDirectory(id)) return known->node;
+  for (const Voter& voter : state.metadata_voters) {
+    if (voter.key.directory == id) return voter.key.id;
+  }
+  return std::nullopt;
+}
+
 // The lowest id from the floor on that nothing has ever named; absent if there is none. A founder
 // has its id before it registers.
 std::optional<NodeId> FindUnusedId(const ControllerState& state) {
@@ -86,6 +96,17 @@ std::optional<Judgement> RefuseRetired(const ControllerState& state, const Direc
                                ExplainRetirement(state.catalog, *directory));
   judgement.result.directory_refused = true;
   return judgement;
+}
+
+// Nothing is written, because the record of the directory describes its owner.
+std::optional<Judgement> RefuseForeign(const ControllerState& state, const ReplicaKey& key) {
+  const std::optional<NodeId> owner = FindOwner(state, key.directory);
+  if (!owner.has_value() || *owner == key.id) return std::nullopt;
+  return Refuse(
+      state, ControllerError::kFencedIncarnation,
+      absl::StrCat("node ", key.id.value(), " cannot register with the directory id ",
+                   key.directory.ToString(), ", because it belongs to node ", owner->value(),
+                   "; format this directory again without --directory-id"));
 }
 
 Judgement JudgeSuccession(const ControllerState& state, const ReplicaKey& key) {

@@ -40,6 +40,8 @@ Judgement Judge(const ControllerState& state, const DeletionSweep& sweep);
 // --- directories.cc ---
 // The refusal of a retired directory; absent for any other.
 std::optional<Judgement> RefuseRetired(const ControllerState& state, const DirectoryId& id);
+// The refusal of a directory id that belongs to another node id; absent for any other.
+std::optional<Judgement> RefuseForeign(const ControllerState& state, const ReplicaKey& key);
 // Decides whether the directory of `key` may have its node id. If it replaces another directory,
 // the records retire that one.
 Judgement JudgeSuccession(const ControllerState& state, const ReplicaKey& key);

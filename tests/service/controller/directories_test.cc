@@ -126,6 +126,20 @@ TEST_F(DirectoriesTest, ANodeThatRunsIsNeverReplaced) {
   EXPECT_EQ(catalog().FindDirectory(kNew), nullptr);
 }
 
+TEST_F(DirectoriesTest, TheDirectoryIdOfAnotherNodeIsRefusedAndItsOwnerStays) {
+  const Broker owner = BrokerOf(2);
+  const Offset position = catalog().position();
+  for (const int id : {3, 9}) {
+    BrokerRegistration mistake = RegistrationOf(cluster_, owner);
+    mistake.key.id = NodeId(id);
+    const ControllerResult result = Register(cluster_, mistake);
+    EXPECT_EQ(result.error, Error::kFencedIncarnation);
+    EXPECT_THAT(result.message, HasSubstr("it belongs to node 2"));
+  }
+  EXPECT_EQ(catalog().position(), position);
+  EXPECT_FALSE(catalog().IsLost(owner.key));
+}
+
 // C-201, C-203
 TEST_F(DirectoriesTest, AReplacedDirectoryIsRefusedAlsoAfterAFold) {
   const Broker old = BrokerOf(4);
@@ -199,6 +213,26 @@ TEST_F(DirectoriesAtLevelZeroTest, NothingNewIsWrittenAndTheUpgradeRetires) {
   returned.format_level = kFormatLevelMax;
   EXPECT_THAT(Register(cluster_, returned).message,
               HasSubstr("was replaced, and the node now has the directory " + kNew.ToString()));
+}
+
+// Founder 3 never registers.
+class AbsentFounderTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    cluster_.node(3).Stop();
+    ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.AllRegistered(); }));
+  }
+
+  BrokerRegistration Newcomer(const ReplicaKey& key) {
+    return RegistrationOf(cluster_, Broker{key, Incarnation(1), {}, "", kFormatLevelMax});
+  }
+
+  MiniCluster cluster_{3, 0};
+};
+
+TEST_F(AbsentFounderTest, NoOtherNodeGetsItsDirectoryId) {
+  const ReplicaKey mistake{NodeId(4), cluster_.node(3).key().directory};
+  EXPECT_THAT(Register(cluster_, Newcomer(mistake)).message, HasSubstr("it belongs to node 3"));
 }
 
 TEST(NodeIdFloorTest, SurvivesItsRecordAndNeverFalls) {
