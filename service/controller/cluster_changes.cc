@@ -141,6 +141,13 @@ Judgement JudgeNextLevel(const ControllerState& state, const ClusterUpgrade& upg
   if (!blocking.empty()) return RefuseUpgrade(state, level, blocking);
   Judgement judgement;
   AddUpgrade(state.catalog, level, &judgement);
+  // Only the voter set names a founder that has never registered, and that set may change from now
+  // on. Without a record, the id of the founder could be generated for another node.
+  for (const Voter& voter : state.metadata_voters) {
+    const ReplicaKey& key = voter.key;
+    if (state.catalog.FindDirectory(key.directory) != nullptr) continue;
+    judgement.records.push_back(EncodeCatalogRecord(Directory{key.directory, key.id, {}, {}}));
+  }
   return judgement;
 }
 

@@ -227,12 +227,35 @@ class AbsentFounderTest : public testing::Test {
     return RegistrationOf(cluster_, Broker{key, Incarnation(1), {}, "", kFormatLevelMax});
   }
 
+  void UpgradeWithoutIt() {
+    ASSERT_EQ(cluster_.Ask(&ControllerApi::UpgradeCluster, ClusterUpgrade{1, {NodeId(3)}}).error,
+              Error::kNone);
+  }
+
   MiniCluster cluster_{3, 0};
 };
 
 TEST_F(AbsentFounderTest, NoOtherNodeGetsItsDirectoryId) {
   const ReplicaKey mistake{NodeId(4), cluster_.node(3).key().directory};
   EXPECT_THAT(Register(cluster_, Newcomer(mistake)).message, HasSubstr("it belongs to node 3"));
+}
+
+TEST_F(AbsentFounderTest, ItsIdIsNotGeneratedAfterItHasLeftTheVoters) {
+  UpgradeWithoutIt();
+  const PlanChange removal{kMetadataPartition, PlanChange::Kind::kRemove, {cluster_.node(3).key()}};
+  ASSERT_EQ(cluster_.Ask(&ControllerApi::AlterQuorum, QuorumAlteration{{removal}}).error,
+            Error::kNone);
+  ASSERT_TRUE(cluster_.RunUntil(
+      [&] { return cluster_.node(1).Find(kMetadataPartition)->voters().Latest().size() == 2; }));
+  BrokerRegistration request = Newcomer(ReplicaKey{NodeId(0), kNew});
+  request.wants_node_id = true;
+  EXPECT_EQ(Register(cluster_, request).node, NodeId(4));
+}
+
+TEST_F(AbsentFounderTest, ItMayStillRegisterAfterTheUpgrade) {
+  UpgradeWithoutIt();
+  cluster_.node(3).Start();
+  EXPECT_TRUE(cluster_.RunUntil([&] { return cluster_.node(3).controller().registered(); }));
 }
 
 TEST(NodeIdFloorTest, SurvivesItsRecordAndNeverFalls) {
