@@ -50,6 +50,7 @@ class Arranger {
   bool NeedsRepair(const PartitionPlan& plan) const;
   int64_t Urgency(const PartitionPlan& plan) const;
   std::optional<ReplicaKey> ChooseTaker(const Replicas& staying, const PartitionPlan& plan);
+  bool Reduces(NodeId node) const;
   bool MayDrop(const ReplicaKey& key, const Replicas& staying) const;
   bool Repair(const PartitionPlan& plan);
   void RepairTopics();
@@ -132,10 +133,14 @@ std::optional<ReplicaKey> Arranger::ChooseTaker(const Replicas& staying,
   return best;
 }
 
+bool Arranger::Reduces(NodeId node) const {
+  const NodeDrain* drain = catalog_.FindDrain(node);
+  return drain != nullptr && drain->reduce;
+}
+
 // A node that is only down for a moment is no reason to shrink a set permanently.
 bool Arranger::MayDrop(const ReplicaKey& key, const Replicas& staying) const {
-  const NodeDrain* drain = catalog_.FindDrain(key.id);
-  if (drain == nullptr || !drain->reduce || staying.empty()) return false;
+  if (!Reduces(key.id) || staying.empty()) return false;
   return std::all_of(catalog_.brokers().begin(), catalog_.brokers().end(), [&](const auto& entry) {
     return catalog_.FindDrain(entry.first) != nullptr || FindOn(staying, entry.first) != nullptr;
   });
@@ -151,15 +156,18 @@ bool Arranger::Repair(const PartitionPlan& plan) {
     key = successor->key;
     reason = MoveReason::kLostDisk;
   }
-  // From the end, so that a dropped replica does not shift the places that are still to come.
-  for (size_t place = target.size(); place-- > 0;) {
-    const ReplicaKey key = target[place];
+  // The replicas that may be dropped come last, because the others may need every free node.
+  Replicas order(target.rbegin(), target.rend());
+  std::stable_partition(order.begin(), order.end(),
+                        [this](const ReplicaKey& key) { return !Reduces(key.id); });
+  for (const ReplicaKey& key : order) {
     const MoveReason why = WhyLeaves(key);
     if (why == MoveReason::kNone) continue;
+    const auto place = std::find(target.begin(), target.end(), key);
     Replicas staying = target;
-    staying.erase(staying.begin() + static_cast<int64_t>(place));
+    staying.erase(staying.begin() + (place - target.begin()));
     if (const std::optional<ReplicaKey> taker = ChooseTaker(staying, plan)) {
-      target[place] = *taker;
+      *place = *taker;
     } else if (MayDrop(key, staying)) {
       target = std::move(staying);
     } else {

@@ -172,6 +172,16 @@ TEST_F(ArrangementTest, Reduce_WaitsForANodeThatIsOnlyDown) {
   EXPECT_EQ(Assigned(id), Keys({1, 2, 3}));
 }
 
+TEST_F(ArrangementTest, Reduce_LeavesTheFreeNodeToADrainThatNeedsIt) {
+  Found({1, 2, 3}, {4});
+  const PartitionId id = Add({1, 3, 2}).id;
+  Write(NodeDrain{NodeId(3), true, false});
+  Write(NodeDrain{NodeId(2), true, true});
+  Converge();
+  EXPECT_EQ(Assigned(id), Keys({1, 4}));
+  EXPECT_EQ(Assigned(kMetadataPartition), Keys({1, 4}));
+}
+
 TEST_F(ArrangementTest, C210_TwoSilentNodes_StopAllButCommands) {
   Found({1, 2, 3}, {4, 5, 6});
   const PartitionId id = Add({1, 2, 4}).id;
