@@ -142,7 +142,8 @@ bool Arranger::Reduces(NodeId node) const {
 bool Arranger::MayDrop(const ReplicaKey& key, const Replicas& staying) const {
   if (!Reduces(key.id) || staying.empty()) return false;
   return std::all_of(catalog_.brokers().begin(), catalog_.brokers().end(), [&](const auto& entry) {
-    return catalog_.FindDrain(entry.first) != nullptr || FindOn(staying, entry.first) != nullptr;
+    return catalog_.FindDrain(entry.first) != nullptr || catalog_.IsLost(entry.second.key) ||
+           FindOn(staying, entry.first) != nullptr;
   });
 }
 

@@ -57,11 +57,13 @@ size_t CountNeededNodes(const Catalog& catalog, const NodeDrain& added, const Pa
   return draining == 0 ? 0 : std::max<size_t>(1, plan.assignment.size() - dropped);
 }
 
-// Earlier drains count too, because they may need this node.
+// Earlier drains count too, because they may need this node. A node whose directory a recovery has
+// retired is still registered, but can take no replica.
 std::optional<Judgement> RefuseWithoutRoom(const ControllerState& state, const NodeDrain& drain) {
   uint32_t remaining = 0;
   for (const auto& [id, broker] : state.catalog.brokers()) {
-    if (id != drain.node && state.catalog.FindDrain(id) == nullptr) ++remaining;
+    const bool drains = id == drain.node || state.catalog.FindDrain(id) != nullptr;
+    if (!drains && !state.catalog.IsLost(broker.key)) ++remaining;
   }
   size_t partitions = 0;
   size_t needed_max = 0;

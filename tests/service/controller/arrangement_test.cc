@@ -182,6 +182,15 @@ TEST_F(ArrangementTest, Reduce_LeavesTheFreeNodeToADrainThatNeedsIt) {
   EXPECT_EQ(Assigned(kMetadataPartition), Keys({1, 4}));
 }
 
+TEST_F(ArrangementTest, Reduce_DoesNotWaitForANodeWhoseDiskIsLost) {
+  Found({1, 2, 3}, {4, 5});
+  const PartitionId id = Add({1, 2, 3, 4}).id;
+  Write(Directory{Key(5).directory, NodeId(5), {}, {}, Retirement{1}});
+  Write(NodeDrain{NodeId(4), true, true});
+  Converge();
+  EXPECT_EQ(Assigned(id), Keys({1, 2, 3}));
+}
+
 TEST_F(ArrangementTest, C210_TwoSilentNodes_StopAllButCommands) {
   Found({1, 2, 3}, {4, 5, 6});
   const PartitionId id = Add({1, 2, 4}).id;

@@ -134,6 +134,16 @@ TEST_F(PlanningTest, C209_DrainWithoutRoom_IsRefusedOrShrinksTheSets) {
   EXPECT_EQ(Drain(last, DrainRequest::Kind::kMoveOrReduce).error, Error::kNotEnoughNodes);
 }
 
+TEST_F(PlanningTest, NodeWhoseDiskARecoveryHasRetired_IsNoRoomForADrain) {
+  Start(3, 1);
+  node(4).Stop();
+  BrokerRegistration report = RegistrationOf(cluster(), *catalog().FindBroker(NodeId(1)));
+  report.nonce = node(1).starts().own().present.nonce;
+  report.recovery.lost = {node(4).key()};
+  ASSERT_EQ(Register(cluster(), report).error, Error::kNone);
+  EXPECT_THAT(Drain(3).message, HasSubstr("need up to 3 nodes, and 2 would remain"));
+}
+
 TEST_F(PlanningTest, LostNode_IsRemovedOnlyAsLostAndOthersTakeItsPlaces) {
   Start(3, 1);
   const PartitionId id = CreateOn({1, 2, 3});
