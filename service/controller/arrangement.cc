@@ -297,6 +297,7 @@ Arrangement Arranger::Run() && {
   RepairTopics();
   Balance();
   ExplainHolds();
+  result_.silent = std::move(silent_);
   return std::move(result_);
 }
 

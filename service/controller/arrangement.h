@@ -47,6 +47,8 @@ struct Arrangement {
   std::vector<PartitionPlan> plans;
   // See NodeView::hold.
   std::map<NodeId, std::string> holds;
+  // The nodes that have replicas and are not alive. Two of them stop the moves from silent nodes.
+  std::set<NodeId> silent;
 };
 
 Arrangement Arrange(const Catalog& catalog, const Survey& survey, const ControllerConfig& config);

@@ -74,6 +74,7 @@ struct LeaderReturn {
 struct Planning {
   struct Presence {
     bool live = false;
+    // For a silent node, this is later by the time that it has shared with nodes that have returned.
     MonoTime since;
   };
   struct Move {
@@ -83,6 +84,8 @@ struct Planning {
   // When this leadership first looked for live nodes.
   std::optional<MonoTime> began;
   std::map<NodeId, Presence> nodes;
+  // See Arrangement::silent; from the last decision.
+  std::set<NodeId> silent;
   std::map<PartitionId, Move> moves;
   // The versions that leaders have reported as done.
   std::map<PartitionId, Offset> finished;

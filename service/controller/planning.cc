@@ -51,6 +51,22 @@ Survey TakeSurvey(const ControllerState& state) {
   return survey;
 }
 
+// Nodes that were silent together probably had the same fault, and they return one after the other.
+// The last one would be overdue at once. So the time that it has shared with a returning node does
+// not count. The clock does not begin again, because a node that often fails for a moment would
+// then prevent all moves.
+void DiscountSharedSilence(ControllerState& state) {
+  Planning& planning = state.planning;
+  MonoTime shared_since = state.now;
+  for (const auto& [id, node] : planning.nodes) {
+    const bool returns = !node.live && state.live.count(id) > 0;
+    if (returns && planning.silent.count(id) > 0) shared_since = std::min(shared_since, node.since);
+  }
+  for (auto& [id, node] : planning.nodes) {
+    if (!node.live) node.since += state.now - std::max(shared_since, node.since);
+  }
+}
+
 void NoteMoves(ControllerState& state) {
   std::map<PartitionId, Planning::Move> moves;
   for (const PartitionId& id : state.catalog.moving()) {
@@ -100,6 +116,7 @@ void RearrangeIfDue(ControllerState& state) {
   if (planning.idle_at == facts) return;
   Arrangement arrangement = Arrange(state.catalog, facts.second, state.config);
   state.views.SetHolds(std::move(arrangement.holds));
+  planning.silent = std::move(arrangement.silent);
   if (arrangement.plans.empty()) {
     planning.idle_at = std::move(facts);
   } else {
@@ -112,6 +129,7 @@ void RearrangeIfDue(ControllerState& state) {
 void NotePresence(ControllerState& state) {
   Planning& planning = state.planning;
   if (!planning.began.has_value()) planning.began = state.now;
+  DiscountSharedSilence(state);
   std::map<NodeId, Planning::Presence> nodes;
   const auto note = [&](NodeId id) {
     const bool live = state.live.count(id) > 0;

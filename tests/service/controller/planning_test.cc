@@ -168,6 +168,8 @@ TEST_F(PlanningTest, C210_SilentNode_LosesItsReplicasOnlyIfItIsTheOnlyOne) {
   EXPECT_THAT(Voters(second), ElementsAre(1, 2, 5));
   EXPECT_THAT(ViewOf(4).hold, HasSubstr("silent together"));
   node(5).Start();
+  cluster().RunFor(seconds(4));
+  EXPECT_EQ(ViewOf(4).replicas, 1u) << "it may be about to return too";
   ASSERT_TRUE(cluster().RunUntil([&] { return ViewOf(4).replicas == 0; }));
   ASSERT_TRUE(Settles());
   EXPECT_EQ(ViewOf(4).hold, "");
@@ -176,6 +178,20 @@ TEST_F(PlanningTest, C210_SilentNode_LosesItsReplicasOnlyIfItIsTheOnlyOne) {
   EXPECT_EQ(ViewOf(5).replicas, 1u) << "it has not been silent for long enough";
   ASSERT_TRUE(cluster().RunUntil([&] { return ViewOf(5).replicas == 0; }));
   EXPECT_TRUE(Settles());
+}
+
+TEST_F(PlanningTest, SilentNode_LosesItsReplicasAlthoughAnotherOneOftenFails) {
+  Start(3, 2, [](ControllerConfig* config) { config->move_after = seconds(10); });
+  CreateOn({1, 2, 4});
+  CreateOn({1, 2, 5});
+  node(4).Stop();
+  for (int failure = 0; failure < 4; ++failure) {
+    node(5).Stop();
+    cluster().RunFor(seconds(5));
+    node(5).Start();
+    cluster().RunFor(seconds(1));
+  }
+  EXPECT_EQ(ViewOf(4).replicas, 0u);
 }
 
 TEST_F(PlanningTest, SoleVoterOfTheCatalog_GetsTwoMoreButNeverOne) {
