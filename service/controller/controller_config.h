@@ -79,9 +79,9 @@ struct ControllerConfig {
   // Balancing has the lower limit, because it is never urgent.
   size_t moves_max = 500;
   size_t balance_moves_max = 20;
-  // A move that takes longer no longer counts against these limits, so that partitions without a
-  // majority do not keep the others waiting. After the same time, a replica without a leader no
-  // longer delays the return of leaderships.
+  // A move that takes longer and lacks live nodes no longer counts against these limits, so that it
+  // does not keep the others waiting. After the same time, a replica without a leader no longer
+  // delays the return of leaderships.
   Duration move_patience = std::chrono::minutes(5);
   // The most replicas that this node asks about their plans in each `retry`. At least 1.
   size_t plans_asked_max = 1'000;

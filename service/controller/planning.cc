@@ -25,9 +25,35 @@ namespace {
 
 // The most records in one batch. Their size is far below the limit of a batch.
 constexpr size_t kSettledAtOnceMax = 5'000;
+// A move may be stuck for a reason that the controller does not see, such as an address that the
+// voters cannot reach. So no move counts against the limits for more than so many `move_patience`.
+constexpr int kPatiencesMax = 12;
 
 bool HasLasted(const ControllerState& state, MonoTime since, Duration limit) {
   return limit > Duration::zero() && state.now - since >= limit;
+}
+
+// True if an assigned replica is silent or lost, or if the replicas have no live majority.
+bool LacksNodes(const ControllerState& state, const PartitionPlan& plan) {
+  const auto is_live = [&state](const ReplicaKey& key) {
+    return state.live.count(key.id) > 0 && !state.catalog.IsLost(key);
+  };
+  if (!std::all_of(plan.assignment.begin(), plan.assignment.end(), is_live)) return true;
+  const auto live_leaving =
+      static_cast<size_t>(std::count_if(plan.leaving.begin(), plan.leaving.end(), is_live));
+  return plan.assignment.size() + live_leaving <= plan.leaving.size() - live_leaving;
+}
+
+// The age alone says little, because a long log takes long to copy.
+bool IsStalled(const ControllerState& state, PartitionId id) {
+  const auto move = state.planning.moves.find(id);
+  const Duration patience = state.config.move_patience;
+  if (move == state.planning.moves.end() || !HasLasted(state, move->second.since, patience)) {
+    return false;
+  }
+  const PartitionPlan* plan = state.catalog.FindPlan(id);
+  return plan == nullptr || LacksNodes(state, *plan) ||
+         HasLasted(state, move->second.since, kPatiencesMax * patience);
 }
 
 Survey TakeSurvey(const ControllerState& state) {
@@ -43,10 +69,7 @@ Survey TakeSurvey(const ControllerState& state) {
     }
   }
   for (const PartitionId& id : state.catalog.moving()) {
-    const auto move = state.planning.moves.find(id);
-    const bool stalled = move != state.planning.moves.end() &&
-                         HasLasted(state, move->second.since, state.config.move_patience);
-    if (!stalled) ++survey.moves;
+    if (!IsStalled(state, id)) ++survey.moves;
   }
   return survey;
 }

@@ -85,6 +85,23 @@ TEST_F(PlanningTest, MoveThatCannotEnd_LetsTheNextOnePass) {
   EXPECT_FALSE(ViewOf(4).drained()) << "it has the only copies";
 }
 
+TEST_F(PlanningTest, SlowMoveBetweenLiveNodes_KeepsItsPlaceMuchLonger) {
+  Start(3, 1, [](ControllerConfig* config) {
+    config->moves_max = 1;
+    config->move_patience = seconds(1);
+  });
+  const PartitionId first = CreateOn({4});
+  const PartitionId second = CreateOn({4});
+  node(4).on_call = [](shard::ShardCall& call) {
+    return !std::holds_alternative<shard::PlanCall>(call);
+  };
+  ASSERT_EQ(Drain(4).error, Error::kNone);
+  cluster().RunFor(seconds(11));
+  EXPECT_THAT(catalog().moving(), ElementsAre(first));
+  cluster().RunFor(seconds(3));
+  EXPECT_THAT(catalog().moving(), ElementsAre(first, second));
+}
+
 TEST_F(PlanningTest, DrainedController_VotesNowhereAndCanBeRemoved) {
   Start(3, 1);
   Create(4, 3);
