@@ -366,6 +366,8 @@ void PollReplicas(ControllerState& state, ReplicaPoll& (*poll_of)(ControllerStat
 // --- leader_return.cc ---
 // This node will ask for the leadership if it is the preferred leader of the partition.
 void WishToLead(ControllerState& state, PartitionId id);
+// A move has given this node a new replica. No leadership returns before that one has caught up.
+void AwaitCopy(ControllerState& state, PartitionId id);
 // Returns the time of the next request, or kNever.
 MonoTime ReturnLeaders(ControllerState& state);
 // Hands over to `asker` if this node leads the partition and `asker` is its preferred leader.

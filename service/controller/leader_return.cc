@@ -109,6 +109,16 @@ void WishToLead(ControllerState& state, PartitionId id) {
   if (IsPreferred(state, id, state.config.self)) state.leader_return.wishes[id] = {};
 }
 
+// Without a running check there is nothing to do, because the next one begins with all replicas.
+void AwaitCopy(ControllerState& state, PartitionId id) {
+  LeaderReturn& own = state.leader_return;
+  if (!own.began.has_value() || id == kMetadataPartition) return;
+  // The new replica hears no leader yet, and must get the whole `move_patience` to find one.
+  own.began = state.now;
+  own.behind.replicas.insert(id);
+  own.request_at.reset();
+}
+
 MonoTime ReturnLeaders(ControllerState& state) {
   LeaderReturn& own = state.leader_return;
   if (!IsSwitchedOn(state.config)) own.wishes.clear();

@@ -44,6 +44,10 @@ bool TellPlan(ControllerState& state, PartitionId id) {
   if (told != plans.told.end() && told->second == news) return true;
   const raft::VoterPlan call{plan->assignment, plan->version, plan->leaving, news.unfit};
   if (!PostTo(state, id, shard::PlanCall{id, call})) return false;
+  // A replica that stays during a move has nothing to copy, and knows an earlier plan.
+  if (told == plans.told.end() && plan->moving() && Names(plan->assignment, state.config.self)) {
+    AwaitCopy(state, id);
+  }
   plans.told[id] = std::move(news);
   if (plan->moving() || MustGo(state, *plan)) {
     plans.watched.replicas.insert(id);

@@ -62,7 +62,8 @@ struct LeaderReturn {
   // Partitions that this node may be the preferred leader of, and was not seen to lead.
   std::map<PartitionId, Wish> wishes;
   PartitionId cursor;
-  // Since then this node checks whether its replicas have caught up. Absent without wishes.
+  // Since then this node checks whether its replicas have caught up. Each new replica sets it
+  // again. Absent without wishes.
   std::optional<MonoTime> began;
   // The replicas that were not seen caught up yet.
   ReplicaPoll behind;
@@ -74,7 +75,8 @@ struct LeaderReturn {
 struct Planning {
   struct Presence {
     bool live = false;
-    // For a silent node, this is later by the time that it has shared with nodes that have returned.
+    // For a silent node, this is later by the time that it has shared with nodes that have
+    // returned.
     MonoTime since;
   };
   struct Move {

@@ -298,6 +298,21 @@ TEST_F(PlanningTest, Leaderships_ReturnSlowlyAfterAllReplicasHaveCaughtUp) {
   }
 }
 
+TEST_F(PlanningTest, Leaderships_ReturnToANewDiskOnlyAfterItsLastMove) {
+  Start(3, 0, [](ControllerConfig* config) {
+    config->moves_max = 1;
+    config->leader_return_after = seconds(2);
+  });
+  Create(18, 3);
+  node(2).Stop();
+  node(2).Wipe(DirectoryId{0xe0, 2});
+  node(2).Start();
+  ASSERT_TRUE(cluster().RunUntil([&] { return CountLed(2) > 0; }, seconds(60)));
+  for (const auto& [id, plan] : catalog().partitions()) {
+    EXPECT_TRUE(node(2).HasReplica(id) && node(2).Find(id)->is_voter()) << id;
+  }
+}
+
 TEST_F(PlanningTest, Leaderships_StayIfTheReturnIsOff) {
   Start(3, 1);
   Create(4, 4);
