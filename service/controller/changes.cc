@@ -238,6 +238,7 @@ void StopLeading(ControllerState& state) {
   state.leads = false;
   state.views.SetLive(nullptr);
   state.heard_at.clear();
+  state.reported_at.clear();
   while (!state.changes.empty()) {
     Answer(state.changes.front(), Refusal(state, ControllerError::kNotController));
     state.changes.pop_front();

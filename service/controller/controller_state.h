@@ -124,6 +124,9 @@ struct CatalogSource {
   // The end of the last batch that was read from any replica, or the start of another node's log.
   // The next Fetch begins there. The catalog may be further, because an image names no epoch.
   OffsetAndEpoch cursor;
+  // When to tell the controller next that this node is alive. Absent while the node reads its own
+  // replica.
+  std::optional<MonoTime> report_at;
 };
 
 // A catalog that is built from an image. Nobody sees it before it is complete.
@@ -290,6 +293,8 @@ struct ControllerState {
   // directory counts as heard when this leadership first finds it in the catalog.
   MonoTime live_at;
   std::map<ReplicaKey, MonoTime> heard_at;
+  // When the last PlanReport of each registered directory has arrived in this leadership.
+  std::map<ReplicaKey, MonoTime> reported_at;
   bool looking = false;
   MonoTime look_at;
 
@@ -322,6 +327,9 @@ void ReplaceCatalog(ControllerState& state, Catalog catalog);
 // --- following_elsewhere.cc ---
 // Asks another node for the next records of the catalog. Sets `reading` until the answer arrives.
 void FollowElsewhere(ControllerState& state);
+// Tells the controller that this node is alive, if that is due. Returns the time of the next
+// report, or kNever.
+MonoTime ReportAlive(ControllerState& state);
 // Asks `from` for a piece of a snapshot or image of `__metadata`. Sets `reading` until `done` runs.
 // A missing or malformed answer arrives as kThrottled.
 using PieceDone = std::function<void(ControllerState&, const shard::SnapshotPiece&)>;
@@ -424,6 +432,8 @@ MonoTime NextChangeDeadline(const ControllerState& state);
 // Finds the live nodes in a description of `__metadata`. False if the description is not from the
 // current leadership of this node.
 bool CountLive(ControllerState& state, const shard::PartitionDescription& metadata);
+// A report of `from` has arrived, so that node is alive.
+void NoteAlive(ControllerState& state, const ReplicaKey& from);
 // How long a registered directory had been silent when `live` was made. The silence counts from the
 // start of this leadership at the earliest, because a new controller has heard nobody yet.
 Duration SilenceOf(const ControllerState& state, const ReplicaKey& key);

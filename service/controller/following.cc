@@ -113,6 +113,7 @@ void TakeHint(ControllerState& state, const shard::ReadResult& result) {
 
 void OnRead(ControllerState& state, const shard::ReadResult& result) {
   state.reading = false;
+  if (result.error == raft::RaftError::kNone) state.source.report_at.reset();
   if (!FitsGeneration(state, result.hint.epoch) && result.error == raft::RaftError::kNone) {
     state.read_at = state.now + state.config.retry;
     return;

@@ -6,7 +6,8 @@
 // This node sends an anonymous Fetch, as any reader does, to the voters of `__metadata` and the
 // other known nodes in turn, until one of them names the leader. An anonymous Fetch acknowledges
 // nothing, so the quarantined replica does not count in the quorum. Only records below the high
-// watermark of the answer are applied.
+// watermark of the answer are applied. The leader cannot tell who sends such a Fetch, so this node
+// also sends it empty reports. Otherwise the node would count as dead, and could be replaced.
 //
 // If the leader's log begins too late, this node fetches the head of its snapshot. The head says
 // whether any record of the catalog was missed, and which image stands for it (loading.cc).
@@ -166,6 +167,7 @@ shard::LaneRequest MakeQuestion(const ControllerState& state, const ReplicaKey& 
 }  // namespace
 
 void FollowElsewhere(ControllerState& state) {
+  if (!state.source.report_at.has_value()) state.source.report_at = state.now;
   if (state.source.peers.empty()) ShowMetadataReplicas(state);
   const std::optional<ReplicaKey> respondent = NextRespondent(state);
   if (!respondent.has_value()) return;
@@ -178,6 +180,20 @@ void FollowElsewhere(ControllerState& state) {
           OnAnswer(owner, asked, response);
         });
       });
+}
+
+// The reports have their own timer, because a question to a dead node takes a whole timeout. A
+// report does not name its start, so only the registered process sends one.
+MonoTime ReportAlive(ControllerState& state) {
+  std::optional<MonoTime>& report_at = state.source.report_at;
+  if (!report_at.has_value() || state.failed) return kNever;
+  if (state.now < *report_at) return *report_at;
+  report_at = state.now + state.config.fetch_timeout / 2;
+  const std::optional<ReplicaKey>& leader = state.hint.leader;
+  if (leader.has_value() && *leader != state.config.self && IsRegistered(state)) {
+    state.seams.link.Report(*leader, PlanReport{state.config.self}, state.config.request_timeout);
+  }
+  return *report_at;
 }
 
 void FetchPiece(ControllerState& state, const ReplicaKey& from, const shard::SnapshotEntry& entry,

@@ -1,5 +1,6 @@
 // Finds the nodes that are alive. Every node fetches `__metadata`, so its leader knows when each
-// node was heard of last. The list is made again for each change of the catalog, and at intervals
+// node was heard of last. A node whose replica cannot fetch sends reports instead
+// (following_elsewhere.cc). The list is made again for each change of the catalog, and at intervals
 // for the view.
 
 #include <algorithm>
@@ -18,6 +19,11 @@ bool IsOfThisLeadership(const ControllerState& state, const shard::PartitionDesc
   return state.leads && metadata.hint.epoch == state.lead_epoch && !metadata.replicas.empty();
 }
 
+bool IsCurrent(const Catalog& catalog, const ReplicaKey& key) {
+  const Broker* broker = catalog.FindBroker(key.id);
+  return broker != nullptr && broker->key == key;
+}
+
 }  // namespace
 
 // A node may be silent for 1.5 fetch timeouts, which is also the time that a leader allows its
@@ -30,18 +36,24 @@ bool CountLive(ControllerState& state, const shard::PartitionDescription& metada
     state.heard_at.try_emplace(broker.key, metadata.now);
   }
   state.live_at = metadata.now;
+  const auto hear = [&](const ReplicaKey& key, MonoTime at) {
+    if (!IsCurrent(state.catalog, key)) return;
+    state.heard_at[key] = std::max(state.heard_at[key], at);
+    if (metadata.now - at <= state.config.fetch_timeout * 3 / 2) live.insert(key.id);
+  };
   for (const raft::ReplicaDescription& row : metadata.replicas) {
-    const Broker* broker = state.catalog.FindBroker(row.key.id);
-    if (broker == nullptr || broker->key != row.key || !row.last_fetch.has_value()) continue;
-    state.heard_at[row.key] = std::max(state.heard_at[row.key], *row.last_fetch);
-    const Duration silent = metadata.now - *row.last_fetch;
-    if (silent <= state.config.fetch_timeout * 3 / 2) live.insert(row.key.id);
+    if (row.last_fetch.has_value()) hear(row.key, *row.last_fetch);
   }
+  for (const auto& [key, at] : state.reported_at) hear(key, at);
   state.live = std::move(live);
   state.metadata_voters = metadata.voters;
   state.views.SetLive(&state.live);
   NotePresence(state);
   return true;
+}
+
+void NoteAlive(ControllerState& state, const ReplicaKey& from) {
+  if (state.leads && IsCurrent(state.catalog, from)) state.reported_at[from] = state.now;
 }
 
 Duration SilenceOf(const ControllerState& state, const ReplicaKey& key) {

@@ -81,6 +81,7 @@ MonoTime NodeController::RunOnce() {
   for (Task& task : impl_->tasks) task(state);
   OpenMetadataReplica(state);
   Follow(state);
+  const MonoTime report_at = ReportAlive(state);
   HandOver(state);
   RenewView(state);
   TellShards(state);
@@ -99,6 +100,7 @@ MonoTime NodeController::RunOnce() {
   next = std::min(next, return_at);
   if (state.renew_at > state.now) next = std::min(next, state.renew_at);
   if (!state.reading && !state.failed) next = std::min(next, std::max(state.read_at, state.now));
+  next = std::min(next, report_at);
   if (state.failed && !state.handing_over) next = std::min(next, state.hand_over_at);
   if (state.leads) next = std::min(next, std::max(state.check_creations_at, state.now));
   if (state.leads && !state.looking) next = std::min(next, std::max(state.look_at, state.now));
@@ -151,6 +153,7 @@ void NodeController::RemoveNode(RemovalRequest request, ControllerDone done) {
 void NodeController::TakeReport(PlanReport report) {
   // If the mailbox is full, nothing is lost, because the sender repeats its report.
   (void)impl_->mailbox.Post([report = std::move(report)](ControllerState& owner) {
+    NoteAlive(owner, report.from);
     NoteFinished(owner, report.finished);
     if (report.wanted_lead.has_value()) GrantLead(owner, *report.wanted_lead, report.from);
   });

@@ -50,6 +50,33 @@ TEST_F(FollowingElsewhereTest, TheNodeRegistersAndItsReplicaStaysQuarantined) {
   EXPECT_TRUE(victim().Find(kMetadataPartition)->quarantine().has_value());
 }
 
+TEST_F(FollowingElsewhereTest, TheNodeCountsAsAliveAndIsNotReplaced) {
+  DamageCatalogOfVictim();
+  cluster_.RunFor(std::chrono::seconds(15));
+  const RemovalRequest removal{victim().key().id, /*lost=*/true};
+  ASSERT_EQ(cluster_.Ask(&ControllerApi::RemoveNode, removal).error, ControllerError::kNodeInUse);
+  const Broker* broker = victim().controller().catalog().FindBroker(removal.node);
+  BrokerRegistration mistake = RegistrationOf(cluster_, *broker);
+  mistake.key.directory = DirectoryId{0xe0, 1};
+  EXPECT_EQ(Register(cluster_, mistake).error, ControllerError::kDuplicateRegistration);
+  victim().Stop();
+  cluster_.RunFor(std::chrono::seconds(5));
+  EXPECT_EQ(cluster_.Ask(&ControllerApi::RemoveNode, removal).error, ControllerError::kNone);
+}
+
+TEST_F(FollowingElsewhereTest, ItsReportsEndWithTheQuarantine) {
+  int reports = 0;
+  victim().on_report = [&reports](const PlanReport&) { return ++reports > 0; };
+  DamageCatalogOfVictim();
+  ASSERT_TRUE(cluster_.RunUntil([&] { return reports > 0; }));
+  victim().on_answer = nullptr;
+  cluster_.RunFor(std::chrono::seconds(10));
+  ASSERT_FALSE(victim().Find(kMetadataPartition)->quarantine().has_value());
+  reports = 0;
+  cluster_.RunFor(std::chrono::seconds(5));
+  EXPECT_EQ(reports, 0);
+}
+
 TEST_F(FollowingElsewhereTest, ItContinuesAfterTheLeaderOfTheCatalogEnds) {
   DamageCatalogOfVictim();
   ASSERT_TRUE(cluster_.RunUntil([&] { return victim().controller().caught_up(); }));
