@@ -1,4 +1,6 @@
 #include <algorithm>
+#include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -168,13 +170,32 @@ std::string RowsTable(const Look& look, size_t rows_max, bool has_colour) {
   return text;
 }
 
-// One line for each node that is drained or held, and for each partition that moves, in any state.
-// At most `lines_max` of them, and one for the remainder.
+// The replicas that are assigned to nodes which the cluster does not list, by node. Such a node was
+// removed as lost, so the controller has no entry in which it could say why they wait.
+std::map<int32_t, int64_t> CountOrphans(const Look& look) {
+  std::map<int32_t, int64_t> counts;
+  if (look.cluster.nodes().empty()) return counts;
+  for (const StatusRow& row : look.rows) {
+    // A partition that moves has a line of its own.
+    if (row.quorum.moving()) continue;
+    for (const auto& replica : row.quorum.target_replicas()) ++counts[replica.node_id()];
+  }
+  for (const auto& node : look.cluster.nodes()) counts.erase(node.node_id());
+  return counts;
+}
+
+// One line for each node that is drained, held or missed, and for each partition that moves, in any
+// state. At most `lines_max` of them, and one for the remainder.
 std::vector<std::string> MoveLines(const Look& look, size_t lines_max) {
   std::vector<std::string> lines;
   for (const auto& node : look.cluster.nodes()) {
     std::string line = DrainLine(node);
     if (!line.empty()) lines.push_back(std::move(line));
+  }
+  for (const auto& [node, count] : CountOrphans(look)) {
+    lines.push_back(absl::StrCat("node ", node, " is not in the cluster: ", count,
+                                 count == 1 ? " replica waits" : " replicas wait",
+                                 " for another node"));
   }
   for (const StatusRow& row : look.rows) {
     if (row.quorum.moving()) lines.push_back(MoveLine(row.partition.topic, row.quorum));

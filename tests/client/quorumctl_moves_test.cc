@@ -119,6 +119,13 @@ TEST_F(QuorumctlTest, ADrainThatIsCancelledElsewhereIsNoSuccess) {
   EXPECT_THAT(output.err, HasSubstr("somebody has cancelled the drain"));
 }
 
+TEST_F(QuorumctlTest, StatusNamesARemovedNodeWhoseReplicasWait) {
+  node_.describe_cluster.Always(Says("nodes {node_id: 1} nodes {node_id: 2}"));
+  node_.describe_quorum.Always(Quorum("123", "123", ""));
+  EXPECT_THAT(Run({"status", "orders"}).out,
+              HasSubstr("\n\nnode 3 is not in the cluster: 1 replica waits for another node\n"));
+}
+
 TEST_F(QuorumctlTest, StatusCountsAMoveAsShortOnlyIfAnAssignedVoterIsMissing) {
   node_.describe_cluster.Always(Cluster("live: false replica_count: 3 hold_reason: 'no room'"));
   const struct {
