@@ -141,6 +141,13 @@ Judgement JudgeNextLevel(const ControllerState& state, const ClusterUpgrade& upg
   if (!blocking.empty()) return RefuseUpgrade(state, level, blocking);
   Judgement judgement;
   AddUpgrade(state.catalog, level, &judgement);
+  // Only the voter set names a founder that has never registered, and that set may change from now
+  // on. Without a record, the id of the founder could be generated for another node.
+  for (const Voter& voter : state.metadata_voters) {
+    const ReplicaKey& key = voter.key;
+    if (state.catalog.FindDirectory(key.directory) != nullptr) continue;
+    judgement.records.push_back(EncodeCatalogRecord(Directory{key.directory, key.id, {}, {}}));
+  }
   return judgement;
 }
 
@@ -169,6 +176,7 @@ Judgement Judge(const ControllerState& state, const BrokerRegistration& registra
   }
   if (auto refusal = RefuseRetired(state, registration.key.directory)) return *std::move(refusal);
   if (registration.wants_node_id) return GiveNodeId(state, registration.key.directory);
+  if (auto refusal = RefuseForeign(state, registration.key)) return *std::move(refusal);
   const StartVerdict verdict = JudgeStart(state, registration);
   if (verdict != StartVerdict::kAccepted) return RefuseStart(state, registration, verdict);
   Broker broker = MakeBroker(registration);

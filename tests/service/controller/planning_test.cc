@@ -85,6 +85,23 @@ TEST_F(PlanningTest, MoveThatCannotEnd_LetsTheNextOnePass) {
   EXPECT_FALSE(ViewOf(4).drained()) << "it has the only copies";
 }
 
+TEST_F(PlanningTest, SlowMoveBetweenLiveNodes_KeepsItsPlaceMuchLonger) {
+  Start(3, 1, [](ControllerConfig* config) {
+    config->moves_max = 1;
+    config->move_patience = seconds(1);
+  });
+  const PartitionId first = CreateOn({4});
+  const PartitionId second = CreateOn({4});
+  node(4).on_call = [](shard::ShardCall& call) {
+    return !std::holds_alternative<shard::PlanCall>(call);
+  };
+  ASSERT_EQ(Drain(4).error, Error::kNone);
+  cluster().RunFor(seconds(11));
+  EXPECT_THAT(catalog().moving(), ElementsAre(first));
+  cluster().RunFor(seconds(3));
+  EXPECT_THAT(catalog().moving(), ElementsAre(first, second));
+}
+
 TEST_F(PlanningTest, DrainedController_VotesNowhereAndCanBeRemoved) {
   Start(3, 1);
   Create(4, 3);
@@ -134,6 +151,16 @@ TEST_F(PlanningTest, C209_DrainWithoutRoom_IsRefusedOrShrinksTheSets) {
   EXPECT_EQ(Drain(last, DrainRequest::Kind::kMoveOrReduce).error, Error::kNotEnoughNodes);
 }
 
+TEST_F(PlanningTest, NodeWhoseDiskARecoveryHasRetired_IsNoRoomForADrain) {
+  Start(3, 1);
+  node(4).Stop();
+  BrokerRegistration report = RegistrationOf(cluster(), *catalog().FindBroker(NodeId(1)));
+  report.nonce = node(1).starts().own().present.nonce;
+  report.recovery.lost = {node(4).key()};
+  ASSERT_EQ(Register(cluster(), report).error, Error::kNone);
+  EXPECT_THAT(Drain(3).message, HasSubstr("need up to 3 nodes, and 2 would remain"));
+}
+
 TEST_F(PlanningTest, LostNode_IsRemovedOnlyAsLostAndOthersTakeItsPlaces) {
   Start(3, 1);
   const PartitionId id = CreateOn({1, 2, 3});
@@ -158,6 +185,8 @@ TEST_F(PlanningTest, C210_SilentNode_LosesItsReplicasOnlyIfItIsTheOnlyOne) {
   EXPECT_THAT(Voters(second), ElementsAre(1, 2, 5));
   EXPECT_THAT(ViewOf(4).hold, HasSubstr("silent together"));
   node(5).Start();
+  cluster().RunFor(seconds(4));
+  EXPECT_EQ(ViewOf(4).replicas, 1u) << "it may be about to return too";
   ASSERT_TRUE(cluster().RunUntil([&] { return ViewOf(4).replicas == 0; }));
   ASSERT_TRUE(Settles());
   EXPECT_EQ(ViewOf(4).hold, "");
@@ -166,6 +195,20 @@ TEST_F(PlanningTest, C210_SilentNode_LosesItsReplicasOnlyIfItIsTheOnlyOne) {
   EXPECT_EQ(ViewOf(5).replicas, 1u) << "it has not been silent for long enough";
   ASSERT_TRUE(cluster().RunUntil([&] { return ViewOf(5).replicas == 0; }));
   EXPECT_TRUE(Settles());
+}
+
+TEST_F(PlanningTest, SilentNode_LosesItsReplicasAlthoughAnotherOneOftenFails) {
+  Start(3, 2, [](ControllerConfig* config) { config->move_after = seconds(10); });
+  CreateOn({1, 2, 4});
+  CreateOn({1, 2, 5});
+  node(4).Stop();
+  for (int failure = 0; failure < 4; ++failure) {
+    node(5).Stop();
+    cluster().RunFor(seconds(5));
+    node(5).Start();
+    cluster().RunFor(seconds(1));
+  }
+  EXPECT_EQ(ViewOf(4).replicas, 0u);
 }
 
 TEST_F(PlanningTest, SoleVoterOfTheCatalog_GetsTwoMoreButNeverOne) {
@@ -252,6 +295,21 @@ TEST_F(PlanningTest, Leaderships_ReturnSlowlyAfterAllReplicasHaveCaughtUp) {
   EXPECT_GE(requests.front() - caught_up, seconds(2));
   for (size_t i = 1; i < requests.size(); ++i) {
     EXPECT_GE(requests[i] - requests[i - 1], milliseconds(100));
+  }
+}
+
+TEST_F(PlanningTest, Leaderships_ReturnToANewDiskOnlyAfterItsLastMove) {
+  Start(3, 0, [](ControllerConfig* config) {
+    config->moves_max = 1;
+    config->leader_return_after = seconds(2);
+  });
+  Create(18, 3);
+  node(2).Stop();
+  node(2).Wipe(DirectoryId{0xe0, 2});
+  node(2).Start();
+  ASSERT_TRUE(cluster().RunUntil([&] { return CountLed(2) > 0; }, seconds(60)));
+  for (const auto& [id, plan] : catalog().partitions()) {
+    EXPECT_TRUE(node(2).HasReplica(id) && node(2).Find(id)->is_voter()) << id;
   }
 }
 
