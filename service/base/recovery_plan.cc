@@ -71,9 +71,10 @@ bool Counts(const InspectedReplica& replica, const InspectedReplica& newest) {
   return replica.condition == Condition::kSound && !IsLeftBehind(replica, newest);
 }
 
-// The replica follows an earlier recovery whose first record it lacks, so it never campaigns.
-bool AwaitsBase(const InspectedReplica& replica) {
-  return IsLaterGeneration(replica.end.epoch, replica.epoch);
+// The replica follows an earlier recovery whose first record even `newest` lacks. So the replica
+// never campaigns, and its answers supersede the voters that were not in that recovery.
+bool AwaitsBase(const InspectedReplica& replica, const InspectedReplica& newest) {
+  return IsLaterGeneration(newest.end.epoch, replica.epoch);
 }
 
 // Whether the log holds the committed records below `point`.
@@ -89,7 +90,9 @@ bool Holds(const InspectedReplica& replica, const OffsetAndEpoch& point) {
 // Only the set of the greatest log decides, because its replica refuses to vote for all others. An
 // inspected voter without a replica will get one, and votes then.
 bool HasMajority(const RecoveryPlan& plan, const Copies& copies, const InspectedReplica& newest) {
-  if (AwaitsBase(newest)) return false;
+  for (const Copy& copy : copies) {
+    if (AwaitsBase(*copy.replica, newest)) return false;
+  }
   const auto votes = [&](const ReplicaKey& voter) {
     return Contains(plan.survivors, voter) &&
            std::none_of(copies.begin(), copies.end(), [&](const Copy& copy) {
@@ -100,9 +103,13 @@ bool HasMajority(const RecoveryPlan& plan, const Copies& copies, const Inspected
   return static_cast<size_t>(alive) > newest.voters.size() / 2;
 }
 
-absl::Status CheckAccounted(const RecoveryPlan& plan, const InspectedReplica& newest) {
+absl::Status CheckAccounted(const RecoveryPlan& plan, const Copies& copies,
+                            const InspectedReplica& newest) {
   std::vector<ReplicaKey> needed = newest.voters;
-  if (AwaitsBase(newest) && newest.leader.has_value()) needed.push_back(*newest.leader);
+  for (const Copy& copy : copies) {
+    const std::optional<ReplicaKey>& leader = copy.replica->leader;
+    if (AwaitsBase(*copy.replica, newest) && leader.has_value()) needed.push_back(*leader);
+  }
   for (const ReplicaKey& voter : needed) {
     if (Contains(plan.survivors, voter) || Contains(plan.lost, voter)) continue;
     return absl::FailedPreconditionError(
@@ -167,7 +174,7 @@ absl::Status AddPartition(const Copies& copies, RecoveryPlan* plan) {
       FindGreatest(copies, [](const InspectedReplica& replica) { return !replica.voters.empty(); });
   if (greatest == nullptr) return absl::OkStatus();
   const InspectedReplica& newest = *(sound != nullptr ? sound : greatest)->replica;
-  if (absl::Status status = CheckAccounted(*plan, newest); !status.ok()) return status;
+  if (absl::Status status = CheckAccounted(*plan, copies, newest); !status.ok()) return status;
   if (sound == nullptr) {
     plan->hopeless.push_back(newest.partition);
     return absl::OkStatus();
@@ -197,6 +204,12 @@ absl::Status CheckInspections(const std::vector<Inspection>& inspections,
     if (Contains(lost, directory)) {
       return absl::InvalidArgumentError(Text("directory ", directory, " is named as lost, but has ",
                                              "an inspection; leave out one of the two"));
+    }
+    for (const InspectedReplica& replica : inspection.replicas) {
+      if (replica.epoch >= replica.end.epoch) continue;
+      return absl::InvalidArgumentError(
+          Text("the inspection of directory ", directory, " gives partition ", replica.partition,
+               " a lower epoch than its log has; inspect the directory again"));
     }
   }
   return absl::OkStatus();

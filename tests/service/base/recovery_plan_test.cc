@@ -84,6 +84,9 @@ TEST(RecoveryPlan, C211_BadInput_IsRefused) {
   ExpectRefusal(Plan({first}, {2, 3, 4}).status(), "is no voter in any inspection");
   const Inspection last = Node(1, End(kEpochLimit.value() - 1, 9), {1, 2});
   ExpectRefusal(Plan({last}, {2}).status(), "no epochs left");
+  Inspection edited = Node(1, End(kEpochsPerGeneration, 9), {1, 2, 3});
+  edited.replicas.front().epoch = Epoch(1);
+  ExpectRefusal(Plan({edited}, {2, 3}).status(), "a lower epoch than its log");
 }
 
 TEST(RecoveryPlan, LevelZero_OnlyWithTheCatalog) {
@@ -142,6 +145,24 @@ TEST(RecoveryPlan, C211_BaseLostAfterApply_AFollowerIsTheBaseOfTheNextGeneration
   const PlannedRecovery planned = Planned(followers, {3, 4});
   EXPECT_EQ(planned.base, Key(1));
   EXPECT_EQ(GenerationOf(planned.epoch), 2);
+}
+
+// Without a new plan, the observer would supersede both voters.
+TEST(RecoveryPlan, C211_DiskReturnsAfterAnObserverHasApplied_ANewPlanKeepsTheGreatestLog) {
+  const Inspection first = Node(1, End(1, 9), {1, 2, 3});
+  const Inspection returned = Node(2, End(1, 20), {1, 2, 3});
+  Inspection observer = Node(4, End(1, 8), {1, 2, 3});
+  observer.replicas.front().epoch = Planned({first, observer}, {2, 3}).epoch;
+  observer.replicas.front().leader = Key(1);
+  const PlannedRecovery planned = Planned({first, returned, observer}, {3});
+  EXPECT_EQ(planned.base, Key(2));
+  EXPECT_EQ(planned.end, End(1, 20));
+  EXPECT_EQ(GenerationOf(planned.epoch), 2);
+  ASSERT_EQ(planned.others.size(), 2u);
+  for (const Survivor& other : planned.others) EXPECT_FALSE(other.superseded);
+  // The base of the earlier plan may have acknowledged records, even if it was no voter.
+  observer.replicas.front().leader = Key(5);
+  ExpectRefusal(Plan({first, returned, observer}, {3}).status(), "of node 5");
 }
 
 TEST(RecoveryPlan, TwoPlansWithOtherBases_CannotAdoptEachOthersEpochs) {
