@@ -84,8 +84,8 @@ Json JsonOf(const RecoveryPlan& plan) {
                                   {"partition", planned.partition.index},
                                   {"generation", GenerationOf(planned.epoch)},
                                   {"baseNodeId", planned.base.id.value()},
-                                  {"committedEnd", absl::StrCat(planned.committed.value())},
-                                  {"lostFrom", absl::StrCat(planned.end.offset.value())},
+                                  {"lostFrom", absl::StrCat(planned.committed.value())},
+                                  {"keptEnd", absl::StrCat(planned.end.offset.value())},
                                   {"newestTimeMs", absl::StrCat(planned.newest_time_ms)},
                                   {"followers", NodesOf(planned, false)},
                                   {"superseded", NodesOf(planned, true)}});
@@ -98,8 +98,8 @@ std::string TextOf(const RecoveryPlan& plan, const std::string& path) {
   constexpr Table::Align kRight = Table::Align::kRight;
   Table table({{"PARTITION"},
                {"BASE", kRight},
-               {"COMMITTED", kRight},
                {"LOST FROM", kRight},
+               {"KEPT END", kRight},
                {"NEWEST KEPT"},
                {"FOLLOWERS"},
                {"SUPERSEDED"}});
@@ -110,9 +110,10 @@ std::string TextOf(const RecoveryPlan& plan, const std::string& path) {
                   ListText(NodesOf(planned, true))});
   }
   std::string text = absl::StrCat(
-      table.ToString(), "Acknowledged records at or above LOST FROM are lost, and their offsets ",
-      "are given out again.\nRecords from COMMITTED on are kept, although they may never have ",
-      "been acknowledged.\n");
+      table.ToString(),
+      "Acknowledged records at or above LOST FROM may be lost, and other records ",
+      "may have their offsets.\nThe log is kept up to KEPT END, but its records from LOST FROM on ",
+      "may never have been acknowledged.\nRestart all readers at or below LOST FROM.\n");
   if (plan.partitions.front().partition == kMetadataPartition) {
     absl::StrAppend(&text, "1:0 is the catalog: topics that it has lost return as recovered-ID.\n");
   }

@@ -73,9 +73,10 @@ struct PlannedRecovery {
   // The first epoch of the new generation.
   Epoch epoch;
   ReplicaKey base;
-  // The end of the base's log. Acknowledged records above it are lost.
+  // The end of the base's log, which is kept.
   OffsetAndEpoch end;
-  // The records from here up to `end` are kept, although no survivor knew them to be committed.
+  // Acknowledged records from here on may be lost. That includes offsets below `end`, because the
+  // lost voters may have committed other records there than the base has.
   Offset committed;
   int64_t newest_time_ms = 0;
   std::vector<ReplicaKey> old_voters;
@@ -94,7 +95,7 @@ struct RecoveryPlan {
 };
 
 // The same input always gives the same plan. Errors, with a message for the operator:
-//   INVALID_ARGUMENT     the inspections contradict each other or `lost`;
+//   INVALID_ARGUMENT     the inspections contradict themselves, each other or `lost`;
 //   FAILED_PRECONDITION  a voter is neither inspected nor lost, the format level is too low, or a
 //                        partition has used up its generations.
 absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<Inspection>& inspections,

@@ -99,6 +99,14 @@ class RecoveryTest(unittest.TestCase):
         self.expect_refusal(f"{plan} node[12].inspection {LOST}3", 5, "still has its majority")
         self.run_line("test ! -e refused.plan")
 
+    def check_loss_begins_at_the_committed_offset(self):
+        """This survivor knows of no commit, so none of its records may be the acknowledged ones."""
+        self.run_line("sed '$d; s/ committed=[0-9:]*/ committed=0:0/' node1.inspection > unsure")
+        self.run_line('digest=$(sha256sum < unsure); echo "sha256=${digest%% *}" >> unsure')
+        text = self.run_line(f"quorumctl recover plan unsure {LOST}2 {LOST}3 --to=unused -o json")
+        self.assertEqual(set(re.findall(r'"lostFrom":"(\d+)"', text)), {"0"})
+        self.assertRegex(text, r'"keptEnd":"[1-9]')
+
     def check_refusals_of_apply(self, number):
         apply = "quorumd recover apply recovery.plan --data-dir"
         self.expect_refusal(f"{apply}=node1", 2, "LOSS_NOT_ACCEPTED")
@@ -139,8 +147,9 @@ class RecoveryTest(unittest.TestCase):
 
         self.shell.run(inspect)
         self.check_refusals_of_the_plan()
+        self.check_loss_begins_at_the_committed_offset()
         table = self.shell.run(plan)
-        lost_from = int(re.search(rf"^{ledger} +1 +\d+ +(\d+)", table, re.MULTILINE).group(1))
+        kept_end = int(re.search(rf"^{ledger} +1 +\d+ +(\d+)", table, re.MULTILINE).group(1))
         number = int(re.search(r"--accept-loss=(\d+)", table).group(1))
         self.assertEqual(number, 6, table)
         self.check_refusals_of_apply(number)
@@ -166,13 +175,13 @@ class RecoveryTest(unittest.TestCase):
         self.run_line("ready 2; ready 3; kill -TERM ${pid[@]}; wait")
         self.shell.run(Block(f"quorumd recover apply recovery.plan --data-dir=node1 "
                              f"--accept-loss={number}", [f"done_before={number}"]))
-        kept = [record for record in before if record[0] < lost_from]
+        kept = [record for record in before if record[0] < kept_end]
         kept += writer.acknowledged[len(before):]
-        lost = [record for record in before if record[0] >= lost_from]
+        lost = [record for record in before if record[0] >= kept_end]
         self.assertTrue(lost and len(lost) < len(before), "the test must lose some records")
         logs = [self.dump(f"node{node}", ledger) for node in (1, 2, 3)]
         for text, values in logs:
-            self.assertRegex(text, rf"base_offset={lost_from} .*recovered_by_plan=.*lost=.*9a02")
+            self.assertRegex(text, rf"base_offset={kept_end} .*recovered_by_plan=.*lost=.*9a02")
             self.assertFalse({value for _, value in lost} & set(values.values()))
         for offset, value in kept:
             holders = sum(values.get(offset) == value for _, values in logs)

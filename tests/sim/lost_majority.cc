@@ -53,6 +53,14 @@ struct Acknowledged {
   std::string value;
 };
 
+// The log of the node must have the offset of the record.
+bool Holds(SimNode& node, const Acknowledged& record) {
+  const storage::ReadResult read = storage::ReadBatches(
+      node.disk().image(), {record.partition, record.offset, record.offset + 1, 1});
+  const std::vector<DecodedRecord> records = DecodeRecords(read.value().at(0)).value();
+  return !records.empty() && records.front().fields.value == record.value;
+}
+
 class Script {
  public:
   Script(uint64_t seed, std::ostream* trace)
@@ -302,7 +310,8 @@ bool Script::Recover() {
           .value();
   for (const PlannedRecovery& planned : plan.partitions) {
     const auto is_lost = [&](const Acknowledged& record) {
-      return record.partition == planned.partition && record.offset >= planned.end.offset;
+      if (record.partition != planned.partition || record.offset < planned.committed) return false;
+      return record.offset >= planned.end.offset || !Holds(node(planned.base.id.value()), record);
     };
     kept_.erase(std::remove_if(kept_.begin(), kept_.end(), is_lost), kept_.end());
   }
@@ -394,10 +403,7 @@ bool Script::CheckKept() {
       return leader != nullptr && leader->Find(record.partition)->exposed() > record.offset;
     };
     if (!Await("a leader shows an acknowledged record", shows_it)) return false;
-    const storage::ReadResult read = storage::ReadBatches(
-        leader->disk().image(), {record.partition, record.offset, record.offset + 1, 1});
-    const std::vector<DecodedRecord> records = DecodeRecords(read.value().at(0)).value();
-    if (records.empty() || records.front().fields.value != record.value) {
+    if (!Holds(*leader, record)) {
       world_.failure.Report("kept", ToText(record.partition), " has lost ", record.value);
     }
   }
