@@ -169,7 +169,7 @@ std::optional<FatalError> Preparation::AddOther(const PlannedRecovery& planned,
     ++result_.done_before;
     return std::nullopt;
   }
-  if (!survivor.superseded && EndOf(replica) != survivor.end) {
+  if (EndOf(replica) != survivor.end) {
     return Outdated(planned.partition, "its log has changed since the inspection");
   }
   ElectionState election{std::max(old.epoch, planned.epoch), std::nullopt, std::nullopt,
@@ -180,13 +180,17 @@ std::optional<FatalError> Preparation::AddOther(const PlannedRecovery& planned,
   return std::nullopt;
 }
 
+// Only a base stores the lost directories, because the controller retires them on its report. The
+// operator may still give up a plan that no base has applied, and use these directories again.
 void Preparation::Finish() {
-  std::set<ReplicaKey> lost(plan_.lost.begin(), plan_.lost.end());
-  lost.insert(store_.recoveries.lost.begin(), store_.recoveries.lost.end());
-  RecoveryReport recoveries{{lost.begin(), lost.end()}, {}};
-  for (const auto& [id, noted] : noted_) recoveries.partitions.push_back(noted);
-  if (result_.writes.empty() && recoveries == store_.recoveries) return;
-  Put(PutRecoveries{std::move(recoveries)});
+  if (result_.writes.empty()) return;
+  if (result_.bases > 0) {
+    std::set<ReplicaKey> lost(plan_.lost.begin(), plan_.lost.end());
+    lost.insert(store_.recoveries.lost.begin(), store_.recoveries.lost.end());
+    RecoveryReport recoveries{{lost.begin(), lost.end()}, {}};
+    for (const auto& [id, noted] : noted_) recoveries.partitions.push_back(noted);
+    Put(PutRecoveries{std::move(recoveries)});
+  }
   Put(PutFormatLevel{std::max(store_.format_level, kLevelOfVoterChanges)});
   result_.writes.exact_floor = true;
 }

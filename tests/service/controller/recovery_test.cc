@@ -161,6 +161,35 @@ TEST_F(Recovery, C211_PlanThatDoesNotFit_IsRefused) {
   EXPECT_EQ(Apply(1, plan), storage::kClusterMismatch);
 }
 
+TEST_F(Recovery, C211_OldPlanForASurvivorThatItSupersedes_IsRefused) {
+  Start(5, 0, [](ControllerConfig* config) { config->metadata_voters = 5; });
+  const PartitionId id = Create(1, 5);
+  Fill(id);
+  Stop({1, 2, 3, 4, 5});
+  RecoveryPlan plan = Plan({1, 2}, {3, 4, 5});
+  plan.partitions = {plan.partitions.back()};
+  Survivor& other = plan.partitions.front().others.at(0);
+  other.superseded = true;
+  Restart({1, 2, 3, 4, 5});
+  Fill(id);
+  Stop({1, 2, 3, 4, 5});
+  EXPECT_EQ(Apply(other.key.id.value(), plan), storage::kPlanOutdated);
+}
+
+TEST_F(Recovery, C211_PlanThatNoBaseHasApplied_RetiresNoDirectory) {
+  Start(3, 2);
+  const PartitionId id = CreateOn({4, 5});
+  ASSERT_TRUE(Settles());
+  Fill(id);
+  Stop({1, 2, 3, 4, 5});
+  ASSERT_EQ(Apply(1, Plan({1, 2, 3, 4}, {5})), "");
+  EXPECT_TRUE(applied_.writes.empty());
+  Restart({1, 2, 3, 4, 5});
+  cluster().RunFor(seconds(10));
+  EXPECT_FALSE(catalog().IsLost(node(5).key()));
+  Append(id);
+}
+
 TEST_F(Recovery, C211_BaseDiesAfterApply_AnotherSurvivorHasTheRecords) {
   Start(5, 0, [](ControllerConfig* config) { config->metadata_voters = 5; });
   const PartitionId id = Create(1, 5);
