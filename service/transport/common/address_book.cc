@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <iterator>
 #include <tuple>
 #include <utility>
 
@@ -31,7 +32,9 @@ bool AddressBook::Directory::Add(const KnownAddress& word) {
   });
   const bool newest = place == known.begin();
   known.insert(place, word);
-  if (known.size() > kAddressesMax) known.pop_back();
+  if (known.size() > kAddressesMax) {
+    known.erase(known.end() - (known.back().address == registered ? 2 : 1));
+  }
   current = 0;
   if (newest) return true;
   // News about an earlier process must not change which address is in use.
@@ -55,7 +58,7 @@ size_t AddressBook::Node::IndexOf(const ReplicaKey& key) const {
 void AddressBook::SetSelf(const KnownAddress& self) {
   MutexLock lock(&mutex_);
   self_ = self.key.id;
-  nodes_[self_] = Node{{Directory{{self}, 0}}, self.key.directory, 0};
+  nodes_[self_] = Node{{Directory{{self}, 0, self.address}}, self.key.directory, 0};
 }
 
 void AddressBook::Learn(const KnownAddress& word) { Add(word, /*registered=*/false); }
@@ -66,12 +69,16 @@ void AddressBook::Add(const KnownAddress& word, bool registered) {
   if (word.address.empty() || word.key.id < NodeId(1)) return;
   MutexLock lock(&mutex_);
   if (word.key.id == self_ || retired_.count(word.key) > 0) return;
-  if (nodes_.size() >= kNodesMax && nodes_.count(word.key.id) == 0) return;
+  if (nodes_.size() >= kNodesMax && nodes_.count(word.key.id) == 0) {
+    if (!registered) return;
+    DropUnregisteredNode();
+  }
   if (Planted(Plant::kFirstAddressStays) && nodes_.count(word.key.id) > 0) return;
   Node& node = nodes_[word.key.id];
   std::vector<Directory>& directories = node.directories;
   const size_t index = node.IndexOf(word.key);
   if (index == directories.size()) directories.emplace_back();
+  if (registered) directories[index].registered = word.address;
   const bool newest = directories[index].Add(word);
   if (registered) node.registered = word.key.directory;
   if (!newest && !registered) return;
@@ -81,6 +88,13 @@ void AddressBook::Add(const KnownAddress& word, bool registered) {
   const auto moved = directories.begin() + static_cast<ptrdiff_t>(index);
   std::rotate(directories.begin() + (first ? 0 : 1), moved, moved + 1);
   if (directories.size() > kDirectoriesMax) directories.pop_back();
+}
+
+// The book must not grow instead, because other nodes refuse a list of more than kNodesMax nodes.
+void AddressBook::DropUnregisteredNode() {
+  const auto last = std::find_if(nodes_.rbegin(), nodes_.rend(),
+                                 [](const auto& entry) { return !entry.second.has_registered(); });
+  if (last != nodes_.rend()) nodes_.erase(std::prev(last.base()));
 }
 
 void AddressBook::Retire(const ReplicaKey& key) {

@@ -6,7 +6,8 @@
 // The address of the newest process of a data directory is used, no matter which source it comes
 // from. The newest process has the highest incarnation, because each start raises it. Of one
 // process, the highest version counts. But one wrong message must not cut off a node. So the older
-// addresses are kept, and after a failed connection the next one is tried (Failed).
+// addresses are kept, and after a failed connection the next one is tried (Failed). The limits of
+// the book never drop the address that the catalog names, because all other sources may be forged.
 //
 // One node id can have several data directories: a lost one and its replacement, or one that was
 // formatted with a wrong id. Each directory has its own addresses, so that none of them takes the
@@ -38,6 +39,7 @@ namespace quorum::transport {
 
 class AddressBook {
  public:
+  // In a full book, a node of the catalog takes the place of a node that the catalog lacks.
   static constexpr size_t kNodesMax = 10'000;
   // For each node, and for each of its directories.
   static constexpr size_t kDirectoriesMax = 3;
@@ -86,6 +88,8 @@ class AddressBook {
     // Never empty; the newest first.
     std::vector<KnownAddress> known;
     size_t current = 0;
+    // The address that the catalog names; empty if it has named none.
+    std::string registered;
 
     const KnownAddress& in_use() const { return known[current]; }
     // Returns true if `word` is news about the newest process.
@@ -107,6 +111,7 @@ class AddressBook {
   };
 
   void Add(const KnownAddress& word, bool registered);
+  void DropUnregisteredNode() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable Mutex mutex_;
   NodeId self_ ABSL_GUARDED_BY(mutex_);

@@ -180,5 +180,33 @@ TEST(AddressBookTest, TheNumberOfNodesIsLimited) {
   EXPECT_EQ(book.Find(kNode), "h:99");
 }
 
+TEST(AddressBookTest, ForgedAddressesDoNotDisplaceTheRegisteredOne) {
+  for (const bool registered_first : {true, false}) {
+    AddressBook book;
+    if (registered_first) book.LearnRegistered(Word(1, "right:1"));
+    for (uint64_t i = 0; i < 10; ++i) book.Learn(Word(1'000 + i, absl::StrCat("forged:", i)));
+    if (!registered_first) book.LearnRegistered(Word(1, "right:1"));
+    EXPECT_EQ(book.ListOthers().size(), AddressBook::kAddressesMax);
+    for (size_t i = 1; i < AddressBook::kAddressesMax; ++i) {
+      book.Failed(kNode, *book.Find(kNode), 0);
+    }
+    EXPECT_EQ(book.Find(kNode), "right:1");
+  }
+}
+
+TEST(AddressBookTest, InventedNodesDoNotKeepOutARegisteredOne) {
+  AddressBook book;
+  KnownAddress word = Word(1, "h:1");
+  for (size_t i = 1; i <= AddressBook::kNodesMax; ++i) {
+    word.key.id = NodeId(static_cast<int32_t>(100 + i));
+    book.Learn(word);
+  }
+  book.LearnRegistered(word);
+  book.LearnRegistered(Word(1, "right:1"));
+  EXPECT_EQ(book.Find(kNode), "right:1");
+  EXPECT_EQ(book.Find(word.key.id), "h:1");
+  EXPECT_EQ(book.List().size(), AddressBook::kNodesMax) << "other nodes refuse a longer list";
+}
+
 }  // namespace
 }  // namespace quorum::transport
