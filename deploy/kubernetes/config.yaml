@@ -65,29 +65,35 @@ data:
   # find that it alone may stop. So a pod above the first three lets the higher ones go first. If
   # one of them really stops, this pod moves its replicas to the others before it follows.
   before-stop.sh: |
-    # Prints "none", "live" or "gone": the state of the higher nodes that still have replicas.
-    higher_nodes() {
-      local state=none node live role
-      while read -r node live role _; do
-        [[ "$node" =~ ^[0-9]+$ && "$role" != drained ]] && ((node > NODE_ID)) || continue
-        [[ "$live" != no ]] || state=gone
-        [[ "$state" == gone ]] || state=live
-      done < <(quorumctl cluster describe --timeout=3s 2>/dev/null)
-      echo "$state"
+    # Sets `own` to the state of this node. Sets `higher` to "none", "live" or "gone": the state of
+    # the higher nodes that still have replicas. Changes nothing if the cluster does not answer.
+    look() {
+      local nodes node live state
+      nodes="$(quorumctl cluster describe --timeout=3s 2>/dev/null)" || return
+      higher=none
+      while read -r node live state _; do
+        [[ "$node" != "$NODE_ID" ]] || own="$state"
+        [[ "$node" =~ ^[0-9]+$ && "$state" != drained ]] && ((node > NODE_ID)) || continue
+        [[ "$live" != no ]] || higher=gone
+        [[ "$higher" == gone ]] || higher=live
+      done <<<"$nodes"
     }
-    state=none
-    while ((NODE_ID > 3 && SECONDS < 15)); do
-      state="$(higher_nodes)"
-      [[ "$state" == live ]] || break
+    own=unknown higher=live
+    # The highest pod may wait 30 s in the last loop of this script, and may need 10 s to end. The
+    # controller notices that a few seconds later.
+    while ((NODE_ID > 3 && SECONDS < 50)); do
+      look
+      [[ "$higher" == live && "$own" != drained ]] || break
       sleep 1
     done
-    if [[ "$state" == gone ]]; then
+    if [[ "$higher" == gone ]]; then
       while ((SECONDS < 500)) && progress="$(quorumctl node drain "$NODE_ID" --timeout=10s)"; do
         [[ "$progress" != *"is drained"* ]] || break
         sleep 1
       done
-      # The pod may come back, and must get replicas again then.
-      quorumctl node drain "$NODE_ID" --cancel --timeout=10s
+      # The pod may come back, and must get replicas again then. But a drain that somebody else has
+      # begun must stay, because the volume may be deleted next.
+      [[ "$own" != active ]] || quorumctl node drain "$NODE_ID" --cancel --timeout=10s
     fi
     for ((end = SECONDS + 30; SECONDS < end; )); do
       ! timeout 1 bash /etc/quorum/get.sh 127.0.0.1 /stoppable >/dev/null 2>&1 || break

@@ -34,7 +34,7 @@ spec:
         prometheus.io/port: "7201"
         prometheus.io/path: /metrics
     spec:
-      # The preStop hook takes 45 s at most, or 560 s if it must move the replicas of the pod.
+      # The preStop hook takes 85 s at most, or 560 s if it must move the replicas of the pod.
       # SIGTERM follows, and the process then ends within 10 s (--shutdown-timeout-ms).
       terminationGracePeriodSeconds: 600
       automountServiceAccountToken: false

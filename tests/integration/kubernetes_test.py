@@ -5,13 +5,16 @@ the YAML files (pods.py).
 usage: kubernetes_test.py QUORUMD QUORUMCTL
 """
 
+import concurrent.futures
 import json
 import os
 import re
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
+import unittest.mock
 
 import pods
 
@@ -112,9 +115,21 @@ class KubernetesTest(unittest.TestCase):
     def registered(self):
         return {node["nodeId"]: node for node in self.status()["cluster"]["nodes"]}
 
-    def scale_by_script(self, nodes):
-        script = os.path.join(DEPLOY, "scale.sh")
-        return self.kubelet.run_script("bash", script, self.kubelet.namespace, str(nodes))
+    def draining(self):
+        return sorted(node for node, entry in self.registered().items() if entry.get("draining"))
+
+    def ctl(self, *words):
+        return self.first[1].execute("quorumctl", *words)
+
+    def scale_by_script(self, nodes, *environment):
+        script = ["bash", os.path.join(DEPLOY, "scale.sh"), self.kubelet.namespace, str(nodes)]
+        return self.kubelet.run_script("env", *environment, *script)
+
+    def grow_to_five(self):
+        self.kubelet.scale(5)
+        self.await_all_ready()
+        # This partition would lose its majority if both new pods just stopped.
+        self.ctl("quorum", "alter", TOPIC, "--replicas=4,5,3", "--wait")
 
     def append(self, pod):
         """Appends one record through a pod, as soon as the cluster accepts it."""
@@ -254,10 +269,7 @@ class KubernetesTest(unittest.TestCase):
         self.assertEqual(len(self.values(self.first[1])), self.appended)
 
     def test_8_fewer_replicas_without_the_script_stop_no_partition(self):
-        self.kubelet.scale(5)
-        self.await_all_ready()
-        # This partition would lose its majority if both pods just stopped.
-        self.first[1].execute("quorumctl", "quorum", "alter", TOPIC, "--replicas=4,5,3", "--wait")
+        self.grow_to_five()
         self.kubelet.scale(3)
         self.append(self.first[1])
         wait_until("each partition has a leader", lambda: all(
@@ -266,6 +278,56 @@ class KubernetesTest(unittest.TestCase):
         self.assertEqual(self.scale_by_script(3), 0)
         self.await_voters([1, 2, 3])
         self.assertEqual(len(self.values(self.first[2])), self.appended)
+
+    def test_8_hook_waits_for_a_slow_pod_and_cancels_only_its_own_drain(self):
+        self.grow_to_five()
+        fourth, fifth = self.kubelet.pods[4], self.kubelet.pods[5]
+        with concurrent.futures.ThreadPoolExecutor(1) as threads:
+            deleted = threads.submit(fourth.delete)
+            # The hook of the fifth pod may take so long.
+            time.sleep(30)
+            self.assertEqual(fifth.delete(), 0)
+            self.assertEqual(deleted.result(), 0)
+        self.append(self.first[1])
+        self.assertEqual(self.draining(), [])
+        fourth.start()
+        self.ctl("node", "drain", "4")
+        self.assertEqual(fourth.delete(), 0)
+        self.assertEqual(self.draining(), [4])
+        self.assertEqual(self.scale_by_script(3), 0)
+        self.await_voters([1, 2, 3])
+
+    def test_8_script_that_cannot_finish_deletes_no_volume(self):
+        self.grow_to_five()
+        # Node 4 may be drained, but then node 5 may not.
+        self.ctl("topic", "create", "wide", "--replicas=4")
+        self.assertEqual(self.scale_by_script(3), 1)
+        self.assertEqual(self.draining(), [])
+        self.ctl("topic", "delete", "wide")
+
+        # The drain of a partition without a majority never ends.
+        self.ctl("quorum", "alter", TOPIC, "--replicas=4,5,3", "--wait")
+        self.ctl("quorum", "alter", "__metadata", "--replicas=1,2,3", "--wait")
+        for index in (4, 5):
+            self.kubelet.pods[index].kill()
+        self.assertEqual(self.scale_by_script(3, "DRAIN_TIMEOUT=3s"), 1)
+        self.kubelet.scale(5)
+
+        kubectl = self.kubelet.kubectl
+
+        def cancel_during_scale(words):
+            self.assertNotIn("delete", words)
+            answer = kubectl(words)
+            if "scale" in words:
+                self.ctl("node", "drain", "4", "--cancel")
+            return answer
+
+        with unittest.mock.patch.object(self.kubelet, "kubectl", cancel_during_scale):
+            self.assertEqual(self.scale_by_script(3), 1)
+        self.assertEqual(len(self.kubelet.running()), 3)
+        self.assertEqual(self.scale_by_script(3), 0)
+        self.await_voters([1, 2, 3])
+        self.assertEqual(len(self.values(self.first[1])), self.appended)
 
     def test_9_grace_period_holds_a_hand_over(self):
         shown = subprocess.run([PROGRAMS[0], "--help"], check=True, stdout=subprocess.PIPE).stdout
