@@ -288,6 +288,7 @@ void SimCluster::CheckLiveness() {
            "not up to date", [this] { return WhatMembersMiss(); });
   if (!failure_.over()) CheckIdle();
   if (!failure_.over() && prng_.Chance(200'000)) CheckIsolation();
+  if (!failure_.over() && options_.voters.moves()) CheckProofsInChange();
 }
 
 // Nobody appends, reads or creates topics any more. Only long polls and timers still run, and no

@@ -124,6 +124,17 @@ void SimCluster::CheckElectionsAfterKill() {
   faults_->EndKill();
 }
 
+void SimCluster::CheckProofsInChange() {
+  if (!operator_->AddVoterDuringQuestions()) return;
+  tracer_.Note(NodeId(0), "a voter is added during linearizable questions");
+  world_.statistics.Add(Counter::kAdditionsDuringQuestions);
+  NoteTargets();
+  // The new voter copies the whole log.
+  RunUntil(30 * (options_.raft.fetch_timeout + options_.disk.worn_extra) + UpkeepTime() +
+               TransferTime() + options_.topics.deadline_max,
+           "not up to date after an addition", [this] { return WhatMembersMiss(); });
+}
+
 SimCluster::Standings SimCluster::TakeStandings() const {
   Standings standings;
   for (const auto& node : nodes_) {

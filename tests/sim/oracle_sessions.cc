@@ -47,6 +47,7 @@ void SessionOracle::OnRequestLeaves(const shard::LaneRequest& request) {
   const auto* fetch = std::get_if<shard::FetchBatch>(&request.body);
   if (fetch == nullptr || !fetch->session.has_value()) return;
   const Link link = LinkOf(request);
+  last_requests_[link] = ++requests_;
   Session& session = sessions_[link];
   const shard::Envelope& envelope = request.envelope;
   const shard::PeerIdentity& follower = envelope.from;
@@ -133,6 +134,20 @@ void SessionOracle::OnInstalled(NodeId node, PartitionId partition, Offset start
   if (offers_.count({node, partition, epoch, start}) > 0) return;
   failure_.Report("installation", ToText(partition), " node ", node.value(), " installs the start ",
                   start.value(), ", which the leader of epoch ", epoch.value(), " has not offered");
+}
+
+void SessionOracle::OnProven(NodeId node, Lane lane, uint64_t asked_at,
+                             const shard::PartitionDescription& description) {
+  if (description.error != raft::RaftError::kNone) return;
+  size_t heard = 0;
+  for (const Voter& voter : description.voters) {
+    const auto last = last_requests_.find(Link{voter.key.id, node, lane});
+    if (voter.key.id == node || (last != last_requests_.end() && last->second > asked_at)) ++heard;
+  }
+  if (heard >= description.voters.Majority()) return;
+  failure_.Report("proof", ToText(description.partition), " node ", node.value(),
+                  " answers a linearizable question, and only ", heard, " of the voters ",
+                  ToText(description.voters), " have followed it since the question");
 }
 
 void SessionOracle::OnStopped(NodeId node) {

@@ -13,6 +13,10 @@
 // replica has no fetch open at two leaders at once (I15), and installs only a snapshot that the
 // leader of its present epoch has offered. It also counts the sessions that end.
 //
+// The requests of sessions also prove that a leader still leads (service/shard/read_rounds.h). A
+// wrong proof gives a stale answer only if the leader was replaced at that moment, which is rare.
+// So the oracle checks the proof itself.
+//
 // Thread: the simulator's only one.
 
 #pragma once
@@ -27,6 +31,7 @@
 
 #include "service/base/ids.h"
 #include "service/raft/replica.h"
+#include "service/shard/client_calls.h"
 #include "service/shard/peer_messages.h"
 #include "tests/sim/failure.h"
 #include "tests/sim/oracle.h"
@@ -45,6 +50,12 @@ class SessionOracle : public NetworkObserver {
                       const shard::LaneResponse& response) override;
   // The replica of the node has just installed the snapshot of `start`.
   void OnInstalled(NodeId node, PartitionId partition, Offset start);
+  // The number of session requests that have left so far. It marks the moment of a question.
+  uint64_t requests() const { return requests_; }
+  // The node answers a linearizable question, which was asked when requests() was `asked_at`. A
+  // majority of its voters, with itself, must have sent it a request since then.
+  void OnProven(NodeId node, Lane lane, uint64_t asked_at,
+                const shard::PartitionDescription& description);
   // The process of the node has ended, and so have all its sessions.
   void OnStopped(NodeId node);
 
@@ -90,6 +101,9 @@ class SessionOracle : public NetworkObserver {
   Statistics& statistics_;
   const Oracle::FindReplica find_replica_;
   std::map<Link, Session> sessions_;
+  uint64_t requests_ = 0;
+  // The value of `requests_` after the newest request of each link.
+  std::map<Link, uint64_t> last_requests_;
   // The starts that leaders have offered: to which node, and in which epoch.
   std::set<std::tuple<NodeId, PartitionId, Epoch, Offset>> offers_;
 };

@@ -108,6 +108,8 @@ class SimCluster {
   void AwaitLastMove(Duration quiet);
   // Kills a leader in the middle of a change, and expects elections while it is down (I25).
   void CheckElectionsAfterKill();
+  // Adds a voter while linearizable questions wait at the leader (C-184).
+  void CheckProofsInChange();
   // Whether each voter set in use has a majority of replicas that can vote and campaign.
   bool CanElect(PartitionId partition) const;
   // Empty if no replica differs from `before` in its epoch, vote, leader, voters or watermark.

@@ -138,6 +138,7 @@ constexpr CounterName kNames[] = {
     {"leaders killed in a voter change"},
     {"requests of older starts refused"},
     {"trials of isolation"},
+    {"voters added during linearizable questions"},
     {"seeds that ended with a lost majority", kOptional},
     {"seeds run twice for their hash", kOptional},
 };

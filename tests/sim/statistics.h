@@ -129,13 +129,14 @@ enum class Counter : size_t {
   kLeadersKilled,
   kOlderStarts,
   kIsolationTrials,
+  kAdditionsDuringQuestions,
   kAbandonedSeeds,
   kReplayedSeeds,
   kCount,
 };
 
-// So many seeds must together have seen every event but the rare ones, and every event. A rare event
-// happens in about one seed of 80, so a short run may miss it by chance.
+// So many seeds must together have seen every event but the rare ones, and every event. A rare
+// event happens in about one seed of 80, so a short run may miss it by chance.
 inline constexpr uint64_t kSeedsThatSeeMost = 200;
 inline constexpr uint64_t kSeedsThatSeeAll = 2'000;
 

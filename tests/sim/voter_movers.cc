@@ -18,6 +18,9 @@ using controller::PlanChange;
 
 namespace {
 
+// The controller may refuse an addition, so the questions need an end of their own.
+constexpr int kQuestionsMax = 200;
+
 template <typename Container>
 auto PickFrom(const Container& values, Prng& prng) {
   return std::next(values.begin(), static_cast<int64_t>(prng.Below(values.size())));
@@ -75,6 +78,41 @@ void VoterMovers::ChangeOneVoter() {
     Grow(&wish);
   }
   Alter({wish});
+}
+
+bool VoterMovers::AddVoterDuringQuestions() {
+  for (const auto& [partition, plan] : world_.catalog.catalog().partitions()) {
+    Wish wish = BeginWish(partition);
+    if (wish.target.size() % 2 != 0 || DrawOthers(wish.target).empty()) continue;
+    Grow(&wish);
+    Alter({wish});
+    AskWhileEven(partition, kQuestionsMax);
+    return true;
+  }
+  return false;
+}
+
+void VoterMovers::AskWhileEven(PartitionId partition, int times) {
+  const auto leader = std::find_if(nodes_.begin(), nodes_.end(), [&](const auto& node) {
+    const raft::Replica* replica = node->Find(partition);
+    return replica != nullptr && replica->is_ready_leader();
+  });
+  if (leader == nodes_.end() || times == 0) return;
+  SimNode& node = **leader;
+  if (node.Find(partition)->voters().Latest().size() % 2 != 0) return;
+  shard::DescribeCall call;
+  call.partition = partition;
+  call.linearizable = true;
+  call.deadline = node.clock().Now() + world_.options.raft.fetch_timeout;
+  call.done = [this, id = node.id(), lane = shard::LaneOf(partition, world_.options.lanes),
+               asked_at = world_.sessions.requests()](const shard::PartitionDescription& answer) {
+    world_.sessions.OnProven(id, lane, asked_at, answer);
+  };
+  calls_.Post<shard::PartitionDescription>(
+      node, std::move(call), [this, partition, times](const shard::PartitionDescription* answer) {
+        if (answer != nullptr && answer->error == raft::RaftError::kNone)
+          AskWhileEven(partition, times - 1);
+      });
 }
 
 SimNode& VoterMovers::ChooseController() {

@@ -39,6 +39,10 @@ class VoterMovers {
   void OnCreating(PartitionId partition);
   // Gives a random partition of a topic one replica more, or one less.
   void ChangeOneVoter();
+  // Adds a voter to a partition with an even number of voters, and keeps a linearizable question
+  // open at its leader meanwhile. The majority stays the same in such a change, so the new voter
+  // can complete a proof. Returns false if no partition can grow like that.
+  bool AddVoterDuringQuestions();
 
   // The number of calls that wait for an answer.
   size_t pending() const { return calls_.size(); }
@@ -71,6 +75,8 @@ class VoterMovers {
   void Alter(std::vector<Wish> wishes);
   void OnAltered(const std::vector<Wish>& wishes, const controller::ControllerResult& result);
   void CheckPlan(const Wish& wish, const controller::AlteredPlan& plan);
+  // Asks the leader again and again, until its number of voters is odd, but at most `times` times.
+  void AskWhileEven(PartitionId partition, int times);
   void DrainOrRemove();
   void Drain(NodeId node, controller::DrainRequest::Kind kind);
   void Remove(NodeId node, bool lost);

@@ -352,10 +352,13 @@ void Workload::DescribeSometimes() {
     const Offset acknowledged = deposed.has_value()
                                     ? world_.oracle.Committed(call.partition).end()
                                     : world_.clients.AcknowledgedEnd(call.partition);
-    call.done = [this, id = node.id(), acknowledged,
+    call.done = [this, id = node.id(), acknowledged, asked_at = world_.sessions.requests(),
                  newest = call.linearizable](const shard::PartitionDescription& description) {
       world_.clients.OnDescribe(id, description);
-      if (newest) world_.clients.OnNewest(id, acknowledged, description);
+      if (!newest) return;
+      world_.clients.OnNewest(id, acknowledged, description);
+      world_.sessions.OnProven(id, shard::LaneOf(description.partition, world_.options.lanes),
+                               asked_at, description);
     };
     (void)node.Post(call.partition, std::move(call));
     DescribeSometimes();
