@@ -10,7 +10,8 @@
 //      here.
 //
 // Damaged replicas are no exception: they must be refilled. In step 2 each replica must also reach
-// the adopted start, and keep no image that nobody needs.
+// the adopted start, and keep no image that nobody needs. At the end, some replica must have
+// trimmed a prefix.
 
 #include <algorithm>
 #include <optional>
@@ -289,6 +290,25 @@ void SimCluster::CheckLiveness() {
   if (!failure_.over()) CheckIdle();
   if (!failure_.over() && prng_.Chance(200'000)) CheckIsolation();
   if (!failure_.over() && options_.voters.moves()) CheckProofsInChange();
+  if (!failure_.over() && !HasTrimmed()) ForceTrim();
+}
+
+void SimCluster::ForceTrim() {
+  tracer_.Note(NodeId(0), "no prefix was trimmed so far");
+  world_.statistics.Add(Counter::kSeedsWithoutTrim);
+  const Duration limit = 30 * (options_.raft.fetch_timeout + options_.disk.worn_extra) +
+                         UpkeepTime() + options_.topics.deadline_max;
+  const std::string name = topics_->CreateShortLived();
+  RunUntil(limit, "no topic for a trim", [this] { return WhatMembersMiss(); });
+  if (failure_.over()) return;
+  // Appends go on until the trim.
+  targets_ = {{PartitionId{catalog_.catalog().FindTopic(name)->id, 0}, kOffsetLimit}};
+  probing_ = true;
+  ProbeSometimes();
+  RunUntil(limit, "no trim", [&] { return HasTrimmed() ? "" : name + " keeps its records"; });
+  probing_ = false;
+  RunUntil(limit + options_.workload.deadline_max, "not up to date after a trim",
+           [this] { return WhatMembersMiss(); });
 }
 
 // Nobody appends, reads or creates topics any more. Only long polls and timers still run, and no

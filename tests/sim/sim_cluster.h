@@ -97,6 +97,9 @@ class SimCluster {
   // The waits that the product has on purpose before a start is final.
   Duration UpkeepTime() const;
   void CheckIdle();
+  bool HasTrimmed() const { return world_.statistics.Get(Counter::kTrims) > trims_before_; }
+  // Makes a run trim a prefix that has not done so by itself.
+  void ForceTrim();
   void CheckBusy(size_t node, int64_t rounds, int64_t controller_rounds, Duration length);
 
   // --- liveness_voters.cc ---
@@ -146,6 +149,8 @@ class SimCluster {
   // when everything was healed, so that only a partition that takes new appends can reach it.
   std::map<PartitionId, Offset> targets_;
   bool probing_ = false;
+  // The statistics also hold the trims of earlier seeds.
+  const uint64_t trims_before_ = world_.statistics.Get(Counter::kTrims);
 };
 
 }  // namespace quorum::sim

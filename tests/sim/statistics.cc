@@ -139,6 +139,7 @@ constexpr CounterName kNames[] = {
     {"requests of older starts refused"},
     {"trials of isolation"},
     {"voters added during linearizable questions"},
+    {"seeds without a trim before their last step", kOptional},
     {"seeds that ended with a lost majority", kOptional},
     {"seeds run twice for their hash", kOptional},
 };

@@ -130,6 +130,7 @@ enum class Counter : size_t {
   kOlderStarts,
   kIsolationTrials,
   kAdditionsDuringQuestions,
+  kSeedsWithoutTrim,
   kAbandonedSeeds,
   kReplayedSeeds,
   kCount,

@@ -79,8 +79,16 @@ void Topics::Settle(IsLost is_lost) {
   DeleteLost();
 }
 
+std::string Topics::CreateShortLived() {
+  Add(1).short_lived = true;
+  WishFor(topics_.size() - 1, Wish::kExists);
+  return topics_.back().name;
+}
+
 void Topics::DeleteLost() {
   for (size_t i = 0; i < topics_.size(); ++i) {
+    // This topic is created when all nodes work again.
+    if (topics_[i].short_lived) continue;
     const controller::Topic* topic = world_.catalog.catalog().FindTopic(topics_[i].name);
     if (topic == nullptr || topics_[i].wish == Wish::kIsGone || !is_lost_(topic->id)) continue;
     world_.tracer.Note(NodeId(0), absl::StrCat(topic->name, " is lost, and deleted"));
@@ -163,7 +171,10 @@ void Topics::Send(uint64_t id, SimNode& node) {
   if (!settled_) {
     creation.replicas = static_cast<uint32_t>(wide ? voters : 1 + prng_.Below(voters));
   }
-  if (!world_.options.snapshots.begins_old || world_.catalog.catalog().format_level() > 0) {
+  if (topic.short_lived) {
+    creation.config = {
+        {"cleanup.policy", "delete"}, {"retention.bytes", "0"}, {"segment.bytes", "1"}};
+  } else if (!world_.options.snapshots.begins_old || world_.catalog.catalog().format_level() > 0) {
     DrawCleanup(&creation);
   }
   creation.deadline = deadline;

@@ -49,6 +49,8 @@ class Topics {
   // Creates all topics that are missing, and one more. From now on, deletes only topics that are
   // lost.
   void Settle(IsLost is_lost);
+  // Creates one more topic, whose retention keeps no record, and returns its name.
+  std::string CreateShortLived();
   // The process of the node has ended, so its calls will never be answered.
   void OnStopped(NodeId node);
   // The run is over. Compares the answers with the catalog, which no longer changes.
@@ -61,6 +63,8 @@ class Topics {
     uint32_t partitions = 1;
     // GoOn creates the topic, not Start.
     bool late = false;
+    // The retention keeps no record.
+    bool short_lived = false;
     Wish wish = Wish::kIsGone;
     // An answer has said that the wish is fulfilled.
     bool fulfilled = true;
