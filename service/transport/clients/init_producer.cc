@@ -9,6 +9,7 @@
 #include "service/shard/producer_limits.h"
 #include "service/transport/clients/append_result.h"
 #include "service/transport/clients/catalog_change.h"
+#include "service/transport/clients/current_catalog.h"
 #include "service/transport/clients/forward_call.h"
 #include "service/transport/clients/partition_lookup.h"
 #include "service/transport/clients/routed_call.h"

@@ -12,6 +12,7 @@
 #include "service/transport/clients/append_flow.h"
 #include "service/transport/clients/budgeted_call.h"
 #include "service/transport/clients/call_options.h"
+#include "service/transport/clients/current_catalog.h"
 #include "service/transport/clients/entry_countdown.h"
 #include "service/transport/clients/init_producer.h"
 #include "service/transport/clients/list_offsets.h"

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/transport/clients/await_catalog.h"
+#include "service/transport/clients/current_catalog.h"
 #include "service/transport/clients/forward_call.h"
 #include "service/transport/clients/leader_watermark.h"
 #include "service/transport/clients/reading.h"

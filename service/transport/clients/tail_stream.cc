@@ -25,6 +25,7 @@
 #include <utility>
 
 #include "service/transport/clients/await_catalog.h"
+#include "service/transport/clients/current_catalog.h"
 #include "service/transport/clients/leader_watermark.h"
 #include "service/transport/clients/reading.h"
 #include "service/transport/clients/tail_codec.h"

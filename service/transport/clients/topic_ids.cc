@@ -1,24 +1,16 @@
 #include "service/transport/clients/topic_ids.h"
 
-#include <algorithm>
 #include <chrono>
-#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/transport/clients/leader_watermark.h"
-#include "service/transport/common/run_after.h"
 
 namespace quorum::transport {
 
 namespace {
-
-constexpr Duration kPause = std::chrono::milliseconds(10);
-// A catalog without a quorum must not use up the time of the other entries of a call.
-constexpr Duration kWaitMax = std::chrono::seconds(3);
 
 std::optional<CallError> Compare(const CallOptions& options, const std::string& topic,
                                  TopicId known, TopicId wanted) {
@@ -41,15 +33,6 @@ std::optional<CallError> Compare(const CallOptions& options, const std::string& 
       .With("topic_id", absl::StrCat(known.value()));
 }
 
-void AwaitPosition(ClientParts& parts, const CallOptions& options, Offset position,
-                   const std::function<void(bool)>& done) {
-  if (options.cancelled()) return done(false);
-  if (parts.catalog.Position() >= position) return done(true);
-  if (parts.clock.Now() + kPause >= options.deadline) return done(false);
-  RunAfter(kPause,
-           [&parts, options, position, done] { AwaitPosition(parts, options, position, done); });
-}
-
 }  // namespace
 
 bool IsAheadOfCatalog(const ClientParts& parts, const std::string& topic,
@@ -57,24 +40,6 @@ bool IsAheadOfCatalog(const ClientParts& parts, const std::string& topic,
   if (!wanted.has_value()) return false;
   const auto view = parts.catalog.FindTopic(topic);
   return view != nullptr && view->id < *wanted;
-}
-
-void AwaitCurrentCatalog(ClientParts& parts, const CallOptions& options,
-                         std::function<void(const CallOptions&)> run) {
-  if (options.forwarded) return run(options);
-  CallOptions shorter = options;
-  shorter.deadline = std::min(options.deadline, parts.clock.Now() + kWaitMax);
-  // The timer takes the call off the thread of a shard, on which the leader may have answered.
-  const auto done = [options, run = std::move(run)](bool current) {
-    CallOptions settled = options;
-    settled.catalog_current = current;
-    RunAfter(Duration::zero(), [run, settled] { run(settled); });
-  };
-  AskLeaderWatermark(parts, shorter, "__metadata", kMetadataPartition,
-                     [&parts, shorter, done](const grpc::Status& status, Offset end) {
-                       if (!status.ok()) return done(false);
-                       AwaitPosition(parts, shorter, end, done);
-                     });
 }
 
 std::optional<CallError> CheckTopicId(const CallOptions& options,

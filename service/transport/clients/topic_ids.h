@@ -4,16 +4,14 @@
 // id below the one in the catalog is certainly not the present one. A higher id has two
 // explanations: this node's catalog is behind, or the id comes from another cluster, as after a
 // restore. Only then the node asks the controller for the end of the catalog, and waits until it
-// has read that far.
+// has read that far (current_catalog.h).
 //
 // Thread: any.
 
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
-#include <utility>
 #include <variant>
 
 #include "service/base/ids.h"
@@ -34,19 +32,6 @@ std::optional<TopicId> TopicIdIn(const Message& message) {
 // Whether this node knows the topic under a lower id than `wanted`.
 bool IsAheadOfCatalog(const ClientParts& parts, const std::string& topic,
                       std::optional<TopicId> wanted);
-
-// Waits until this node's catalog has every change that is committed now. Then calls `run` with
-// `options`, in which `catalog_current` says whether that has succeeded. A forwarded call does not
-// wait, because the node that forwarded it tries again.
-void AwaitCurrentCatalog(ClientParts& parts, const CallOptions& options,
-                         std::function<void(const CallOptions&)> run);
-
-// Calls `run` with the options for CheckTopicId: at once, unless `ahead` is true.
-template <typename Run>
-void SettleTopicIds(ClientParts& parts, const CallOptions& options, bool ahead, Run run) {
-  if (!ahead) return run(options);
-  AwaitCurrentCatalog(parts, options, std::move(run));
-}
 
 // Returns TOPIC_REPLACED if the topic certainly has another id than `wanted`, and
 // LEADER_NOT_AVAILABLE if this node cannot tell.

@@ -13,6 +13,7 @@
 #include "service/base/digest.h"
 #include "service/base/mutex.h"
 #include "service/transport/clients/call_options.h"
+#include "service/transport/clients/current_catalog.h"
 #include "service/transport/clients/topic_ids.h"
 #include "service/transport/clients/upload_piece.h"
 #include "service/transport/common/run_after.h"
