@@ -7,6 +7,7 @@
 //
 //   router.cc     a step and its effects, the end of a write
 //   intake.cc     the items of the mailbox
+//   describe.cc   the state of a replica, for a caller
 //   lifecycle.cc  replicas are opened, created, deleted, and shut down
 //   upkeep.cc     the starts of logs, refills, and the plans of voters
 //   round.cc      timers, and the end of a round
@@ -132,11 +133,14 @@ class Router {
   void OnLooseFetch(const Envelope& envelope, const FetchBatch& batch, PeerReply reply);
   void OnCall(ShardCall call);
   void OnRead(ReadCall call);
-  void OnDescribe(DescribeCall call);
-  void Describe(HostedReplica& hosted, const DescribeCall& call);
   void OnResign(const ResignCall& call);
   void OnResignAll();
   void OnDiskRoom(const DiskRoomCall& call);
+
+  // --- describe.cc
+
+  void OnDescribe(DescribeCall call);
+  void Describe(HostedReplica& hosted, const DescribeCall& call);
 
   // --- lifecycle.cc
 

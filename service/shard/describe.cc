@@ -1,0 +1,71 @@
+// Answers a DescribeCall with the state of a replica. A linearizable call first waits for the proof
+// that the replica leads (proofs.h).
+
+#include <utility>
+
+#include "service/shard/caller.h"
+#include "service/shard/router.h"
+
+namespace quorum::shard {
+
+void Router::OnDescribe(DescribeCall call) {
+  PartitionDescription description;
+  description.partition = call.partition;
+  description.now = context_.now;
+  HostedReplica* hosted = replicas_.Find(call.partition);
+  if (hosted == nullptr) {
+    description.error = raft::RaftError::kUnknownTopicOrPartition;
+    call.done(std::move(description));
+    return;
+  }
+  if (!writer_.IsDurable(hosted->election_write) && writer_.IsBehind(CallerOf(call.partition))) {
+    context_.seams.observer.OnRefusal(raft::RaftError::kThrottled);
+    description.error = raft::RaftError::kThrottled;
+    call.done(std::move(description));
+    return;
+  }
+  if (call.linearizable) {
+    proofs_.Await(std::move(call));
+  } else {
+    Describe(*hosted, call);
+  }
+}
+
+void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
+  const raft::Replica& replica = hosted.replica;
+  // This event tells a leader which peers the sessions have heard. A leader that is the only voter
+  // has no timer, so it would never learn that.
+  if (replica.role() == raft::RoleKind::kLeader) Step(hosted, timers_.Fired(hosted));
+  PartitionDescription description;
+  description.partition = call.partition;
+  description.now = context_.now;
+  description.hint = HintOf(replica);
+  description.role = replica.role();
+  description.ready_leader = replica.is_ready_leader();
+  description.hears_leader = replica.HearsLeader();
+  description.high_watermark = replica.high_watermark();
+  description.exposed = replica.exposed();
+  description.log_start = replica.log().start();
+  description.log_end = replica.log().end();
+  description.voters = replica.voters().Latest();
+  description.first_voters = replica.voters().First();
+  description.quarantine = WhyQuarantined(hosted);
+  description.image = hosted.points().start().image;
+  description.loading = IsLoading(hosted);
+  description.as_of = follower_sessions_.AsOf(hosted);
+  if (hosted.points().Newest() != nullptr) {
+    description.log_bytes = hosted.log.derived.BytesAbove(hosted.points().start().state.get());
+  }
+  description.promised_end = replica.election().promised_end;
+  description.alarm = agenda_.Alarms(hosted.id);
+  plans_.Describe(hosted, &description);
+  description.replicas = replica.Describe(context_.now);
+  for (raft::ReplicaDescription& row : description.replicas) {
+    leader_sessions_.Complete(hosted, &row);
+  }
+  // The caller must not see an election state that a crash could take back.
+  AfterWrite(hosted.election_write, call.partition,
+             [done = call.done, description = std::move(description)] { done(description); });
+}
+
+}  // namespace quorum::shard
