@@ -93,7 +93,8 @@ def quotes(document):
             if path is not None:
                 yield path, [line.strip() for line in paragraph.split("\n")]
             continue
-        found = [target for _, target in LINK.findall(paragraph) if "client/examples/" in target]
+        links = LINK.findall(paragraph)
+        found = [target for _, target in links if re.search("client/(examples|quorumctl)/", target)]
         if paragraph.startswith("#") or found:
             path = os.path.join(os.path.dirname(document), found[-1]) if found else None
 
