@@ -33,9 +33,17 @@ void Router::OnDescribe(DescribeCall call) {
 
 void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   const raft::Replica& replica = hosted.replica;
-  // This event tells a leader which peers the sessions have heard. A leader that is the only voter
-  // has no timer, so it would never learn that.
-  if (replica.role() == raft::RoleKind::kLeader) Step(hosted, timers_.Fired(hosted));
+  // A leader must learn first which peers the sessions have heard, because it may have no timer.
+  // One that rests goes on resting: the catalog is described several times a second, also when
+  // idle.
+  if (replica.role() == raft::RoleKind::kLeader) {
+    const raft::TimerFired fired = timers_.Fired(hosted);
+    if (hosted.resting) {
+      hosted.replica.Renew(fired.seen, context_.now);
+    } else {
+      Step(hosted, fired);
+    }
+  }
   PartitionDescription description;
   description.partition = call.partition;
   description.now = context_.now;
