@@ -138,6 +138,8 @@ constexpr CounterName kNames[] = {
     {"leaders killed in a voter change"},
     {"requests of older starts refused"},
     {"trials of isolation"},
+    {"voters added during linearizable questions"},
+    {"seeds without a trim before their last step", kOptional},
     {"seeds that ended with a lost majority", kOptional},
     {"seeds run twice for their hash", kOptional},
 };

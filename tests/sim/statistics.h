@@ -129,6 +129,8 @@ enum class Counter : size_t {
   kLeadersKilled,
   kOlderStarts,
   kIsolationTrials,
+  kAdditionsDuringQuestions,
+  kSeedsWithoutTrim,
   kAbandonedSeeds,
   kReplayedSeeds,
   kCount,
