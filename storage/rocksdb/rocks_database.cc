@@ -112,6 +112,7 @@ void RocksSink::DeleteRange(ColumnFamily family, absl::string_view begin, absl::
 }
 
 absl::Status RocksSink::Commit() {
+  database_.pace().NoteWrite(size());
   return StatusOfRocks(database_.db()->Write(SyncedWrite(), &batch_));
 }
 
@@ -126,6 +127,8 @@ rocksdb::Status RocksDatabase::OpenAs(Mode mode, const std::string& path, const 
   std::unique_ptr<RocksDatabase> opened(new RocksDatabase());
   opened->env_ = NameReads(tuning.env);
   options.env = opened->env_.get();
+  opened->pace_ = std::make_shared<BackgroundPace>(tuning.env->GetSystemClock());
+  options.rate_limiter = opened->pace_;
   rocksdb::DB* db = nullptr;
   const auto families = MakeColumnFamilies(tuning);
   const rocksdb::Status status =

@@ -17,6 +17,7 @@
 #include "storage/directory/fatal_handler.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
+#include "storage/rocksdb/background_pace.h"
 #include "storage/rocksdb/rocks_options.h"
 #include "storage/rocksdb/torn_tail.h"
 
@@ -80,6 +81,7 @@ class RocksDatabase : public Database {
     return handles_[IndexOf(family)];
   }
   rocksdb::DB* db() const { return db_.get(); }
+  BackgroundPace& pace() const { return *pace_; }
   // The unfinished last writes that were left out. They must be cut off before the database at this
   // path is opened for writing. Empty if the database is open for writing.
   const TornTails& torn_tails() const { return torn_tails_; }
@@ -104,6 +106,7 @@ class RocksDatabase : public Database {
   std::unique_ptr<rocksdb::Env> without_torn_tails_;
   // Outlives the database.
   std::unique_ptr<rocksdb::Env> env_;
+  std::shared_ptr<BackgroundPace> pace_;
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> handles_;
 };

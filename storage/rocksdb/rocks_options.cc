@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "storage/layout/image.h"
+#include "storage/rocksdb/background_pace.h"
 
 namespace quorum::storage {
 namespace {
@@ -129,7 +130,9 @@ rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHan
   options.max_background_jobs = 2;
   options.max_open_files = -1;
   options.max_manifest_file_size = uint64_t{16} << 20;
-  options.bytes_per_sync = uint64_t{1} << 20;
+  // Each piece goes to the disk at once. Otherwise the pauses between the pieces would not help.
+  options.bytes_per_sync = BackgroundPace::kPieceBytes;
+  options.writable_file_max_buffer_size = BackgroundPace::kPieceBytes;
   options.skip_stats_update_on_db_open = true;
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;

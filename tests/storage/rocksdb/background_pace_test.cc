@@ -1,0 +1,71 @@
+// Background writes pause under a light load only.
+
+#include "storage/rocksdb/background_pace.h"
+
+#include <gtest/gtest.h>
+#include <rocksdb/system_clock.h>
+
+#include <cstdint>
+#include <memory>
+
+namespace quorum::storage {
+namespace {
+
+// Time passes only in pauses.
+class PausingClock : public rocksdb::SystemClockWrapper {
+ public:
+  PausingClock() : rocksdb::SystemClockWrapper(rocksdb::SystemClock::Default()) {}
+
+  const char* Name() const override { return "PausingClock"; }
+  uint64_t NowNanos() override { return nanos_; }
+  void SleepForMicroseconds(int micros) override {
+    nanos_ += uint64_t{1'000} * static_cast<uint64_t>(micros);
+  }
+
+ private:
+  uint64_t nanos_ = 0;
+};
+
+class BackgroundPaceTest : public testing::Test {
+ protected:
+  // The microseconds for which a piece is delayed.
+  uint64_t Pause(rocksdb::Env::IOPriority priority = rocksdb::Env::IO_LOW) {
+    const uint64_t before = clock_->NowNanos();
+    pace_.Request(BackgroundPace::kPieceBytes, priority);
+    return (clock_->NowNanos() - before) / 1'000;
+  }
+  void NextWindow() { clock_->SleepForMicroseconds(BackgroundPace::kWindowMicros); }
+
+  std::shared_ptr<PausingClock> clock_ = std::make_shared<PausingClock>();
+  BackgroundPace pace_{clock_};
+};
+
+TEST_F(BackgroundPaceTest, PiecesPauseUntilTheSmallWritesEnd) {
+  EXPECT_EQ(Pause(), 0u);
+  pace_.NoteWrite(300);
+  EXPECT_EQ(Pause(), 7'812u);
+  NextWindow();
+  EXPECT_EQ(Pause(rocksdb::Env::IO_HIGH), 7'812u);
+  NextWindow();
+  EXPECT_EQ(Pause(), 0u);
+}
+
+TEST_F(BackgroundPaceTest, AHeavyLoadEndsThePausesAtOnce) {
+  pace_.NoteWrite(BackgroundPace::kHeavyBytes - 1);
+  EXPECT_GT(Pause(), 0u);
+  pace_.NoteWrite(1);
+  EXPECT_EQ(Pause(), 0u);
+  NextWindow();
+  pace_.NoteWrite(300);
+  EXPECT_EQ(Pause(), 0u);
+  NextWindow();
+  EXPECT_GT(Pause(), 0u);
+}
+
+TEST_F(BackgroundPaceTest, AJobThatWritesWaitForDoesNotPause) {
+  pace_.NoteWrite(300);
+  EXPECT_EQ(Pause(rocksdb::Env::IO_USER), 0u);
+}
+
+}  // namespace
+}  // namespace quorum::storage
