@@ -367,8 +367,9 @@ void NotePlans(ControllerState& state, const CatalogRecord& record);
 // The replica was created or deleted, so it knows no plan.
 void ResetPlan(ControllerState& state, PartitionId id);
 void FollowPlans(ControllerState& state);
-// Describes the next replicas of a poll if that is due. `take` gets each answer in a later round.
-void PollReplicas(ControllerState& state, ReplicaPoll& (*poll_of)(ControllerState&),
+// Describes the next `count` replicas of a poll if that is due. `take` gets each answer in a later
+// round.
+void PollReplicas(ControllerState& state, size_t count, ReplicaPoll& (*poll_of)(ControllerState&),
                   void (*take)(ControllerState&, const shard::PartitionDescription&));
 
 // --- leader_return.cc ---

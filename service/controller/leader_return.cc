@@ -19,6 +19,9 @@ namespace {
 
 // The pause between two requests for a partition doubles, and after so many the wish is given up.
 constexpr int kRequestsMax = 6;
+// The check is not urgent, and it runs while the node copies. To describe a thousand replicas at
+// once takes their shard 3 ms, which the appends of that moment would wait for.
+constexpr size_t kCheckedAtOnce = 64;
 
 bool IsSwitchedOn(const ControllerConfig& config) {
   return config.leader_return_after > Duration::zero();
@@ -130,7 +133,7 @@ MonoTime ReturnLeaders(ControllerState& state) {
   }
   if (!state.caught_up || !state.was_registered || state.failed) return kNever;
   if (!own.began.has_value()) BeginCheck(state);
-  PollReplicas(state, &Behind, &OnChecked);
+  PollReplicas(state, kCheckedAtOnce, &Behind, &OnChecked);
   if (!own.began.has_value() || !own.behind.replicas.empty()) return kNever;
   if (!own.request_at.has_value()) own.request_at = state.now + state.config.leader_return_after;
   if (state.now >= *own.request_at) {

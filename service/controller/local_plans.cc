@@ -121,15 +121,14 @@ void ResetPlan(ControllerState& state, PartitionId id) {
   state.plans.untold.insert(id);
 }
 
-void PollReplicas(ControllerState& state, ReplicaPoll& (*poll_of)(ControllerState&),
+void PollReplicas(ControllerState& state, size_t count, ReplicaPoll& (*poll_of)(ControllerState&),
                   void (*take)(ControllerState&, const shard::PartitionDescription&)) {
   ReplicaPoll& poll = poll_of(state);
   if (poll.replicas.empty() || poll.awaited > 0 || state.now < poll.ask_at) return;
   poll.ask_at = state.now + state.config.retry;
   Mailbox<Task>* mailbox = &state.mailbox;
   auto next = poll.replicas.upper_bound(poll.cursor);
-  for (size_t left = std::min(poll.replicas.size(), state.config.plans_asked_max); left > 0;
-       --left, ++next) {
+  for (size_t left = std::min(poll.replicas.size(), count); left > 0; --left, ++next) {
     if (next == poll.replicas.end()) next = poll.replicas.begin();
     poll.cursor = *next;
     const auto done = [=, id = *next](shard::PartitionDescription found) {
@@ -156,7 +155,7 @@ void FollowPlans(ControllerState& state) {
     id = TellPlan(state, *id) ? plans.untold.erase(id) : std::next(id);
   }
   if (plans.watched.awaited == 0 && !plans.finished.empty()) SendFinished(state);
-  PollReplicas(state, &Watched, &OnDescribed);
+  PollReplicas(state, state.config.plans_asked_max, &Watched, &OnDescribed);
 }
 
 }  // namespace quorum::controller

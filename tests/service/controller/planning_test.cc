@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <variant>
 #include <vector>
@@ -311,6 +312,24 @@ TEST_F(PlanningTest, Leaderships_ReturnToANewDiskOnlyAfterItsLastMove) {
   for (const auto& [id, plan] : catalog().partitions()) {
     EXPECT_TRUE(node(2).HasReplica(id) && node(2).Find(id)->is_voter()) << id;
   }
+}
+
+TEST_F(PlanningTest, Leaderships_WaitForACheckThatAsksFewReplicasAtOnce) {
+  Start(3, 0, [](ControllerConfig* config) { config->leader_return_after = seconds(1); });
+  Create(150, 3);
+  Restart(2);
+  std::map<MonoTime, size_t> asked;
+  node(2).on_call = [&](shard::ShardCall& call) {
+    const auto* describe = std::get_if<shard::DescribeCall>(&call);
+    if (describe != nullptr && describe->partition != kMetadataPartition) {
+      ++asked[cluster().clock().Now()];
+    }
+    return true;
+  };
+  ASSERT_TRUE(cluster().RunUntil([&] { return CountLed(2) > 0; }, seconds(60)));
+  node(2).on_call = nullptr;
+  EXPECT_GE(asked.size(), 3u);
+  for (const auto& [time, count] : asked) EXPECT_LE(count, 64u);
 }
 
 TEST_F(PlanningTest, Leaderships_StayIfTheReturnIsOff) {
