@@ -25,8 +25,6 @@ namespace {
 // A walk over ten thousand replicas takes milliseconds, because they are not in the processor's
 // caches. So a shard looks at no more than this many replicas per second on average.
 constexpr size_t kReplicasPerSecond = 2'000;
-// The time between two walks while replicas catch up after a start.
-constexpr Duration kStartPeriod = std::chrono::milliseconds(100);
 
 // The largest fold grows with the records, which take steps. It also changes without a step when a
 // replica learns its policy, so an idle shard looks again after this time.
@@ -34,6 +32,12 @@ constexpr Duration kIdleFoldPeriod = std::chrono::minutes(1);
 
 Duration WalkPeriod(size_t replicas) {
   return std::chrono::seconds(1) * static_cast<int64_t>(1 + replicas / kReplicasPerSecond);
+}
+
+// The time between two walks while replicas catch up. It is short, because readiness waits for the
+// last walk. But that may take minutes, and each walk delays the appends of its moment.
+Duration StartPeriod(size_t replicas) {
+  return std::chrono::milliseconds(std::clamp<size_t>(replicas / 2, 100, 1'000));
 }
 
 struct Gauges {
@@ -74,7 +78,7 @@ struct ShardPool::Runner {
     // New replicas count as catching up until the next walk. Otherwise the node could look ready
     // too early.
     if (stats.replicas != counted && stats.catching_up == 0) stats.catching_up = 1;
-    const Duration period = stats.catching_up > 0 ? kStartPeriod : WalkPeriod(counted);
+    const Duration period = stats.catching_up > 0 ? StartPeriod(counted) : WalkPeriod(counted);
     if (now - gauges_at >= period && HasChanged()) {
       gauges_at = now;
       CountGauges();
@@ -89,7 +93,7 @@ struct ShardPool::Runner {
     }
     // The shard itself may have nothing to do until later, but the next walk must not wait for
     // that.
-    return stats.catching_up > 0 ? std::min(next, gauges_at + kStartPeriod) : next;
+    return stats.catching_up > 0 ? std::min(next, gauges_at + StartPeriod(counted)) : next;
   }
 
   // True if the numbers can differ from those of the last walk. A lag grows without any step.
