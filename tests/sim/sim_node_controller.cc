@@ -175,11 +175,12 @@ void SimNode::LookForLeader() {
   if (metadata == nullptr) return;
   // Does the same as service/server/discovery.h. A replica that has read no voters yet knows only
   // one leader, and a quarantined replica does not hear of a new leader; both must look for the
-  // cluster. In a run without addresses, every known leader can be reached, so there is no need to
-  // look.
+  // cluster. In a run without addresses, a known leader can be reached unless its disk is lost, so
+  // there is no need to look.
+  const std::optional<ReplicaKey>& leader = metadata->election().leader;
   const bool finds_leader = world_.options.network.addresses
                                 ? metadata->HearsLeader()
-                                : metadata->election().leader.has_value();
+                                : leader.has_value() && !world_.catalog.catalog().IsLost(*leader);
   if (finds_leader && !metadata->voters().Latest().empty() && !metadata->quarantine().has_value()) {
     return;
   }
