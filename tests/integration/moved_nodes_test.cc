@@ -53,5 +53,29 @@ TEST(MovedNodesTest, AllServeUnderTheirNewAddresses) {
   workload.StopAndCheck();
 }
 
+// C-205
+TEST(MovedNodesTest, OneFollowerMovesWithoutAnElection) {
+  ClusterOptions options;
+  options.flags.clear();
+  Cluster cluster(options);
+  ASSERT_TRUE(cluster.Start());
+  ASSERT_TRUE(cluster.CreateTopic(kTopic, 1, 3));
+  Leadership before;
+  ASSERT_TRUE(cluster.AwaitLeader(kTopic, 0, &before));
+  Node& moved = cluster.node(before.leader % 3 + 1);
+  moved.Kill();
+  moved.Move();
+  moved.Start();
+  const Stubs stubs(moved.address());
+  ASSERT_TRUE(Await("it listens", [&] { return Listens(stubs) ? "" : "not yet"; }));
+  // Now the leader has its majority only through the moved node. Without one it resigns within 3 s.
+  cluster.node(moved.id() % 3 + 1).Kill();
+  const MonoTime end = Now() + std::chrono::seconds(4);
+  ASSERT_TRUE(Await("4 s have passed", [&] { return Now() >= end ? "" : "not yet"; }));
+  Leadership after;
+  ASSERT_TRUE(cluster.AwaitLeader(kTopic, 0, &after));
+  EXPECT_EQ(after.epoch, before.epoch);
+}
+
 }  // namespace
 }  // namespace quorum::integration
