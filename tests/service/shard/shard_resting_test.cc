@@ -127,9 +127,9 @@ TEST_F(RestingLeaderTest, AnAppendWakesItWithoutAnAnnouncementToItsVoters) {
 TEST_F(RestingLeaderTest, ADescriptionIsCurrentAndDoesNotWakeIt) {
   KeepAlive(30);
   const uint64_t steps = shard_.shard().step_count();
-  const Awaited<PartitionDescription> found = shard_.Describe(kA);
-  ASSERT_EQ(found->replicas.size(), 3u);
-  for (const raft::ReplicaDescription& row : found->replicas) EXPECT_EQ(row.last_fetch, found->now);
+  const PartitionDescription found = shard_.Describe(kA)->value();
+  ASSERT_EQ(found.replicas.size(), 3u);
+  for (const raft::ReplicaDescription& row : found.replicas) EXPECT_EQ(row.last_fetch, found.now);
   EXPECT_EQ(shard_.shard().resting_count(), 1u);
   EXPECT_EQ(shard_.shard().step_count(), steps);
 }
