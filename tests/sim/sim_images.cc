@@ -133,8 +133,10 @@ std::string SimImages::WhatIsWrong(PartitionId partition, const PointState& stat
     return absl::StrCat("still holds the image at ", image.end.value());
   }
   if (!adopted.IsStored() || disk_.simulated_images().Content(partition, adopted).ok()) return "";
-  // Without a scrub, only a reader finds damage.
-  const bool scrubs = world_.options.snapshots.config.scrub_period > Duration::zero();
+  // Without a scrub, only a reader finds damage. An image without bytes is served without the disk,
+  // so nobody reads it, and its damage does no harm.
+  const bool scrubs =
+      world_.options.snapshots.config.scrub_period > Duration::zero() && adopted.size > 0;
   if (!scrubs && marks_.damaged.count({partition, adopted}) > 0) return "";
   return absl::StrCat("lacks the image at ", adopted.end.value());
 }
