@@ -364,6 +364,9 @@ void Bury(ControllerState& state, PartitionId id);
 bool IsOpen(const ControllerState& state, PartitionId id);
 // The record was applied, and may have changed the plans of local replicas.
 void NotePlans(ControllerState& state, const CatalogRecord& record);
+// `from` has reported a plan as finished. If that plan has removed it, the local replica listens to
+// it again.
+void Readmit(ControllerState& state, const ReplicaKey& from, const FinishedPlan& finished);
 // The replica was created or deleted, so it knows no plan.
 void ResetPlan(ControllerState& state, PartitionId id);
 void FollowPlans(ControllerState& state);

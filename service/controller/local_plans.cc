@@ -20,6 +20,9 @@
 namespace quorum::controller {
 namespace {
 
+// A removed replica usually finds its leader within so many fetch timeouts.
+constexpr int kStrandedTimeouts = 5;
+
 std::vector<ReplicaKey> FindUnfit(const Catalog& catalog, const PartitionPlan& plan) {
   std::vector<ReplicaKey> unfit;
   for (const std::vector<ReplicaKey>* keys : {&plan.assignment, &plan.leaving}) {
@@ -58,6 +61,23 @@ bool TellPlan(ControllerState& state, PartitionId id) {
   return true;
 }
 
+// A replica that was away during its removal may return in a higher epoch than its leader, because
+// it had begun to campaign. The leader has forgotten it, and refuses that epoch. So the replica
+// would never read its removal. It therefore introduces itself to the voters (Readmit).
+void IntroduceIfStranded(ControllerState& state, const PartitionPlan& plan, bool hears_leader) {
+  if (hears_leader || plan.moving() || !MustGo(state, plan)) {
+    state.plans.stranded_since.erase(plan.id);
+    return;
+  }
+  MonoTime& since = state.plans.stranded_since.try_emplace(plan.id, state.now).first->second;
+  if (state.now - since < kStrandedTimeouts * state.config.fetch_timeout) return;
+  since = state.now;
+  const PlanReport report{state.config.self, {FinishedPlan{plan.id, plan.version}}};
+  for (const ReplicaKey& voter : plan.assignment) {
+    state.seams.link.Report(voter, report, state.config.request_timeout);
+  }
+}
+
 // The plan may have changed since the question. So the answer counts only if it carries the version
 // of the present plan.
 void OnDescribed(ControllerState& state, const shard::PartitionDescription& found) {
@@ -72,6 +92,7 @@ void OnDescribed(ControllerState& state, const shard::PartitionDescription& foun
   // Until the catalog contains this process, it may be older than the plan that has assigned the
   // replica to an earlier process.
   if (!state.was_registered) return;
+  IntroduceIfStranded(state, *plan, found.hears_leader);
   if (found.released && version >= plan->version && MustGo(state, *plan) && state.caught_up &&
       IsOpen(state, plan->id)) {
     Bury(state, plan->id);
@@ -115,8 +136,24 @@ void NotePlans(ControllerState& state, const CatalogRecord& record) {
   }
 }
 
+// The shard takes `from` for a replica that is still leaving, until it is told the next plan.
+void Readmit(ControllerState& state, const ReplicaKey& from, const FinishedPlan& finished) {
+  const Broker* broker = state.catalog.FindBroker(from.id);
+  const PartitionPlan* plan = state.catalog.FindPlan(finished.partition);
+  const auto told = state.plans.told.find(finished.partition);
+  if (broker == nullptr || broker->key != from || plan == nullptr ||
+      told == state.plans.told.end()) {
+    return;
+  }
+  if (plan->moving() || plan->version != finished.version || Names(plan->assignment, from)) return;
+  const raft::VoterPlan call{plan->assignment, plan->version, {from}, told->second.unfit};
+  // If the mailbox is full, nothing is lost, because the sender repeats its report.
+  (void)PostTo(state, plan->id, shard::PlanCall{plan->id, call});
+}
+
 void ResetPlan(ControllerState& state, PartitionId id) {
   state.plans.told.erase(id);
+  state.plans.stranded_since.erase(id);
   state.plans.watched.replicas.erase(id);
   state.plans.untold.insert(id);
 }

@@ -155,6 +155,7 @@ void NodeController::TakeReport(PlanReport report) {
   (void)impl_->mailbox.Post([report = std::move(report)](ControllerState& owner) {
     NoteAlive(owner, report.from);
     NoteFinished(owner, report.finished);
+    for (const FinishedPlan& plan : report.finished) Readmit(owner, report.from, plan);
     if (report.wanted_lead.has_value()) GrantLead(owner, *report.wanted_lead, report.from);
   });
 }

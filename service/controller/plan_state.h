@@ -48,6 +48,8 @@ struct LocalPlans {
   std::set<PartitionId> untold;
   bool all_untold = true;
   std::map<PartitionId, ToldPlan> told;
+  // Removed replicas that hear no leader: since when, or when they last introduced themselves.
+  std::map<PartitionId, MonoTime> stranded_since;
   // Replicas that move, or that are no longer assigned.
   ReplicaPoll watched;
   std::vector<FinishedPlan> finished;
