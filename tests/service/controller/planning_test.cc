@@ -103,6 +103,31 @@ TEST_F(PlanningTest, SlowMoveBetweenLiveNodes_KeepsItsPlaceMuchLonger) {
   EXPECT_THAT(catalog().moving(), ElementsAre(first, second));
 }
 
+TEST_F(PlanningTest, RemovedReplicaWithoutALeader_IsNamedToTheVotersAgain) {
+  Start(3, 1);
+  const PartitionId id = CreateOn({1, 2, 4});
+  node(4).on_call = [id](shard::ShardCall& call) {
+    auto* describe = std::get_if<shard::DescribeCall>(&call);
+    if (describe == nullptr || describe->partition != id) return true;
+    describe->done = [done = describe->done](shard::PartitionDescription found) {
+      found.hears_leader = found.released = false;
+      done(found);
+    };
+    return true;
+  };
+  ASSERT_EQ(Drain(4).error, Error::kNone);
+  ASSERT_TRUE(cluster().RunUntil([&] { return ViewOf(4).drained(); }));
+  cluster().RunFor(seconds(1));
+  std::vector<ReplicaKey> leaving;
+  node(1).on_call = [&](shard::ShardCall& call) {
+    if (const auto* told = std::get_if<shard::PlanCall>(&call)) leaving = told->plan.leaving;
+    return true;
+  };
+  cluster().RunFor(seconds(12));
+  node(1).on_call = nullptr;
+  EXPECT_THAT(leaving, ElementsAre(node(4).key()));
+}
+
 TEST_F(PlanningTest, DrainedController_VotesNowhereAndCanBeRemoved) {
   Start(3, 1);
   Create(4, 3);
