@@ -280,9 +280,7 @@ void Faults::FillDisks() {
   for (size_t i = 0; i < nodes_.size(); ++i) {
     if (!all && i != only) continue;
     SimNode& node = *nodes_[i];
-    // A leader may send a few records to a full node, so the other programs leave room for them.
-    const uint64_t free =
-        std::max<uint64_t>(prng_.Below(node.disk_free_min() * 5 / 4), shard::kBytesWithoutRoomMax);
+    const auto free = static_cast<uint64_t>(prng_.Below(node.disk_free_min() * 5 / 4));
     world_.statistics.Add(Counter::kFullDisks);
     world_.tracer.Note(node.id(), absl::StrCat("its disk has ", free, " bytes left"));
     node.SetDiskFree(free);

@@ -238,6 +238,7 @@ class SimNode : public NetworkHost,
   // Does the same as DiskSpaceMonitor in service/server.
   void WatchDisk();
   void CountRecords(const storage::WriteSet& set);
+  bool MayFetchWithoutRoom(PartitionId partition, uint64_t bytes);
   Duration DrawDiskTime();
   void ScheduleSync();
   void ScheduleReads();
@@ -289,6 +290,8 @@ class SimNode : public NetworkHost,
   bool healed_ = false;
   Duration disk_extra_ = Duration::zero();
   std::optional<uint64_t> disk_free_;
+  // The bytes of fetched records that did not fit into `disk_free_`.
+  uint64_t fetched_without_room_ = 0;
   shard::DiskRoom disk_room_ = shard::DiskRoom::kPlenty;
   // Whether every shard knows the value of disk_room_.
   bool disk_room_told_ = true;

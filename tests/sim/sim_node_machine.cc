@@ -49,6 +49,7 @@ uint64_t SimNode::disk_free_min() const {
 
 void SimNode::SetDiskFree(std::optional<uint64_t> bytes) {
   disk_free_ = bytes;
+  fetched_without_room_ = 0;
   WatchDisk();
 }
 
@@ -64,6 +65,14 @@ void SimNode::WatchDisk() {
   }
 }
 
+// A leader may send a few records to a full node, however little other programs have left there.
+bool SimNode::MayFetchWithoutRoom(PartitionId partition, uint64_t bytes) {
+  const raft::Replica* replica = Find(partition);
+  if (replica == nullptr || replica->role() != raft::RoleKind::kFollower) return false;
+  fetched_without_room_ += bytes;
+  return fetched_without_room_ <= shard::kBytesWithoutRoomMax;
+}
+
 void SimNode::CountRecords(const storage::WriteSet& set) {
   if (!disk_free_.has_value()) return;
   for (const storage::Write& write : set.writes) {
@@ -72,7 +81,8 @@ void SimNode::CountRecords(const storage::WriteSet& set) {
     if (append->batch.control()) continue;
     const uint64_t size = append->batch.size();
     // With a small mailbox, a shard may learn very late that the disk is full, and is not to blame.
-    if (size > *disk_free_ && world_.options.mailbox_max > 1'000) {
+    if (size > *disk_free_ && world_.options.mailbox_max > 1'000 &&
+        !MayFetchWithoutRoom(append->partition, size)) {
       world_.failure.Report("full disk", "node ", id_.value(),
                             " writes records to a disk that is full");
     }
