@@ -319,12 +319,16 @@ void SimCluster::CheckIdle() {
   tracer_.Note(NodeId(0), "nothing is asked for any more");
   faults_->DisturbOnce(3 * fetch);
   RunFor(3 * fetch);
-  // The controller may move the replicas of the node that was cut off. Whole logs are copied then.
-  NoteTargets();
-  const bool may_move = options_.voters.move_after > Duration::zero();
-  const Duration copying = may_move ? TransferTime() : Duration::zero();
-  RunUntil(20 * (fetch + options_.disk.worn_extra) + copying, "not up to date after a disturbance",
-           [this] { return WhatMembersMiss(); });
+  // The controller may move replicas now. Only then is there more time, to copy whole logs.
+  const Duration limit = 20 * (fetch + options_.disk.worn_extra);
+  const auto moves = [this] { return !catalog_.catalog().moving().empty(); };
+  RunUntil(limit, "not up to date after a disturbance",
+           [&] { return moves() ? "" : WhatMembersMiss(); });
+  if (moves()) {
+    NoteTargets();
+    RunUntil(limit + TransferTime(), "not up to date after a disturbance and a move",
+             [this] { return WhatMembersMiss(); });
+  }
   // The disturbance may have swallowed a Fetch. Its sender notices that only after a timeout, which
   // is ten ordinary waits long in an idle session.
   AwaitLastMove(3 * fetch + 10 * options_.raft.fetch_max_wait + options_.raft.request_timeout);
