@@ -3,11 +3,15 @@
 
 #include "tests/sim/plants.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <cstdint>
 #include <optional>
 #include <string>
+
+#include "tests/sim/seed_run.h"
+#include "tests/sim/statistics.h"
 
 namespace quorum::sim {
 namespace {
@@ -26,6 +30,18 @@ TEST_P(PlantsTest, IsFound) {
 
 INSTANTIATE_TEST_SUITE_P(Each, PlantsTest, ::testing::ValuesIn(KnownPlants()),
                          [](const auto& info) { return std::string(info.param.name); });
+
+// The new seeds of one test run may miss a rare event by chance. These seeds are always the same.
+TEST(EventsTest, TheFirstSeedsSeeTheRareEventsToo) {
+  Statistics seen;
+  for (uint64_t seed = 1; seed <= kSeedsThatSeeAll; ++seed) {
+    SeedRequest request;
+    request.seed = seed;
+    ASSERT_TRUE(RunSeed(request, &seen)) << seed;
+    if (seen.Missing(kSeedsThatSeeAll).empty()) return;
+  }
+  EXPECT_THAT(seen.Missing(kSeedsThatSeeAll), ::testing::IsEmpty());
+}
 
 }  // namespace
 }  // namespace quorum::sim
