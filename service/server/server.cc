@@ -74,9 +74,6 @@ constexpr Duration kDrainGrace = std::chrono::milliseconds(1000);
 constexpr Duration kStopTimeMin = std::chrono::milliseconds(2000);
 // How often the node checks whether files of the store are lost, and measures their sizes.
 constexpr Duration kFilesPeriod = std::chrono::seconds(10);
-// At the default rate, a node begins 64 downloads a second. With twice as many, the p99 of
-// appends rose by half (docs/benchmarks.md).
-constexpr uint64_t kDownloadCostMin = 1 << 20;
 
 }  // namespace
 
@@ -247,7 +244,6 @@ void Server::Node::MakeShards() {
   shard_config.disk_room = RoomAtStart(config.data_dir, config.disk_free_min);
   shard_config.format_level = store_state.format_level;
   shard_config.snapshots.rate = config.snapshot_rate;
-  shard_config.snapshots.request_cost_min = kDownloadCostMin;
   shard_config.snapshots.memory = config.snapshot_memory;
   shard_config.snapshots.scrub_period = config.scrub_period;
   shard_config.snapshots.scrub_rate = config.scrub_rate;
