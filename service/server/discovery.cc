@@ -156,15 +156,24 @@ std::optional<std::string> Discovery::NextIntroduction() {
   return least->first;
 }
 
+// A bootstrap node may belong to another cluster of the same name. So a follower believes only the
+// leader whose log it holds, and the leader only the nodes that have registered in that log.
+std::vector<ReplicaKey> Discovery::Witnesses(const ReplicaKey& leader) const {
+  if (leader != self_.key) return {leader};
+  std::vector<ReplicaKey> others = parts_.registered();
+  others.erase(std::remove(others.begin(), others.end(), self_.key), others.end());
+  return others;
+}
+
 std::optional<std::string> Discovery::Next() {
   if (lost_) return NextOfPass();
-  // Only the leader whose log this node holds may name the founders. A bootstrap node may belong to
-  // another cluster of the same name. The other reasons get their turn too, because the leader may
-  // not know the founders either.
-  const bool wants_founders = parts_.founding.id() == 0 && leader_ != self_.key;
-  if (wants_founders && leader_.has_value() && prng_.Below(2) == 0) {
-    passes_ = std::min(passes_ + 1, kDoublings);
-    return parts_.addresses.Choose(*leader_);
+  // The other reasons get their turn too, because no witness may know the founders either.
+  if (parts_.founding.id() == 0 && leader_.has_value() && prng_.Below(2) == 0) {
+    const std::vector<ReplicaKey> witnesses = Witnesses(*leader_);
+    if (!witnesses.empty()) {
+      passes_ = std::min(passes_ + 1, kDoublings);
+      return parts_.addresses.Choose(witnesses[prng_.Below(witnesses.size())]);
+    }
   }
   if (parts_.addresses.TakeMiss()) return NextOfPass();
   return NextIntroduction();
@@ -234,7 +243,9 @@ void Discovery::OnAnswer(const v1::DiscoverBrokersResponse& response, const std:
     leader = leader_;
   }
   if (leader.has_value()) {
-    if (leader == KeyOf(responder.node_id(), responder.directory_id())) {
+    const std::vector<ReplicaKey> witnesses = Witnesses(*leader);
+    const std::optional<ReplicaKey> key = KeyOf(responder.node_id(), responder.directory_id());
+    if (std::find(witnesses.begin(), witnesses.end(), key) != witnesses.end()) {
       parts_.founding.Learn(transport::DecodeFounders(response.founders()));
     }
     return;

@@ -76,6 +76,8 @@ class Discovery {
     std::function<void(std::vector<ReplicaKey>)> introduce;
     // Asks for a round, from any thread.
     std::function<void()> wake;
+    // The nodes that are registered in this node's catalog. May be called on any thread.
+    std::function<std::vector<ReplicaKey>()> registered;
   };
 
   // `self` is this process, with the address at which others reach it. `seed` varies the pauses.
@@ -96,6 +98,8 @@ class Discovery {
   std::optional<std::string> Next() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<std::string> NextOfPass() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<std::string> NextIntroduction() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The nodes that may name the founders to this one.
+  std::vector<ReplicaKey> Witnesses(const ReplicaKey& leader) const;
   v1::DiscoverBrokersRequest MakeRequest() const;
   void OnStatus(const grpc::Status& status, const std::string& asked);
   void OnAnswer(const v1::DiscoverBrokersResponse& response, const std::string& asked);

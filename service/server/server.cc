@@ -302,7 +302,13 @@ void Server::Node::MakeController() {
       identity().cluster_id, own_address(), config.bootstrap, config.seed,
       Discovery::Parts{clock, addresses, founding,
                        [this](std::vector<ReplicaKey> known) { Introduce(std::move(known)); },
-                       [this] { discovery_waker.Wake(); }});
+                       [this] { discovery_waker.Wake(); },
+                       [this] {
+                         std::vector<ReplicaKey> keys;
+                         for (const auto& node : controller->view().Nodes())
+                           keys.push_back(node.key);
+                         return keys;
+                       }});
 }
 
 void Server::Node::MakeHealth() {

@@ -179,13 +179,14 @@ class DiscoveryTest : public testing::Test {
   transport::Founding founding_;
   std::atomic<int> wakes_{0};
   std::atomic<int> introductions_{0};
+  std::vector<ReplicaKey> registered_ = {kSelf};
   Discovery discovery_{
       "c",
       {kSelf, Incarnation(1), "self:1"},
       {},
       1,
       {clock_, addresses_, founding_, [this](const std::vector<ReplicaKey>&) { ++introductions_; },
-       [this] { ++wakes_; }}};
+       [this] { ++wakes_; }, [this] { return registered_; }}};
 };
 
 TEST_F(DiscoveryTest, AsksKnownAddressesWithRisingPausesWhileNoLeaderIsHeard) {
@@ -224,6 +225,19 @@ TEST_F(DiscoveryTest, LearnsTheFoundersFromItsLeaderIfTheLogLacksThem) {
     EXPECT_EQ(addresses_.Choose(kOther), std::nullopt);
     AskOnce();
   }
+  EXPECT_EQ(founding_.founders(), Only(kOther));
+}
+
+TEST_F(DiscoveryTest, ALeaderLearnsTheFoundersFromARegisteredNodeOnly) {
+  Follow(kSelf);
+  const auto ask = [this] {
+    EXPECT_EQ(addresses_.Choose(kOther), std::nullopt);
+    AskOnce();
+  };
+  ask();
+  EXPECT_EQ(founding_.id(), 0u);
+  registered_.push_back(kPeer);
+  ask();
   EXPECT_EQ(founding_.founders(), Only(kOther));
 }
 
