@@ -63,6 +63,8 @@ void Faults::DamageImage(SimNode& node) {
 
 void Faults::SkewFolds(SimNode& node) {
   const PartitionId partition = RandomPartition();
+  // The fault stays with the machine. If its usual disk came back, a majority could fold wrongly.
+  if (swapped_.count(node.id()) > 0) return;
   // MayDestroy allows a replica that is destroyed already, even if it is the only voter. Its wrong
   // fold would then be the fold of a majority.
   if (!MayDestroy(partition, node.key()) || IsLost(partition.topic)) return;
