@@ -188,6 +188,8 @@ class Fetches {
   void ServeOffer(uint64_t id, LooseFetch* fetch, Ready ready);
   bool IsFull(const LooseFetch& fetch) const;
 
+  // The replica's answer must wait for a sync.
+  void NoteUnsynced(raft::Token token);
   // The replica's answer may leave. `current` is false if its role incarnation has changed since.
   void Deliver(PartitionId partition, uint64_t incarnation, bool current,
                const raft::ReplyFetch& reply);

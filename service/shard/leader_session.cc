@@ -81,6 +81,7 @@ std::optional<raft::Token> LeaderSession::Await(PartitionId partition, Epoch epo
 std::optional<raft::Token> LeaderSession::Remove(PartitionId partition) {
   ready_.erase(partition);
   from_disk_.erase(partition);
+  unsynced_.erase(partition);
   const auto found = entries_.find(partition);
   if (found == entries_.end()) return std::nullopt;
   const Entry entry = found->second;
@@ -94,8 +95,13 @@ bool LeaderSession::Awaits(PartitionId partition, raft::Token token) const {
   return found != entries_.end() && found->second.waiting && found->second.token == token;
 }
 
+void LeaderSession::NoteUnsynced(PartitionId partition, raft::Token token) {
+  if (Awaits(partition, token)) unsynced_.insert(partition);
+}
+
 void LeaderSession::Answer(PartitionId partition, raft::Token token, Ready ready) {
   if (!Awaits(partition, token)) return;
+  unsynced_.erase(partition);
   Entry& entry = entries_.at(partition);
   entry.waiting = false;
   // An error ends the claim. The follower names the partition again when it retries.
@@ -141,7 +147,8 @@ LeaderSession::Released LeaderSession::AnswerParked(std::vector<FetchAnswerEntry
   released.answer.entries = std::move(entries);
   released.answer.session =
       SessionAnswerPlace{session_id_, ++last_answer_, parked_->request_number, SessionError::kNone};
-  released.answer.session->incomplete = !ready_.empty() || !from_disk_.empty();
+  released.answer.session->incomplete =
+      !ready_.empty() || !from_disk_.empty() || !unsynced_.empty();
   parked_.reset();
   hurried_ = false;
   return released;
@@ -247,6 +254,7 @@ LeaderSession::Ending LeaderSession::End(SessionError error) {
   ready_.clear();
   uncached_.clear();
   from_disk_.clear();
+  unsynced_.clear();
   return ending;
 }
 

@@ -122,6 +122,9 @@ class LeaderSession {
   // Takes the replica's answer to `token`, when it may leave the node. Ignored if nobody waits
   // under this token any longer.
   void Answer(PartitionId partition, raft::Token token, Ready ready);
+  // Notes that the replica has given its answer to `token`, which must wait for a sync. Until then
+  // the silence of this session does not mean that the partition has no news.
+  void NoteUnsynced(PartitionId partition, raft::Token token);
   // True while the follower waits under `token`.
   bool Awaits(PartitionId partition, raft::Token token) const;
   // Withdraws the partition, because the replica has left its role or epoch.
@@ -242,6 +245,8 @@ class LeaderSession {
   std::vector<Uncached> uncached_;
   // The partitions that kDiskReadsMax counts.
   std::set<PartitionId> from_disk_;
+  // See NoteUnsynced.
+  std::set<PartitionId> unsynced_;
   // The partition with which the next answer begins. It is the first one that had no room in the
   // last answer, so that no partition waits forever behind others.
   PartitionId gather_from_;

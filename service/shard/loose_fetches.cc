@@ -133,12 +133,21 @@ void Fetches::Answer(const HostedReplica& hosted, const raft::ReplyFetch& reply)
   const uint64_t incarnation = hosted.replica.incarnation();
   // A fetcher may promise the named end, so no crash of this leader must take that end back.
   const uint64_t log_write = reply.leader_end.has_value() ? hosted.log.write : 0;
+  const uint64_t write = std::max(hosted.election_write, log_write);
+  if (!writer_.IsDurable(write)) NoteUnsynced(reply.token);
   writer_.AfterWrite(
-      std::max(hosted.election_write, log_write),
-      DurableGate::Item{id, incarnation, [this, id, incarnation, reply](bool current) {
-                          if (current) context_.seams.observer.OnMessageLeaves(id);
-                          Deliver(id, incarnation, current, reply);
-                        }});
+      write, DurableGate::Item{id, incarnation, [this, id, incarnation, reply](bool current) {
+                                 if (current) context_.seams.observer.OnMessageLeaves(id);
+                                 Deliver(id, incarnation, current, reply);
+                               }});
+}
+
+void Fetches::NoteUnsynced(raft::Token token) {
+  const auto found = waiting_.find(token);
+  if (found == waiting_.end()) return;
+  const auto* in_session = std::get_if<InSession>(&found->second.request);
+  LeaderSession* session = in_session == nullptr ? nullptr : sessions_.Find(in_session->session);
+  if (session != nullptr) session->NoteUnsynced(found->second.partition, token);
 }
 
 void Fetches::Deliver(PartitionId partition, uint64_t incarnation, bool current,

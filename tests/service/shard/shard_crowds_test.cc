@@ -103,6 +103,23 @@ TEST(ShardCrowdsTest, BehindASlowDiskClientsAreRefusedFirst) {
   EXPECT_TRUE(HeaderOf(**vote, kB)->granted);
 }
 
+// The answer to a refilling follower waits for the leader's sync. The follower would take a
+// complete answer without the partition as proof that its records are the newest.
+TEST(ShardCrowdsTest, AnAnswerThatWaitsForASlowDiskMakesTheSessionIncomplete) {
+  ShardHarness shard;
+  shard.Lead(kA, VotersOf(3));
+  (void)shard.Append(kA);
+  FetchEntry entry = FetchAt(kA, 1, 0, 0);
+  entry.refill = raft::Refill::kRefilling;
+  const auto waiting = shard.Fetch(3, 1, 1, {entry});
+  const auto next = shard.Fetch(3, 1, 2, {});
+  ASSERT_EQ(FetchedOf(waiting->value(), kA), nullptr);
+  EXPECT_TRUE(std::get<FetchAnswer>(waiting->value().body).session->incomplete);
+  shard.Sync();
+  ASSERT_NE(FetchedOf(next->value(), kA), nullptr);
+  EXPECT_FALSE(std::get<FetchAnswer>(next->value().body).session->incomplete);
+}
+
 TEST(ShardCrowdsTest, BehindASlowDiskAReadGrowsOlder) {
   ShardConfig config;
   config.cache_bytes_max = 0;
