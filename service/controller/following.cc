@@ -161,7 +161,10 @@ void StopFollowing(ControllerState& state, const absl::Status& why) {
 
 void ReplaceCatalog(ControllerState& state, Catalog catalog) {
   std::set<TopicId> changed = {TopicId(0)};
-  for (const auto& [id, topic] : state.catalog.topics()) changed.insert(id);
+  for (const auto& [id, topic] : state.catalog.topics()) {
+    changed.insert(id);
+    NoteSettings(state, id);
+  }
   state.catalog = std::move(catalog);
   for (const auto& [id, topic] : state.catalog.topics()) {
     changed.insert(id);

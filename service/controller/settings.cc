@@ -24,9 +24,12 @@ namespace {
 bool TellPolicy(ControllerState& state, PartitionId id) {
   const auto local = state.local.find(id);
   const Topic* topic = state.catalog.FindTopic(id.topic);
-  if (local == state.local.end() || topic == nullptr) return true;
-  return local->second == LocalLife::kOpen &&
-         PostTo(state, id, shard::PolicyCall{id, topic->policy});
+  if (local == state.local.end()) return true;
+  if (topic == nullptr && local->second == LocalLife::kBurying) return true;
+  // The last settings of a topic that the catalog no longer has are unknown, so it keeps
+  // everything.
+  const CleanupPolicy policy = topic == nullptr ? CleanupPolicy() : topic->policy;
+  return local->second == LocalLife::kOpen && PostTo(state, id, shard::PolicyCall{id, policy});
 }
 
 // A leader folds by itself only after a segment of records, and after as many bytes as the image

@@ -288,6 +288,25 @@ TEST_F(CleanupTest, LongerRetention_EndsTheOldViewWithinTenSeconds) {
   }
 }
 
+// The node has missed a longer retention and the deletion, and gets both with a snapshot.
+TEST_F(CleanupTest, TopicThatASnapshotLacks_KeepsItsRecordsUntilItIsBuried) {
+  const PartitionId gone = Spread(Retained("gone"));
+  RefuseWhileFull<shard::BuryCall>();
+  const auto policies = Watch<shard::PolicyCall>();
+  full_ = true;
+  observer().isolated = true;
+  cluster_.RunFor(seconds(5));
+  ASSERT_EQ(Alter("gone", {{"retention.ms", "900000"}}).error, Error::kNone);
+  ASSERT_EQ(cluster_.Delete("gone").error, Error::kNone);
+  Fold();
+  observer().isolated = false;
+  Settle();
+  ASSERT_TRUE(observer().HasReplica(gone));
+  EXPECT_TRUE(std::any_of(policies->begin(), policies->end(), [&](const shard::PolicyCall& call) {
+    return call.partition == gone && call.policy.kind == Kind::kNone;
+  }));
+}
+
 TEST_F(CleanupTest, ControllerWithoutAMajority_DoesNotSayThatATopicExists) {
   Spread(Creation("a"));
   EXPECT_EQ(Create(Creation("a")).error, Error::kTopicAlreadyExists);
