@@ -128,6 +128,11 @@ std::string SimCluster::WhatStartMisses(PartitionId partition, SimNode& node) co
   const PointState& now = world_.snapshots.Model(partition).now();
   const LogStart& start = *node.FindStart(partition);
   if (start.point().offset != now.adopted.start || start.image != now.adopted.image) {
+    // All holders of the image were moved away before another voter had loaded it. The voters keep
+    // their longer logs until the next image (docs/guarantees.md).
+    const std::vector<ReplicaKey>& voters = catalog_.Fact(partition).voters;
+    const ImageId& image = now.adopted.image;
+    if (image.IsStored() && !world_.snapshots.HasHeld(partition, image, voters)) return "";
     return absl::StrCat("has the start ", start.point().offset.value(), " of ",
                         now.adopted.start.value(), " and the image ", start.image.end.value(),
                         " of ", now.adopted.image.end.value());

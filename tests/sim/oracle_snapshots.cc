@@ -94,6 +94,13 @@ void SnapshotOracle::OnHeld(const ReplicaKey& key, PartitionId partition, const 
                   " holds wrong bytes for the image at ", image.end.value());
 }
 
+bool SnapshotOracle::HasHeld(PartitionId partition, const ImageId& image,
+                             const std::vector<ReplicaKey>& replicas) {
+  const std::set<ReplicaKey>& holders = histories_[partition].images[image].holders;
+  return std::any_of(replicas.begin(), replicas.end(),
+                     [&](const ReplicaKey& key) { return holders.count(key) > 0; });
+}
+
 void SnapshotOracle::OnSubmit(const ReplicaKey& key, const storage::WriteSet& set,
                               uint32_t committed_level) {
   uint32_t& stored = levels_[key];

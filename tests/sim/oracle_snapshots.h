@@ -69,6 +69,9 @@ class SnapshotOracle {
 
   // The replay of everything that is committed.
   const LogModel& Model(PartitionId partition);
+  // Whether one of `replicas` has ever held the image.
+  bool HasHeld(PartitionId partition, const ImageId& image,
+               const std::vector<ReplicaKey>& replicas);
 
  private:
   struct HeldImage {

@@ -364,7 +364,11 @@ void Producers::OnRefused(const Call& call, const AppendResult& result) {
   // log.
   const bool too_late = result.error == raft::RaftError::kFencedLeaderEpoch &&
                         (stopped_ || conditions_prng_.Chance(kGiveUpPpm));
-  if (fenced || forgotten || too_late) return BeginLater(call.writer);
+  // A forged message has raised the epoch of a node, which has told it to the writer. If that node
+  // has lost its disk since, no leader may ever reach the epoch.
+  const bool too_early = result.error == raft::RaftError::kUnknownLeaderEpoch && stopped_ &&
+                         world_.options.Has(FaultKind::kForge);
+  if (fenced || forgotten || too_late || too_early) return BeginLater(call.writer);
   SendLater(call.writer, call.run, call.payload);
 }
 
