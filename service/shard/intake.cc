@@ -78,6 +78,13 @@ void Router::OnPeerRequest(PeerItem item) {
     return;
   }
   if (RefuseStart(item)) return;
+  // A request without entries is the question of a new process (witnesses.h). It is always
+  // answered, or nodes that start together would wait for each other.
+  const auto* votes = std::get_if<VoteBatch>(&item.request.body);
+  if (votes != nullptr && !votes->entries.empty() && !witnesses_.AllowVotes()) {
+    item.reply(Respond(context_, RefusedRequest{EnvelopeError::kThrottled}));
+    return;
+  }
   const Envelope& envelope = item.request.envelope;
   std::visit(
       Overloaded{

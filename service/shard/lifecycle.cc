@@ -50,6 +50,7 @@ void Router::OpenRecovered(const storage::RecoveredReplica& recovered) {
   hosted.damage = recovered.damage.value_or("");
   hosted.election_damaged = recovered.election_damaged;
   shelf_.Recover(hosted.id, recovered.images);
+  witnesses_.Add(hosted);
   Start(hosted);
 }
 

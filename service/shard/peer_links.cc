@@ -139,8 +139,8 @@ void PeerLinks::GiveUp(const SilentLeader& leader, Steps& steps) {
   DeliverAll(session->GiveUp(), leader.heard, raft::PeerFailure::kUnknown, steps);
 }
 
-void PeerLinks::SendRequests(DiskRoom disk_room) {
-  for (PeerOutbox::Batch& batch : outbox_.Take()) SendBatch(std::move(batch));
+void PeerLinks::SendRequests(DiskRoom disk_room, bool may_vote) {
+  for (PeerOutbox::Batch& batch : outbox_.Take()) SendBatch(std::move(batch), may_vote);
   FollowerSessions::Sessions& sessions = sessions_.all();
   for (auto link = sessions.begin(); link != sessions.end();) {
     FollowerSession& session = link->second;
@@ -193,18 +193,16 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
       });
 }
 
-void PeerLinks::SendBatch(PeerOutbox::Batch batch) {
-  LaneRequestBody kind = KindOf(batch.body);
-  LaneRequest request{MakeEnvelope(batch.to, batch.lane, std::nullopt), std::move(batch.body)};
-  context_.seams.transport.Send(
-      std::move(request), context_.config.raft.request_timeout,
-      [this, &mailbox = context_.mailbox, to = batch.to, kind = std::move(kind),
-       correlations = std::move(batch.correlations)](PeerResult result) {
-        PostCompletion(mailbox, Completion([this, to, kind, correlations,
-                                            result = std::move(result)](Steps& steps) {
-                         AddResponses(kind, correlations, Judge(to, result).response, steps);
-                       }));
+void PeerLinks::SendBatch(PeerOutbox::Batch batch, bool may_vote) {
+  const bool stays = !may_vote && std::holds_alternative<VoteBatch>(batch.body);
+  const PeerDone done = OnShardThread(
+      context_, [this, to = batch.to, kind = KindOf(batch.body),
+                 correlations = std::move(batch.correlations)](PeerResult result, Steps& steps) {
+        AddResponses(kind, correlations, Judge(to, std::move(result)).response, steps);
       });
+  if (stays) return done(raft::PeerFailure::kUnknown);
+  LaneRequest request{MakeEnvelope(batch.to, batch.lane, std::nullopt), std::move(batch.body)};
+  context_.seams.transport.Send(std::move(request), context_.config.raft.request_timeout, done);
 }
 
 // An answer counts only if it comes from the node that was asked, and from a start of that node

@@ -71,7 +71,8 @@ class PeerLinks {
   // Ends the session of a silent leader, because its requests may be lost. An idle request would
   // time out only much later.
   void GiveUp(const SilentLeader& leader, Steps& steps);
-  void SendRequests(DiskRoom disk_room);
+  // Unless `may_vote` is true, Vote requests fail without leaving the node (witnesses.h).
+  void SendRequests(DiskRoom disk_room, bool may_vote);
 
   // When FindSilentLeaders has something to do.
   MonoTime next_deadline() const { return ask_leaders_at_; }
@@ -92,7 +93,7 @@ class PeerLinks {
 
   void SendFetch(const LinkKey& link, FollowerSession& session, FetchBatch batch,
                  DiskRoom disk_room);
-  void SendBatch(PeerOutbox::Batch batch);
+  void SendBatch(PeerOutbox::Batch batch, bool may_vote);
   Envelope MakeEnvelope(const ReplicaKey& to, Lane lane,
                         std::optional<Incarnation> to_incarnation) const;
   size_t FetchBytes(size_t trusted_bytes) const;

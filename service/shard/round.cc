@@ -48,7 +48,8 @@ void Router::FinishRequests() {
     links_.GiveUp(leader, steps_);
     RunSteps();
   }
-  links_.SendRequests(rooms_.own());
+  witnesses_.SendRequests();
+  links_.SendRequests(rooms_.own(), witnesses_.AllowVotes());
 }
 
 void Router::FinishWrites() {
@@ -62,7 +63,7 @@ MonoTime Router::NextDeadline() const {
   return std::min({timers_.next_deadline(), links_.next_deadline(), fetches_.next_deadline(),
                    log_.next_deadline(), appends_.next_deadline(), reads_.next_deadline(),
                    proofs_.next_deadline(), agenda_.next_deadline(), downloads_.next_deadline(),
-                   scrubber_.next_deadline()});
+                   scrubber_.next_deadline(), witnesses_.next_deadline()});
 }
 
 }  // namespace quorum::shard

@@ -68,6 +68,7 @@
 #include "service/shard/steps.h"
 #include "service/shard/trimmer.h"
 #include "service/shard/voter_plans.h"
+#include "service/shard/witnesses.h"
 #include "storage/api/recovery.h"
 
 namespace quorum::shard {
@@ -205,6 +206,7 @@ class Router {
   Refills refills_;
   Scrubber scrubber_;
   VoterPlans plans_;
+  Witnesses witnesses_;
 
   // The effects of the step that runs. They are a member, so that its memory is used again.
   std::vector<raft::Effect> effects_;

@@ -9,6 +9,7 @@
 #include <atomic>
 #include <chrono>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -151,6 +152,54 @@ TEST_F(IdentityTest, DirectoryFoundedAgainElectsNobodyWithoutTheAcknowledgedReco
     return status.ok() ? "" : status.error_message();
   }));
   EXPECT_EQ(cluster_.node(3).AwaitExit(), 3);
+}
+
+// Node 1 was away since the image of node 2 was taken, so it sees no difference to a restart. Only
+// node 3 knows better. It does not campaign here, so that it cannot save the records by winning.
+TEST_F(IdentityTest, OlderImageElectsNobodyWhileOneVoterKnowsBetter) {
+  const auto append = [&](int32_t id, std::chrono::seconds patience) -> std::optional<int64_t> {
+    v1::AppendResponse response;
+    const grpc::Status status = Call(*cluster_.stubs(id).log, &v1::LogService::Stub::Append,
+                                     AppendOf(kTopic, 0, {"x"}), &response, patience);
+    return status.ok() ? std::optional(response.base_offset()) : std::nullopt;
+  };
+  std::optional<int64_t> offset;
+  const auto await_append = [&] {
+    return Await("an append is acknowledged", [&] {
+      offset = append(3, std::chrono::seconds(2));
+      return offset.has_value() ? "" : "not yet";
+    });
+  };
+  Node& restored = cluster_.node(2);
+  const std::string image = restored.data_dir() + "-image";
+  cluster_.node(1).Kill();
+  restored.Kill();
+  std::filesystem::copy(restored.data_dir(), image, std::filesystem::copy_options::recursive);
+  restored.Start();
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(await_append());
+  const int64_t last = *offset;
+
+  Wipe(2);
+  std::filesystem::rename(image, restored.data_dir());
+  Node& witness = cluster_.node(3);
+  const std::vector<std::string> flags = witness.settings().flags;
+  witness.Kill();
+  witness.settings().flags.push_back("--election-timeout-ms=60000");
+  witness.settings().flags.push_back("--fetch-timeout-ms=70000");
+  witness.Start();
+  ASSERT_TRUE(cluster_.AwaitHealth(3, "liveness"));
+  restored.Start();
+  cluster_.node(1).Start();
+  ASSERT_TRUE(cluster_.AwaitHealth(1, "liveness"));
+  EXPECT_EQ(append(1, std::chrono::seconds(5)), std::nullopt);
+
+  witness.Kill();
+  witness.settings().flags = flags;
+  cluster_.node(1).Kill();
+  witness.Start();
+  cluster_.node(1).Start();
+  ASSERT_TRUE(await_append());
+  EXPECT_GT(*offset, last) << "acknowledged records are gone";
 }
 
 // The founded node was the leader of the catalog. The others still name it as the leader of an

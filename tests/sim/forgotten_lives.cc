@@ -43,13 +43,20 @@ StartChain NextStart(const storage::MemoryImage* image) {
 
 // Judges by the disks of the other nodes, because they may crash before they hear of this start.
 // The fault is allowed only if all of them refuse the start: docs/guarantees.md does not promise
-// that the cluster recognises a directory whose forgotten writes nobody has heard of.
+// that the cluster recognises a directory whose forgotten writes no reachable node has heard of.
+// Other faults may cut any link, and may bring back a disk that was taken out.
 bool Faults::IsRefusedByAll(const SimNode& node, const StartChain& next) const {
-  return std::all_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
-    if (other->id() == node.id() || other->forgetful()) return true;
-    KnownStarts memory(ReadNode(other->disk().image()).starts);
+  const auto refuses = [&](const storage::MemoryImage& image) {
+    KnownStarts memory(ReadNode(image).starts);
     return memory.Hear(node.key().directory, next.present, next.past, 0) ==
            KnownStarts::Verdict::kFenced;
+  };
+  for (const auto& [id, spare] : spare_disks_) {
+    const bool returns = world_.options.Has(FaultKind::kOldDisk) && id != node.id();
+    if (returns && !refuses(spare.directory.database)) return false;
+  }
+  return std::all_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
+    return other->id() == node.id() || other->forgetful() || refuses(other->disk().image());
   });
 }
 

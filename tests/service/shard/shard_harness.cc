@@ -110,6 +110,11 @@ void ShardHarness::Read(const storage::ReadRequest& request,
 }
 
 void ShardHarness::Send(LaneRequest request, Duration timeout, PeerDone done) {
+  const auto* votes = std::get_if<VoteBatch>(&request.body);
+  if (answers_questions_ && votes != nullptr && votes->entries.empty()) {
+    return done(
+        LaneResponse{PeerIdentity{request.envelope.to.key, Incarnation(1)}, HeaderAnswer{}});
+  }
   sent_.push_back(SentRequest{std::move(request), timeout, std::move(done)});
 }
 

@@ -77,6 +77,9 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
 
   // --- the shard's own requests
   void Send(LaneRequest request, Duration timeout, PeerDone done) override;
+  // The peers say at once that a new start of this node counts (witnesses.h). After this call, the
+  // questions appear in sent() instead.
+  void KeepQuestions() { answers_questions_ = false; }
   // No voter reaches this node.
   void DialBack(const ReplicaKey&, Duration, std::function<void(bool)> done) override {
     done(false);
@@ -179,6 +182,7 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
   PeerPulse pulse_;
   std::unique_ptr<Shard> shard_;
   std::vector<SentRequest> sent_;
+  bool answers_questions_ = true;
   MonoTime next_round_ = At(0);
   absl::Status read_failure_;
   std::vector<raft::RaftError> refusals_;

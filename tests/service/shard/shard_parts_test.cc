@@ -260,7 +260,7 @@ TEST_F(PeerLinksTest, VotesOfManyPartitionsShareARequest) {
                         raft::VoteRequest{Key(1), Key(2), Epoch(1), {}}};
   links_.Send(world_.Open(kOne), vote, false);
   links_.Send(world_.Open(kTwo), vote, false);
-  links_.SendRequests(DiskRoom::kPlenty);
+  links_.SendRequests(DiskRoom::kPlenty, /*may_vote=*/true);
   ASSERT_EQ(world_.sent.size(), 1u);
   EXPECT_EQ(std::get<VoteBatch>(world_.sent[0].request.body).entries.size(), 2u);
   world_.sent[0].done(raft::PeerFailure::kUnknown);

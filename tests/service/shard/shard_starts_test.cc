@@ -4,7 +4,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <optional>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "service/base/known_starts.h"
@@ -166,6 +169,113 @@ TEST(ShardStartsTest, BeingFencedByAPeerIsNoted) {
   shard.Answer(&fetch, RefusedRequest{EnvelopeError::kFencedStart});
   EXPECT_EQ(shard.recovered().starts->fenced_at(), shard.now());
   (void)shard.AwaitFetch(Key(2));
+}
+
+// Node 1 has restarted, and has asked nodes 2 and 3 whether this start counts.
+class WitnessTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    (void)shard_.Birth(kA, VotersOf(3));
+    shard_.Sync();
+    shard_.KeepQuestions();
+    shard_.Restart();
+    shard_.Sync();
+  }
+
+  // Answers the open questions to `node`, and returns their number.
+  int AnswerQuestions(int32_t node, const std::optional<LaneResponseBody>& body) {
+    int count = 0;
+    for (size_t i = 0; i < shard_.sent().size(); ++i) {
+      SentRequest* request = &shard_.sent()[i];
+      const VoteBatch* votes = request->As<VoteBatch>();
+      if (votes == nullptr || !votes->entries.empty()) continue;
+      if (request->to() != Key(node) || request->done == nullptr) continue;
+      body.has_value() ? shard_.Answer(request, *body) : shard_.Fail(request);
+      ++count;
+    }
+    return count;
+  }
+
+  // Lets time pass, in which node 3 answers each question with `body`, or is down.
+  void Pass(Duration time, const std::optional<LaneResponseBody>& body) {
+    for (const MonoTime end = shard_.now() + time; shard_.now() < end; shard_.Advance(Ms(10))) {
+      AnswerQuestions(3, body);
+      shard_.Sync();
+    }
+  }
+
+  bool GrantsAVote() {
+    const int64_t epoch = shard_.Replica(kA).election().epoch.value() + 1;
+    const auto answer = shard_.Request(2, VoteBatch{{VoteFor(kA, epoch, 10, epoch - 1)}});
+    shard_.Sync();
+    const HeaderEntry* entry = HeaderOf(answer->value(), kA);
+    return entry != nullptr && entry->granted;
+  }
+
+  bool HasAskedForVotes() {
+    const std::vector<SentRequest*> sent = shard_.SentOf<VoteBatch>();
+    return std::any_of(sent.begin(), sent.end(), [](const SentRequest* request) {
+      return !request->As<VoteBatch>()->entries.empty();
+    });
+  }
+
+  const LaneResponseBody counts_ = HeaderAnswer{};
+  const LaneResponseBody refuses_ = RefusedRequest{EnvelopeError::kFencedStart};
+  ShardHarness shard_;
+  const Duration election_ = shard_.config().raft.election_timeout;
+};
+
+TEST_F(WitnessTest, ANewStartVotesOnceAllVotersCountIt) {
+  ASSERT_EQ(AnswerQuestions(2, counts_), 1);
+  EXPECT_FALSE(GrantsAVote());
+  ASSERT_EQ(AnswerQuestions(3, counts_), 1);
+  EXPECT_TRUE(GrantsAVote());
+}
+
+TEST_F(WitnessTest, NodesThatStartTogetherAnswerEachOther) {
+  EXPECT_TRUE(std::holds_alternative<HeaderAnswer>(shard_.Request(2, VoteBatch{})->value().body));
+}
+
+TEST_F(WitnessTest, AVoterThatIsDownDelaysVotesForOneElectionTimeout) {
+  AnswerQuestions(2, counts_);
+  Pass(election_ - Ms(20), std::nullopt);
+  EXPECT_FALSE(GrantsAVote());
+  Pass(Ms(20), std::nullopt);
+  EXPECT_TRUE(GrantsAVote());
+}
+
+// Node 2 was away, and has not heard of the writes that node 1 has forgotten.
+TEST_F(WitnessTest, ARefusedStartNeitherVotesNorCampaigns) {
+  AnswerQuestions(2, counts_);
+  Pass(30 * election_, refuses_);
+  EXPECT_FALSE(HasAskedForVotes());
+  EXPECT_FALSE(GrantsAVote());
+  EXPECT_NE(shard_.recovered().starts->fenced_at(), KnownStarts::kNoTime);
+}
+
+TEST_F(WitnessTest, AVoterThatReturnsLateCanStillRefuse) {
+  AnswerQuestions(2, counts_);
+  Pass(5 * election_, std::nullopt);
+  Pass(election_ / 2, refuses_);
+  EXPECT_FALSE(GrantsAVote());
+}
+
+TEST_F(WitnessTest, OneWrongRefusalCountsOnlyForSomeTime) {
+  AnswerQuestions(2, counts_);
+  AnswerQuestions(3, refuses_);
+  Pass(election_ + 5 * shard_.config().raft.request_timeout, std::nullopt);
+  EXPECT_TRUE(GrantsAVote());
+}
+
+TEST_F(WitnessTest, TheVerdictOfTheCatalogEndsTheQuestions) {
+  AnswerQuestions(2, counts_);
+  Pass(election_, refuses_);
+  KnownStarts& starts = *shard_.recovered().starts;
+  starts.Learn(Key(1).directory, starts.own(), {});
+  Pass(election_, refuses_);
+  EXPECT_TRUE(GrantsAVote());
+  shard_.Advance(election_);
+  EXPECT_EQ(AnswerQuestions(3, refuses_), 0);
 }
 
 TEST(ShardStartsTest, AnAnswerNamesTheNewestSyncedWrite) {
