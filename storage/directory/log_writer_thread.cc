@@ -56,9 +56,14 @@ void LogWriterThread::Run() {
       RaiseFloor();
       continue;
     }
-    Commit(group);
+    Commit(group, database_.NewWrite().get());
     if (FloorIsBehind() && FloorDueIn(options_.clock->Now()) <= Duration::zero()) RaiseFloor();
   }
+  // No later write would store what this node has heard of the others' starts.
+  const std::unique_ptr<AtomicWrite> write = database_.NewWrite();
+  const size_t empty = write->size();
+  EncodeKnownStarts(starts_.get(), write.get());
+  if (write->size() > empty) Commit({}, write.get());
   RaiseFloor();
 }
 
@@ -94,16 +99,15 @@ void LogWriterThread::TakeGroup(std::vector<Queued>* group) {
   }
 }
 
-void LogWriterThread::Commit(const std::vector<Queued>& group) {
-  const std::unique_ptr<AtomicWrite> write = database_.NewWrite();
+void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* write) {
   bool exact_floor = false;
   for (const Queued& queued : group) {
-    EncodeWriteSet(queued.set, write.get());
+    EncodeWriteSet(queued.set, write);
     exact_floor = exact_floor || queued.set.exact_floor;
   }
-  EncodeKnownStarts(starts_.get(), write.get());
+  EncodeKnownStarts(starts_.get(), write);
   // The group has one number, because it survives a crash as a whole or not at all.
-  EncodeSyncedNumber(synced_number_ + 1, write.get());
+  EncodeSyncedNumber(synced_number_ + 1, write);
 
   watchdog_->Begin(options_.clock->Now());
   const absl::Status status = write->Commit();

@@ -129,8 +129,8 @@ TEST_F(RocksStoreTest, RemembersItsStartsAndTheirLastWrites) {
   }
 }
 
-// A newly heard start of another node is stored with the next write. It causes no write of its own.
-TEST_F(RocksStoreTest, StoresTheStartsOfOthersWithTheNextWrite) {
+// A newly heard start of another node is stored with the next write, or when the store is closed.
+TEST_F(RocksStoreTest, StoresTheStartsOfOthersWithTheNextWriteAndAtTheEnd) {
   const DirectoryId peer{8, 8};
   const StartId start{Incarnation(1), 81};
   {
@@ -139,12 +139,13 @@ TEST_F(RocksStoreTest, StoresTheStartsOfOthersWithTheNextWrite) {
     KnownStarts& starts = *store->recovered().starts;
     EXPECT_EQ(starts.Hear(peer, start, {}, 44), KnownStarts::Verdict::kCounts);
     WriteAndWait(store.get(), ElectionSet(kPartition, 2, 2));
+    EXPECT_TRUE(starts.TakeUnwritten().others.empty());
     EXPECT_EQ(starts.Hear(peer, start, {}, 55), KnownStarts::Verdict::kCounts);
   }
   const auto store = OpenOrDie(options_);
   ASSERT_TRUE(store->recovered().starts->Find(peer).newer.has_value());
   EXPECT_EQ(store->recovered().starts->Find(peer).newer->id, start);
-  EXPECT_EQ(store->recovered().starts->Find(peer).newer->write, 44u);
+  EXPECT_EQ(store->recovered().starts->Find(peer).newer->write, 55u);
 }
 
 TEST_F(RocksStoreTest, AFencedDirectoryNeverStartsAgain) {
