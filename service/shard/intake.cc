@@ -19,6 +19,13 @@ bool IsKnownSender(const PeerIdentity& identity) {
   return identity.key.id >= NodeId(1) && !identity.key.directory.IsZero();
 }
 
+// Whether a new process asks if its start counts here (witnesses.h). This is always answered, or
+// nodes that start together would wait for each other.
+bool IsQuestion(const LaneRequest& request) {
+  const auto* votes = std::get_if<VoteBatch>(&request.body);
+  return votes != nullptr && votes->entries.empty();
+}
+
 std::optional<EnvelopeError> CheckEnvelope(const ShardConfig& config, const LaneRequest& request) {
   const bool anonymous = CallerOf(request) == Caller::kClient;
   const Envelope& envelope = request.envelope;
@@ -77,11 +84,10 @@ void Router::OnPeerRequest(PeerItem item) {
     item.reply(Respond(context_, RefusedRequest{*error}));
     return;
   }
+  witnesses_.OnHeard(item.request.envelope.from.key);
   if (RefuseStart(item)) return;
-  // A request without entries is the question of a new process (witnesses.h). It is always
-  // answered, or nodes that start together would wait for each other.
-  const auto* votes = std::get_if<VoteBatch>(&item.request.body);
-  if (votes != nullptr && !votes->entries.empty() && !witnesses_.AllowVotes()) {
+  const bool votes = std::holds_alternative<VoteBatch>(item.request.body);
+  if (votes && !IsQuestion(item.request) && !witnesses_.AllowVotes()) {
     item.reply(Respond(context_, RefusedRequest{EnvelopeError::kThrottled}));
     return;
   }
@@ -117,7 +123,13 @@ bool Router::RefuseStart(const PeerItem& item) {
       }
       return true;
     case KnownStarts::Verdict::kFenced:
-      item.reply(Respond(context_, RefusedRequest{EnvelopeError::kFencedStart}));
+      // A refused question takes all votes of the asker, so it needs proof. Otherwise one outdated
+      // node could keep a sound majority from electing, and would never learn better.
+      if (IsQuestion(item.request) && IsTooLongAgo(context_, item.request.envelope.from)) {
+        item.reply(Respond(context_, RefusedRequest{EnvelopeError::kThrottled}));
+      } else {
+        item.reply(Respond(context_, RefusedRequest{EnvelopeError::kFencedStart}));
+      }
       return true;
   }
   return false;

@@ -49,6 +49,20 @@ KnownStarts::Verdict JudgeStart(const ShardContext& context, const PeerIdentity&
   return context.seams.starts.Hear(peer.key.directory, start, peer.past, peer.write);
 }
 
+bool IsTooLongAgo(const ShardContext& context, const PeerIdentity& peer) {
+  const DirectoryStarts known = context.seams.starts.Find(peer.key.directory);
+  const StartId start{peer.incarnation.value_or(Incarnation(0)), peer.nonce};
+  bool untold = false;
+  for (const std::optional<HeardStart>& heard : {known.registered, known.newer}) {
+    if (!heard.has_value()) continue;
+    const StartRelation relation = Compare(start, peer.past, *heard);
+    if (IsRemembered(relation)) continue;
+    if (relation != StartRelation::kNotTold) return false;
+    untold = true;
+  }
+  return untold;
+}
+
 std::optional<LaneResponse> TakeAnswer(const ShardContext& context,
                                        std::optional<LaneResponse> response) {
   if (!response.has_value()) return response;

@@ -24,6 +24,10 @@ PeerIdentity OwnIdentity(const ShardContext& context, bool past);
 // Whether the start that has sent a message counts here.
 KnownStarts::Verdict JudgeStart(const ShardContext& context, const PeerIdentity& peer);
 
+// Whether a start that does not count here may be sound all the same: this node was away for so
+// many of the peer's starts that the message no longer names the one that this node knows.
+bool IsTooLongAgo(const ShardContext& context, const PeerIdentity& peer);
+
 // Checks the answer of a peer. If the start of the peer does not count here, the result is absent,
 // as if the answer had been lost. If the answer says that the start of this node does not count
 // there, that is noted in KnownStarts.

@@ -1,6 +1,7 @@
 #include "service/shard/witnesses.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -33,15 +34,29 @@ bool Witnesses::AllowVotes() const {
                      [&](const auto& entry) { return entry.second.blocks_until <= context_.now; });
 }
 
-bool Witnesses::IsRegistered() const {
+// The connection of this node to the voter may need a second longer than the voter's own.
+void Witnesses::OnHeard(const ReplicaKey& peer) {
+  const auto found = witnesses_.find(peer);
+  if (found == witnesses_.end() || std::exchange(found->second.heard, true)) return;
+  Witness& witness = found->second;
+  witness.blocks_until =
+      std::max(witness.blocks_until, context_.now + context_.config.raft.request_timeout);
+  if (witness.ask_at != kNever) witness.ask_at = context_.now;
+}
+
+void Witnesses::DropSilent() {
   const KnownStarts& starts = context_.seams.starts;
   const std::optional<HeardStart> accepted = starts.Find(context_.config.self.directory).registered;
-  return accepted.has_value() && accepted->id == starts.own().present;
+  if (!accepted.has_value() || accepted->id != starts.own().present) return;
+  for (auto entry = witnesses_.begin(); entry != witnesses_.end();) {
+    const bool refuses = entry->second.refused && entry->second.blocks_until > context_.now;
+    entry = refuses ? std::next(entry) : witnesses_.erase(entry);
+  }
 }
 
 void Witnesses::SendRequests() {
   if (witnesses_.empty()) return;
-  if (IsRegistered()) witnesses_.clear();
+  DropSilent();
   const ShardConfig& config = context_.config;
   for (auto& [key, witness] : witnesses_) {
     if (witness.ask_at > context_.now) continue;
@@ -69,6 +84,7 @@ void Witnesses::OnAnswer(const ReplicaKey& asked, PeerResult result) {
   found->second.ask_at = context_.now + config.election_timeout / kQuestionsInAnElectionTimeout;
   if (refused == nullptr || refused->error != EnvelopeError::kFencedStart) return;
   context_.seams.starts.NoteFenced(context_.now);
+  found->second.refused = true;
   found->second.blocks_until = found->second.ask_at + kRefusalTimeouts * config.request_timeout;
 }
 

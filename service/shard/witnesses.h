@@ -11,8 +11,9 @@
 // while a voter refuses the start, or has not answered yet.
 //
 // A voter that is down must not stop elections. So its silence counts only for one election
-// timeout after the start. The shard goes on asking it, because it may return before the catalog
-// has judged this start. All questions end once the catalog has accepted the start.
+// timeout after the start. The shard goes on asking it until the catalog has accepted the start,
+// because it may return before. A voter that refuses is asked even after that, because the
+// controller may not have heard of the lost writes either.
 //
 // Thread: the shard thread.
 
@@ -34,6 +35,8 @@ class Witnesses {
 
   // Adds the other voters of a replica that the disk has held at the start.
   void Add(const HostedReplica& hosted);
+  // A request of `peer` has come. If it has been silent so far, it has just returned.
+  void OnHeard(const ReplicaKey& peer);
   // Whether the replicas of this shard may answer and send Vote requests now.
   bool AllowVotes() const;
 
@@ -49,9 +52,13 @@ class Witnesses {
     MonoTime ask_at;
     // The shard does not vote before this time.
     MonoTime blocks_until;
+    // It has sent a request since the start.
+    bool heard = false;
+    // It has refused the start.
+    bool refused = false;
   };
 
-  bool IsRegistered() const;
+  void DropSilent();
   void OnAnswer(const ReplicaKey& asked, PeerResult result);
 
   const ShardContext& context_;

@@ -204,6 +204,11 @@ class WitnessTest : public testing::Test {
     }
   }
 
+  void Register() {
+    KnownStarts& starts = *shard_.recovered().starts;
+    starts.Learn(Key(1).directory, starts.own(), {});
+  }
+
   bool GrantsAVote() {
     const int64_t epoch = shard_.Replica(kA).election().epoch.value() + 1;
     const auto answer = shard_.Request(2, VoteBatch{{VoteFor(kA, epoch, 10, epoch - 1)}});
@@ -267,15 +272,43 @@ TEST_F(WitnessTest, OneWrongRefusalCountsOnlyForSomeTime) {
   EXPECT_TRUE(GrantsAVote());
 }
 
-TEST_F(WitnessTest, TheVerdictOfTheCatalogEndsTheQuestions) {
+// The connection to node 3 is still broken when its own first request comes.
+TEST_F(WitnessTest, AVoterThatReturnsIsAwaitedOnce) {
   AnswerQuestions(2, counts_);
-  Pass(election_, refuses_);
-  KnownStarts& starts = *shard_.recovered().starts;
-  starts.Learn(Key(1).directory, starts.own(), {});
-  Pass(election_, refuses_);
+  Pass(5 * election_, std::nullopt);
+  (void)shard_.Request(3, VoteBatch{});
+  EXPECT_FALSE(GrantsAVote());
+  Pass(shard_.config().raft.request_timeout, std::nullopt);
+  (void)shard_.Request(3, VoteBatch{});
   EXPECT_TRUE(GrantsAVote());
+}
+
+TEST_F(WitnessTest, TheVerdictOfTheCatalogEndsTheQuestionsToASilentVoter) {
+  AnswerQuestions(2, counts_);
+  Register();
+  Pass(election_, std::nullopt);
   shard_.Advance(election_);
   EXPECT_EQ(AnswerQuestions(3, refuses_), 0);
+}
+
+// The controller has not heard of the lost writes.
+TEST_F(WitnessTest, ARefusalOutlastsTheVerdictOfTheCatalog) {
+  AnswerQuestions(2, counts_);
+  Pass(election_, refuses_);
+  Register();
+  Pass(30 * election_, refuses_);
+  EXPECT_FALSE(GrantsAVote());
+  Pass(election_, counts_);
+  EXPECT_TRUE(GrantsAVote());
+}
+
+TEST(ShardStartsTest, ANodeThatWasAwayForTooManyStartsDoesNotTakeThePeersVotes) {
+  ShardHarness shard;
+  ASSERT_TRUE(Counts(shard, Sound()));
+  PeerIdentity later{Key(2), Incarnation(90)};
+  later.past = {Sound().past.front(), PastStart{{Incarnation(89), 289}, 900}};
+  EXPECT_FALSE(IsFenced(shard.Request(RequestOf(shard, later, VoteBatch{}))));
+  EXPECT_TRUE(IsFenced(shard.Request(RequestOf(shard, later, VoteBatch{{VoteFor(kA, 9)}}))));
 }
 
 TEST(ShardStartsTest, AnAnswerNamesTheNewestSyncedWrite) {
