@@ -29,6 +29,8 @@ constexpr uint64_t kCreditPerRun = uint64_t{16} << 20;
 constexpr double kCheapMove = 8;
 // A family is compacted if it has so many tombstones, and they are a tenth of its entries.
 constexpr uint64_t kTombstonesMin = 64;
+// A series of deletions postpones the collection by at most so many times Options::delay.
+constexpr int kDelaysMax = 6;
 
 rocksdb::ColumnFamilyMetaData FilesOfLog(const RocksDatabase& database) {
   rocksdb::ColumnFamilyMetaData files;
@@ -124,6 +126,7 @@ void GarbageCollector::OnDeleted(const Deletion& deletion) {
   MutexLock lock(&mutex_);
   deleted_.credit += deletion.bytes.value_or(0);
   deleted_.forced = deleted_.forced || !deletion.bytes.has_value();
+  if (!deletion.bytes.has_value()) ++logs_deleted_;
   // Each notification restarts the wait of `delay`. So not every deletion notifies; otherwise
   // frequent deletions would postpone the work endlessly.
   if (deleted_.ranges.empty() || deleted_.credit >= options_.urgent_bytes) changed_.NotifyAll();
@@ -148,9 +151,13 @@ bool GarbageCollector::Wait(Duration time, Backlog* backlog) {
     if (!changed_.WaitFor(&mutex_, time)) break;
   }
   if (deleted_.ranges.empty()) return false;
-  // The partitions of a topic are deleted one after the other, so this waits for the rest of them.
+  // The partitions of a topic are deleted one after the other, and a returning node replaces its
+  // logs so. This waits for the rest of them, because each collection delays the syncs of appends.
+  int delays = 0;
   while (!cancelled_ && deleted_.credit < options_.urgent_bytes) {
-    if (!changed_.WaitFor(&mutex_, options_.delay)) break;
+    const uint64_t before = logs_deleted_;
+    if (changed_.WaitFor(&mutex_, options_.delay)) continue;
+    if (logs_deleted_ == before || ++delays == kDelaysMax) break;
   }
   const Backlog added = std::exchange(deleted_, Backlog());
   for (const auto& [begin, end] : added.ranges) backlog->Add({begin, end});

@@ -62,6 +62,7 @@ class GarbageCollector {
 
   struct Options {
     // After a deletion the collector waits this long for further ones, and handles them together.
+    // It waits up to six times as long while whole logs are deleted one after the other.
     // Deletions have settled after twice this time without any.
     Duration delay = std::chrono::seconds(5);
     // Without deletions the collector runs at this interval. It then also repeats what has failed.
@@ -117,6 +118,8 @@ class GarbageCollector {
   Mutex mutex_;
   CondVar changed_;
   Backlog deleted_ ABSL_GUARDED_BY(mutex_);
+  // Counts the deletions of whole logs.
+  uint64_t logs_deleted_ ABSL_GUARDED_BY(mutex_) = 0;
 
   // Declared last, so that the thread ends before anything that it uses is destroyed.
   std::unique_ptr<WorkerThread> thread_;

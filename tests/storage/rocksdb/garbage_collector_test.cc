@@ -121,21 +121,24 @@ TEST_F(GarbageCollectorTest, ADeletionBeforeARestartIsFinishedAfterIt) {
   EXPECT_TRUE(ShrinksBelow(before / 10)) << SizeOf(directory_);
 }
 
-TEST_F(GarbageCollectorTest, SteadyDeletionsDoNotDelayTheCollection) {
-  options_.collector.delay = std::chrono::milliseconds(300);
+// Each collection flushes the database, which delays the syncs of appends.
+TEST_F(GarbageCollectorTest, SteadyDeletionsPostponeTheCollectionButNotForEver) {
+  options_.collector.delay = std::chrono::milliseconds(500);
   Restart();
   WriteAndWait(store_.get(), BirthSet(kPartition));
   Append(kPartition, 0, 300);
   const uint64_t before = SizeOf(directory_);
+  const MonoTime began = RealClock()->Now();
   Bury(kPartition);
   // The deletions follow each other faster than the collector's delay.
   uint32_t deleted = 0;
-  while (SizeOf(directory_) > before / 2 && deleted < 20'000) {
+  while (SizeOf(directory_) > before / 2 && deleted < 200'000) {
     const PartitionId next{TopicId(1'000 + deleted++), 0};
     WriteAndWait(store_.get(), BirthSet(next));
     Bury(next);
   }
   EXPECT_LE(SizeOf(directory_), before / 2) << "after " << deleted << " deletions";
+  EXPECT_GE(RealClock()->Now() - began, 2 * options_.collector.delay);
 }
 
 // Every blob file contains batches of both partitions.
