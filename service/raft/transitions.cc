@@ -193,6 +193,14 @@ void AppendEpochStart(State& state, std::vector<ReplicaKey> granting, StepContex
 void BecomeUnattached(State& state, Epoch epoch, const char* reason, StepContext& context) {
   const ElectionState next = InEpoch(state, epoch);
   Unattached role{InheritedElectionDeadline(state, context)};
+  // A new replica may be born after the first candidate has asked for its vote. That candidate
+  // needs time to announce its victory. This happens once, so it cannot keep the replica from
+  // campaigning.
+  const bool newborn =
+      state.log.end() == state.log.start() && state.election.epoch == state.log.EndPoint().epoch;
+  if (newborn && epoch > state.election.epoch) {
+    role.election_deadline = std::max(role.election_deadline, context.now + 2 * context.sync_time);
+  }
   TransitionTo(state, role, next, reason, context);
 }
 

@@ -24,6 +24,11 @@ namespace {
 constexpr uint64_t kPiecesASecondMin = 4;
 // Over a link that loses answers, pieces shrink to this size.
 constexpr size_t kPieceBytesMin = 4 << 10;
+// For so long after new records of clients, a download costs so many times as much. With half of
+// this factor, the p99 of their appends was 1.6 times as high as without downloads
+// (docs/benchmarks.md).
+constexpr Duration kLiveFor = std::chrono::seconds(1);
+constexpr uint64_t kLiveCostFactor = 4;
 // No log has held more bytes. A forged count near 2^63 would soon pass the range that the disk
 // stores.
 constexpr uint64_t kLogBytesMax = uint64_t{3} << 61;
@@ -160,6 +165,12 @@ size_t Downloads::PieceBytesMax() const {
                                                  config.rate / kPiecesASecondMin}));
 }
 
+uint64_t Downloads::FirstRequestCost() const {
+  const SnapshotConfig& config = context_.config.snapshots;
+  const uint64_t factor = live_at_ > context_.now - kLiveFor ? kLiveCostFactor : 1;
+  return std::min(factor * config.request_cost_min, config.rate / kPiecesASecondMin);
+}
+
 Duration Downloads::TimeFor(uint64_t bytes) const {
   const double seconds =
       static_cast<double>(bytes) / static_cast<double>(context_.config.snapshots.rate);
@@ -218,10 +229,7 @@ void Downloads::Ask(PartitionId partition, Download* download) {
     bytes = std::min<uint64_t>(bytes, download->start->image.size - entry.position);
     Charge(TimeFor(bytes));
   }
-  if (download->asked_at == MonoTime::min()) {
-    Charge(TimeFor(
-        std::min(config.snapshots.request_cost_min, config.snapshots.rate / kPiecesASecondMin)));
-  }
+  if (download->asked_at == MonoTime::min()) Charge(TimeFor(FirstRequestCost()));
   download->busy = true;
   download->asked_at = context_.now;
   bytes_out_ += bytes;

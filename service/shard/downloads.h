@@ -7,6 +7,8 @@
 //
 // A node that returns may need thousands of snapshots. At full speed they would take the disks and
 // the network from the appends. So only a few downloads run for each peer, and all share one rate.
+// Small snapshots cost more in syncs and requests than in bytes, so they come more slowly still
+// while the shard stores new records of clients.
 //
 // Thread: the shard thread.
 
@@ -45,6 +47,9 @@ class Downloads {
   // snapshot.
   void Look(const HostedReplica& hosted, Steps& steps);
   void Forget(PartitionId partition);
+
+  // A replica that is not behind has got new records.
+  void NoteLiveRecords() { live_at_ = context_.now; }
 
   // At the end of a round: asks for the pieces that the budgets allow.
   void SendRequests();
@@ -96,6 +101,8 @@ class Downloads {
   static bool AddToHead(const SnapshotPiece& piece, Download* download);
   void Store(PartitionId partition, Download* download, std::string bytes);
   size_t PieceBytesMax() const;
+  // As how many bytes the first request of a download counts.
+  uint64_t FirstRequestCost() const;
   void Charge(Duration time);
   Duration TimeFor(uint64_t bytes) const;
 
@@ -110,6 +117,7 @@ class Downloads {
   size_t bytes_out_ = 0;
   MonoTime next_request_at_ = MonoTime::min();
   bool waits_for_rate_ = false;
+  MonoTime live_at_ = MonoTime::min();
 };
 
 }  // namespace quorum::shard

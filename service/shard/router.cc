@@ -1,6 +1,9 @@
 #include "service/shard/router.h"
 
 #include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <set>
 #include <string>
 #include <utility>
@@ -24,6 +27,31 @@ void NoteNamedWatermark(const StepWanted& wanted, HostedReplica* hosted) {
     return;
   if (hosted->unreached.has_value() && hosted->unreached->watermark < *watermark) return;
   hosted->unreached = NamedWatermark{*watermark, *wanted.answered_after};
+}
+
+// How much longer a replica waits for the outcome of an election that a message has shown to it.
+// The partitions of a new topic elect together, so each of their messages queues behind those of
+// the others. A replica that gave up in that time would depose a leader that has just won. A
+// partition with records gets no extra time, because its clients are waiting.
+Duration FirstElectionPatience(const raft::Replica& replica, const raft::Event& event,
+                               size_t replica_count) {
+  constexpr Duration kPerReplica = std::chrono::milliseconds(2);
+  if (replica.log().end() > replica.log().start()) return Duration::zero();
+  const bool heard = std::holds_alternative<raft::VoteRequested>(event) ||
+                     std::holds_alternative<raft::VoteResponded>(event) ||
+                     std::holds_alternative<raft::FetchResponded>(event);
+  if (!heard) return Duration::zero();
+  return std::min(static_cast<int64_t>(replica_count) * kPerReplica,
+                  replica.state().config.fetch_timeout);
+}
+
+// Whether the step brings records for which a client may be waiting.
+bool BringsLiveRecords(const StepWanted& wanted, const HostedReplica& hosted) {
+  if (hosted.id == kMetadataPartition) return false;
+  if (wanted.draft.record_count > 0) return !wanted.draft.control;
+  const raft::State& state = hosted.replica.state();
+  return !wanted.fetched.empty() && !wanted.fetched.back().control() && state.was_in_step &&
+         !state.behind_since.has_value();
 }
 
 AppendResult Unsettled(AppendResult::Outcome outcome, const raft::ResponseHeader& header) {
@@ -69,8 +97,9 @@ void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInp
   ++step_count_;
   const bool was_loading = hosted.replica.loading().has_value();
   effects_.clear();
-  raft::StepContext context{context_.now, hosted.prng, writer_.number(), effects_,
-                            writer_.sync_time()};
+  const Duration sync_time =
+      writer_.sync_time() + FirstElectionPatience(hosted.replica, event, replicas_.size());
+  raft::StepContext context{context_.now, hosted.prng, writer_.number(), effects_, sync_time};
   hosted.replica.Step(event, context);
   // Before the effects, because they answer readers.
   if (hosted.unreached.has_value() && hosted.unreached->watermark <= hosted.replica.exposed()) {
@@ -129,6 +158,7 @@ void Router::RunSteps() {
 
 void Router::Run(HostedReplica& hosted, StepWanted* wanted) {
   NoteNamedWatermark(*wanted, &hosted);
+  if (BringsLiveRecords(*wanted, hosted)) downloads_.NoteLiveRecords();
   const bool trims = std::holds_alternative<raft::StartMoved>(wanted->event);
   if (trims) log_.Trim(hosted, wanted->start);
   Step(hosted, wanted->event,

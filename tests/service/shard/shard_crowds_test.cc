@@ -103,6 +103,44 @@ TEST(ShardCrowdsTest, BehindASlowDiskClientsAreRefusedFirst) {
   EXPECT_TRUE(HeaderOf(**vote, kB)->granted);
 }
 
+// Returns how long a new replica stays quiet after `request`, on a shard with `count` new replicas.
+Duration QuietAfter(const VoteEntry& request, uint64_t count) {
+  ShardHarness shard;
+  for (uint64_t topic = 10; topic < 10 + count; ++topic) (void)shard.Birth(Id(topic), VotersOf(3));
+  shard.Sync();
+  (void)shard.Request(2, VoteBatch{{request}});
+  shard.Sync();
+  const MonoTime began = shard.now();
+  while (shard.Replica(kA).role() == raft::RoleKind::kUnattached) shard.Advance(Ms(100), Ms(100));
+  return shard.now() - began;
+}
+
+// The winner's announcement queues behind the messages of all other new partitions.
+TEST(ShardCrowdsTest, AmongManyNewReplicasTheFirstCandidateGetsMoreTime) {
+  const VoteEntry vote = VoteFor(kA, 1);
+  EXPECT_LE(QuietAfter(vote, 1), Ms(2'100));
+  EXPECT_GE(QuietAfter(vote, 1'000), Ms(3'000));
+  EXPECT_LE(QuietAfter(vote, 2'000), Ms(6'100));
+}
+
+TEST(ShardCrowdsTest, ANewReplicaThatHasMissedTheFirstElectionWaitsForItsWinner) {
+  ShardHarness shard;
+  for (uint64_t topic = 10; topic < 1'010; ++topic) (void)shard.Birth(Id(topic), VotersOf(3));
+  shard.Sync();
+  FetchAnswerEntry entry;
+  entry.partition = kA;
+  entry.header.epoch = Epoch(1);
+  entry.header.error = raft::RaftError::kFencedLeaderEpoch;
+  for (SentRequest& request : std::exchange(shard.sent(), {})) {
+    shard.Answer(&request, SessionAnswer(request, 1, {entry}));
+  }
+  shard.Sync();
+  ASSERT_EQ(shard.Replica(kA).election().epoch, Epoch(1));
+  shard.Advance(Ms(3'000), Ms(100));
+  EXPECT_EQ(shard.Replica(kA).role(), raft::RoleKind::kUnattached);
+  EXPECT_EQ(shard.Replica(kB).role(), raft::RoleKind::kProspective);
+}
+
 // The answer to a refilling follower waits for the leader's sync. The follower would take a
 // complete answer without the partition as proof that its records are the newest.
 TEST(ShardCrowdsTest, AnAnswerThatWaitsForASlowDiskMakesTheSessionIncomplete) {

@@ -93,6 +93,24 @@ TEST(ShardSnapshotsTest, SmallSnapshotsOfAllPartitionsShareOneRate) {
   EXPECT_LE(served, 11u);
 }
 
+TEST(ShardSnapshotsTest, SmallSnapshotsComeMoreSlowlyWhileClientsAppend) {
+  ShardConfig config;
+  config.snapshots.rate = 20 * config.snapshots.request_cost_min;
+  ShardHarness shard(1, config);
+  const PartitionId live = Id(5'000);
+  shard.Lead(live, VotersOf(1));
+  (void)shard.Append(live);
+  OfferSnapshots(&shard);
+  size_t served = 0;
+  for (int i = 0; i < 100; ++i) {
+    (void)shard.Append(live);
+    served += ServeSnapshots(&shard);
+    shard.Advance(Ms(10));
+  }
+  EXPECT_GE(served, 4u);
+  EXPECT_LE(served, 6u);
+}
+
 TEST(ShardSnapshotsTest, C124_C165_BUG104_AStartHoldsTheVotersAtItsPoint) {
   const PartitionId id = Id(10);
   ShardHarness shard;
