@@ -185,7 +185,9 @@ nlohmann::json RunInstall(const Clock& clock, const System& system, const Instal
 
   scenario.Kill(away);
   FillAndCompact(scenario, leader, spec.partitions);
-  Pause(spec.settle);
+  // The nodes free the space of the trimmed records in the next 15 s. That is no part of an
+  // installation.
+  Pause(2 * spec.settle);
   const int64_t live_end = scenario.Describe(leader, "live").partitions(0).high_watermark();
   uint32_t left = 0;
   report["start_up"] = appends.During([&] {
