@@ -111,11 +111,16 @@ std::string Summary(const Look& look) {
   const auto live = std::count_if(cluster.nodes().begin(), cluster.nodes().end(),
                                   [](const auto& node) { return node.live(); });
   const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
+  // Only a leader knows which voters are alive. Two zeros alone would hide a lost majority.
+  const auto leaderless = Count(look, State::kLeaderless);
+  const std::string uncounted =
+      leaderless == 0 ? ""
+                      : absl::StrCat("  not counted, because they have no leader: ", leaderless);
   return absl::StrCat(
       "partitions with fewer live voters than assigned: ", CountShort(look),
       "  would lose their majority with one more node: ", Count(look, State::kAtLastMajority),
-      "\ncluster ", cluster.cluster_id(), "  nodes ", known ? absl::StrCat(live) : "?", " of ",
-      cluster.nodes_size(), " live", NameSilent(cluster), "  controller ",
+      uncounted, "\ncluster ", cluster.cluster_id(), "  nodes ", known ? absl::StrCat(live) : "?",
+      " of ", cluster.nodes_size(), " live", NameSilent(cluster), "  controller ",
       controller.empty() ? "-" : controller, "  partitions ", look.rows.size(), ": ",
       Count(look, State::kLeaderless), " leaderless, ", CountShort(look), " short of voters, ",
       CountIfAny(look, State::kRestoring, "restoring"),
