@@ -34,7 +34,7 @@ class QuorumctlTest : public ::testing::Test {
     std::istringstream input(in);
     std::ostringstream out;
     std::ostringstream err;
-    Streams streams{input, out, err};
+    Streams streams{input, out, err, err_is_terminal_};
     streams.out_has_colour = has_colour_;
     streams.err_has_colour = has_colour_;
     const int code = RunQuorumctl(words, streams);
@@ -49,6 +49,7 @@ class QuorumctlTest : public ::testing::Test {
   FakeNode node_;
   // True: use colours, as on a terminal.
   bool has_colour_ = false;
+  bool err_is_terminal_ = false;
 };
 
 }  // namespace quorum::client::quorumctl

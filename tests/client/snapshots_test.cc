@@ -354,6 +354,16 @@ TEST_F(BackupTest, Restore_ReplacesATopicFromAnotherBackupWithTheSameEnds) {
   EXPECT_EQ(node_.upload.requests()[0].header().topic_id(), 19u);
 }
 
+TEST_F(BackupTest, OnATerminal_BackupAndRestoreShowABar) {
+  err_is_terminal_ = true;
+  EXPECT_THAT(BackUp({first_, last_}).err, HasSubstr("] 20% back up orders:0, 0 MiB"));
+  node_.describe_topic.Always(Says("topic { topic_id: 18 }"));
+  node_.create_topic.Then(Says("topic { topic_id: 19 origins {} }"));
+  node_.upload.Then(Says("adopted: true"));
+  EXPECT_THAT(Run({"restore", "--from=" + folder_, "--replace"}).err,
+              HasSubstr("% restore orders:0"));
+}
+
 TEST_F(BackupTest, Download_WritesNoFileWithoutASoundSnapshot) {
   node_.read.Then(Says(first_));
   node_.read.Then(

@@ -205,6 +205,17 @@ class KubernetesTest(unittest.TestCase):
             pod.await_ready()
             self.append(pod)
 
+    def test_4_hook_waits_while_the_pod_is_needed_but_not_for_ever(self):
+        self.first[3].kill()
+        wait_until("pod 2 is needed", lambda: self.first[2].run(
+            "bash", "/etc/quorum/get.sh", "127.0.0.1", "/stoppable")[0] != 0)
+        began = time.monotonic()
+        self.assertEqual(self.first[2].delete(), 0)
+        self.assertTrue(29 <= time.monotonic() - began < 50, time.monotonic() - began)
+        self.first[2].start()
+        self.first[3].start()
+        self.await_all_ready()
+
     def test_4_killed_pod_comes_back(self):
         pod = self.first[2]
         pod.kill()
@@ -254,8 +265,10 @@ class KubernetesTest(unittest.TestCase):
         self.kubelet.namespace = "renamed"
         for printed in self.kubelet.scale(3).values():
             self.assertRegex(printed, "^already formatted, nothing changed: ")
+        began = time.monotonic()
         self.await_all_ready()
         self.append(self.first[1])
+        self.assertLess(time.monotonic() - began, 5)
 
     def test_7_script_scales_up_and_down(self):
         self.first[1].execute("quorumctl", "topic", "create", "spread", "--partitions=6")

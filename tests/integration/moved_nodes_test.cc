@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdint>
 
+#include "absl/strings/match.h"
 #include "tests/integration/cluster.h"
 #include "tests/integration/workload.h"
 
@@ -45,6 +46,14 @@ TEST(MovedNodesTest, AllServeUnderTheirNewAddresses) {
     EXPECT_LT(Now() - started, std::chrono::seconds(5)) << "move " << move;
     before = after;
   }
+  cluster.node(3).Kill();
+  const std::string line = "node 3 cannot be reached at " + cluster.node(3).address();
+  cluster.node(1).Kill();
+  cluster.node(1).Start();
+  EXPECT_TRUE(Await("the log names the address", [&] {
+    return absl::StrContains(ReadFile(cluster.node(1).log_path()), line) ? "" : "not yet";
+  }));
+  ASSERT_TRUE(cluster.Start());
   WorkloadOptions options;
   options.topic = kTopic;
   options.partitions = 2;

@@ -4,7 +4,8 @@ usage: recovery_test.py QUORUMD QUORUMCTL RECORDED_LOAD
 
 A client appends from before the loss to the end. The survivor is frozen for a moment before the
 loss, so that acknowledged records and a topic are really lost. From the recovery on, every answer
-about the health of the cluster is compared with the truth (truth_watch.py).
+about the health of the cluster is compared with the truth (truth_watch.py), and the producers,
+tails and tables of both languages run.
 """
 
 import os
@@ -19,12 +20,13 @@ import generated_stubs
 import operations_document
 from local_cluster import wait_until
 from operations_document import Block
-from steady_clients import WAIT_SECONDS, RecordedLoad
+from steady_clients import WAIT_SECONDS, CppClients, PythonClients, RecordedLoad
 from truth_watch import TruthWatch
 
 QUORUMD, QUORUMCTL, RECORDED_LOAD = (os.path.abspath(path) for path in sys.argv[1:4])
 ADDRESSES = [f"127.0.0.1:710{node}" for node in (1, 2, 3)]
 TITLE = "Recover from a lost majority"
+CLIENT_TOPICS = ["cpp-log", "cpp-table", "python-log", "python-table"]
 LOST = "--lost=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a0"
 
 
@@ -87,6 +89,16 @@ class RecoveryTest(unittest.TestCase):
     def expect_refusal(self, line, code, text):
         self.shell.run(Block(f'{line} || echo "exit code $?."', [f"exit code {code}.", text]))
 
+    def check_survivor_tells_the_truth(self):
+        self.run_line("while curl -sf 127.0.0.1:7201/stoppable; do sleep 0.2; done")
+        polls = "curl -s 127.0.0.1:7201/metrics | grep 'Prospective\"} [1-9]'"
+        self.run_line(f"until {polls}; do sleep 0.2; done")
+        # A node that serves does not become unready because of others.
+        self.run_line("curl -sf 127.0.0.1:7201/readyz")
+        # The survivor's own leaders resign after one and a half fetch timeouts.
+        self.run_line("until (quorumctl status || true) | grep 'no leader: 10'; do :; done")
+        self.expect_refusal("quorumctl status", 10, "not counted, because they have no leader: 10")
+
     def check_refusals_of_the_plan(self):
         plan = "quorumctl recover plan --to=refused.plan"
         both = f"{LOST}2 {LOST}3"
@@ -132,6 +144,9 @@ class RecoveryTest(unittest.TestCase):
         loss, inspect, plan, apply, returning, replace = self.sections[TITLE]
         self.run_line("quorumctl topic create ledger --replicas=3")
         self.run_line("quorumctl topic create recorded --partitions=3 --replicas=3")
+        for topic in CLIENT_TOPICS:
+            policy = "--config=cleanup.policy=compact" if topic.endswith("table") else ""
+            self.run_line(f"quorumctl topic create {topic} --replicas=3 {policy}")
         ledger = f"{self.topic_id('ledger')}:0"
         writer = Writer()
         self.addCleanup(writer.stop)
@@ -144,6 +159,7 @@ class RecoveryTest(unittest.TestCase):
         newer = self.topic_id("newer")
         self.shell.run(loss)
         self.run_line("kill -CONT ${pid[1]}; unset QUORUM_BOOTSTRAP")
+        self.check_survivor_tells_the_truth()
 
         self.shell.run(inspect)
         self.check_refusals_of_the_plan()
@@ -151,7 +167,7 @@ class RecoveryTest(unittest.TestCase):
         table = self.shell.run(plan)
         kept_end = int(re.search(rf"^{ledger} +1 +\d+ +(\d+)", table, re.MULTILINE).group(1))
         number = int(re.search(r"--accept-loss=(\d+)", table).group(1))
-        self.assertEqual(number, 6, table)
+        self.assertEqual(number, 10, table)
         self.check_refusals_of_apply(number)
         before = list(writer.acknowledged)
         self.shell.run(apply)
@@ -159,15 +175,21 @@ class RecoveryTest(unittest.TestCase):
         watch = TruthWatch(QUORUMCTL, ",".join(ADDRESSES), [1, 2, 3])
         self.addCleanup(watch.stop)
         watch.await_agreement(lambda: [each.last for each in watch.partitions] == [True] * number)
-        load = RecordedLoad(RECORDED_LOAD, "recorded", 3, ADDRESSES)
+        clients = [
+            RecordedLoad(RECORDED_LOAD, "recorded", 3, ADDRESSES),
+            CppClients(QUORUMCTL, ADDRESSES, CLIENT_TOPICS[:2]),
+            PythonClients(ADDRESSES, CLIENT_TOPICS[2:]),
+        ]
         for block in (returning, replace):
-            load.await_progress()
+            for client in clients:
+                client.await_progress()
             self.shell.run(block)
             writer.await_progress()
         watch.await_agreement(lambda: watch.is_settled() and len(watch.nodes) == 3)
         watch.stop()
         self.assertEqual(watch.lies, [])
-        load.check()
+        for client in clients:
+            client.check()
         writer.stop()
         self.run_line("quorumctl topic create fresh --replicas=1")
         self.assertGreater(self.topic_id("fresh"), newer)
