@@ -24,8 +24,8 @@ namespace {
 constexpr uint64_t kPiecesASecondMin = 4;
 // Over a link that loses answers, pieces shrink to this size.
 constexpr size_t kPieceBytesMin = 4 << 10;
-// For so long after new records of clients, a download costs so many times as much. With half of
-// this factor, the p99 of their appends was 1.6 times as high as without downloads
+// During kLiveFor after new records of clients, the cost of a download is multiplied by
+// kLiveCostFactor. With half of this factor, the p99 of their appends rose by 60 %
 // (docs/benchmarks.md).
 constexpr Duration kLiveFor = std::chrono::seconds(1);
 constexpr uint64_t kLiveCostFactor = 4;
@@ -168,7 +168,7 @@ size_t Downloads::PieceBytesMax() const {
 uint64_t Downloads::FirstRequestCost() const {
   const SnapshotConfig& config = context_.config.snapshots;
   const uint64_t factor = live_at_ > context_.now - kLiveFor ? kLiveCostFactor : 1;
-  return std::min(factor * config.request_cost_min, config.rate / kPiecesASecondMin);
+  return factor * std::min(config.request_cost_min, config.rate / kPiecesASecondMin);
 }
 
 Duration Downloads::TimeFor(uint64_t bytes) const {

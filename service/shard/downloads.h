@@ -101,7 +101,7 @@ class Downloads {
   static bool AddToHead(const SnapshotPiece& piece, Download* download);
   void Store(PartitionId partition, Download* download, std::string bytes);
   size_t PieceBytesMax() const;
-  // As how many bytes the first request of a download counts.
+  // The bytes that the first request of a download is charged.
   uint64_t FirstRequestCost() const;
   void Charge(Duration time);
   Duration TimeFor(uint64_t bytes) const;

@@ -123,7 +123,7 @@ bool Router::RefuseStart(const PeerItem& item) {
       }
       return true;
     case KnownStarts::Verdict::kFenced:
-      // A refused question takes all votes of the asker, so it needs proof. Otherwise one outdated
+      // A refused question stops the asker from voting, so it needs proof. Otherwise one outdated
       // node could keep a sound majority from electing, and would never learn better.
       if (IsQuestion(item.request) && IsTooLongAgo(context_, item.request.envelope.from)) {
         item.reply(Respond(context_, RefusedRequest{EnvelopeError::kThrottled}));

@@ -32,7 +32,7 @@ void NoteNamedWatermark(const StepWanted& wanted, HostedReplica* hosted) {
 // How much longer a replica waits for the outcome of an election that a message has shown to it.
 // The partitions of a new topic elect together, so each of their messages queues behind those of
 // the others. A replica that gave up in that time would depose a leader that has just won. A
-// partition with records gets no extra time, because its clients are waiting.
+// replica with records gets no extra time, because its clients are waiting.
 Duration FirstElectionPatience(const raft::Replica& replica, const raft::Event& event,
                                size_t replica_count) {
   constexpr Duration kPerReplica = std::chrono::milliseconds(2);

@@ -34,7 +34,7 @@ bool Witnesses::AllowVotes() const {
                      [&](const auto& entry) { return entry.second.blocks_until <= context_.now; });
 }
 
-// The connection of this node to the voter may need a second longer than the voter's own.
+// This node may reconnect to the voter up to a second later than the voter reconnects to it.
 void Witnesses::OnHeard(const ReplicaKey& peer) {
   const auto found = witnesses_.find(peer);
   if (found == witnesses_.end() || std::exchange(found->second.heard, true)) return;

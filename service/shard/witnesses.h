@@ -52,9 +52,9 @@ class Witnesses {
     MonoTime ask_at;
     // The shard does not vote before this time.
     MonoTime blocks_until;
-    // It has sent a request since the start.
+    // The voter has sent a request since the start.
     bool heard = false;
-    // It has refused the start.
+    // The voter has refused the start.
     bool refused = false;
   };
 

@@ -151,8 +151,9 @@ bool GarbageCollector::Wait(Duration time, Backlog* backlog) {
     if (!changed_.WaitFor(&mutex_, time)) break;
   }
   if (deleted_.ranges.empty()) return false;
-  // The partitions of a topic are deleted one after the other, and a returning node replaces its
-  // logs so. This waits for the rest of them, because each collection delays the syncs of appends.
+  // The partitions of a topic are deleted one after the other. So are the logs that a returning
+  // node replaces. This waits for the rest of them, because each collection delays the syncs of
+  // appends.
   int delays = 0;
   while (!cancelled_ && deleted_.credit < options_.urgent_bytes) {
     const uint64_t before = logs_deleted_;

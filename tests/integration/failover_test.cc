@@ -177,7 +177,7 @@ TEST(DeadLeaderTest, AKilledProcessIsReplacedWithoutATimeout) {
   ExpectSuccessorsWithoutATimeout([](Node& node) { node.Kill(); });
 }
 
-// Nobody can take over, so no node may wait for a successor. That wait would take ten seconds.
+// Nobody can take over, so no node may wait for a successor. That wait would take 8 s.
 TEST(StopTest, AllNodesThatStopTogetherWaitForNoSuccessor) {
   ClusterOptions options;
   options.flags.clear();

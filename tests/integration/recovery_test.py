@@ -96,7 +96,7 @@ class RecoveryTest(unittest.TestCase):
         # A node that serves does not become unready because of others.
         self.run_line("curl -sf 127.0.0.1:7201/readyz")
         # The survivor's own leaders resign after one and a half fetch timeouts.
-        self.run_line("until (quorumctl status || true) | grep 'no leader: 10'; do :; done")
+        self.run_line("until (quorumctl status || :) | grep 'no leader: 10'; do sleep 0.2; done")
         self.expect_refusal("quorumctl status", 10, "not counted, because they have no leader: 10")
 
     def check_refusals_of_the_plan(self):

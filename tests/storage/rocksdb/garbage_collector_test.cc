@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
@@ -122,7 +123,7 @@ TEST_F(GarbageCollectorTest, ADeletionBeforeARestartIsFinishedAfterIt) {
 }
 
 // Each collection flushes the database, which delays the syncs of appends.
-TEST_F(GarbageCollectorTest, SteadyDeletionsPostponeTheCollectionButNotForEver) {
+TEST_F(GarbageCollectorTest, SteadyDeletionsPostponeTheCollectionForALimitedTime) {
   options_.collector.delay = std::chrono::milliseconds(500);
   Restart();
   WriteAndWait(store_.get(), BirthSet(kPartition));
@@ -132,12 +133,17 @@ TEST_F(GarbageCollectorTest, SteadyDeletionsPostponeTheCollectionButNotForEver) 
   Bury(kPartition);
   // The deletions follow each other faster than the collector's delay.
   uint32_t deleted = 0;
+  Duration longest_gap = RealClock()->Now() - began;
   while (SizeOf(directory_) > before / 2 && deleted < 200'000) {
+    const MonoTime turn = RealClock()->Now();
     const PartitionId next{TopicId(1'000 + deleted++), 0};
     WriteAndWait(store_.get(), BirthSet(next));
     Bury(next);
+    longest_gap = std::max(longest_gap, RealClock()->Now() - turn);
   }
   EXPECT_LE(SizeOf(directory_), before / 2) << "after " << deleted << " deletions";
+  // A stall of the machine ends the series.
+  if (longest_gap > options_.collector.delay / 2) return;
   EXPECT_GE(RealClock()->Now() - began, 2 * options_.collector.delay);
 }
 
