@@ -33,7 +33,7 @@ const std::vector<World>& Worlds() {
       Make("three-epochs", 3, 3, {0, 1, 1, 0, 1}, 0, 0),
       Make("three-records", 3, 2, {1, 1, 1, 0, 0}, 0, 0),
       Make("three-late", 3, 2, {0, 1, 1, 0, 1}, 1, kLateAnswers),
-      Make("three-late-crash", 3, 2, {0, 1, 1, 1, 0}, 1, kLateAnswers),
+      Make("three-late-crash", 3, 1, {0, 1, 1, 1, 1}, 1, kFromBirth | kLateAnswers),
       Make("three-birth", 3, 1, {0, 1, 1, 1, 1}, 0, kFromBirth),
       Make("two", 2, 3, {0, 1, 1, 1, 1}, 0, kQuick),
       Make("two-records", 2, 2, {2, 1, 1, 1, 1}, 0, 0),
