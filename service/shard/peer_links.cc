@@ -195,14 +195,15 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
 
 void PeerLinks::SendBatch(PeerOutbox::Batch batch, bool may_vote) {
   const bool stays = !may_vote && std::holds_alternative<VoteBatch>(batch.body);
-  const PeerDone done = OnShardThread(
+  PeerDone done = OnShardThread(
       context_, [this, to = batch.to, kind = KindOf(batch.body),
                  correlations = std::move(batch.correlations)](PeerResult result, Steps& steps) {
         AddResponses(kind, correlations, Judge(to, std::move(result)).response, steps);
       });
   if (stays) return done(raft::PeerFailure::kUnknown);
   LaneRequest request{MakeEnvelope(batch.to, batch.lane, std::nullopt), std::move(batch.body)};
-  context_.seams.transport.Send(std::move(request), context_.config.raft.request_timeout, done);
+  context_.seams.transport.Send(std::move(request), context_.config.raft.request_timeout,
+                                std::move(done));
 }
 
 // An answer counts only if it comes from the node that was asked, and from a start of that node
