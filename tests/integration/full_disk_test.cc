@@ -128,6 +128,9 @@ TEST_F(FullDiskTest, FullNodesStartServeTheCatalogAndTakeRecordsAgain) {
   // Start once more, because the first start could have used up the reserved space.
   for (const int32_t id : cluster_->ids()) cluster_->node(id).Kill();
   ASSERT_TRUE(cluster_->Start());
+  // A stop makes a last write, for which the reserved space must suffice.
+  for (const int32_t id : cluster_->ids()) EXPECT_EQ(cluster_->node(id).Terminate(), 0) << id;
+  ASSERT_TRUE(cluster_->Start());
   for (auto& [id, disk] : disks_) disk->Empty();
   EXPECT_TRUE(AwaitAppend(""));
   CheckRecords();
