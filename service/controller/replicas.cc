@@ -53,13 +53,14 @@ std::optional<size_t> PlaceOf(const ReplicaKey& self, const PartitionPlan& plan)
   return static_cast<size_t>(found - plan.assignment.begin());
 }
 
-std::vector<ReplicaKey> Others(const ReplicaKey& self, const PartitionPlan& plan) {
+// The replicas that a new one may ask for its leader. A lost directory is left out, because it may
+// return with an old majority before the catalog has heard of the partition's recovery.
+std::vector<ReplicaKey> Others(const ControllerState& state, const PartitionPlan& plan) {
   std::vector<ReplicaKey> others;
-  for (const ReplicaKey& key : plan.assignment) {
-    if (key != self) others.push_back(key);
-  }
-  for (const ReplicaKey& key : plan.leaving) {
-    if (key != self) others.push_back(key);
+  for (const std::vector<ReplicaKey>* keys : {&plan.assignment, &plan.leaving}) {
+    std::copy_if(keys->begin(), keys->end(), std::back_inserter(others), [&](const auto& key) {
+      return key != state.config.self && !state.catalog.IsLost(key);
+    });
   }
   return others;
 }
@@ -95,7 +96,7 @@ void Give(ControllerState& state, const PartitionPlan& plan, std::optional<size_
   call.partition = plan.id;
   call.policy = state.catalog.FindTopic(plan.id.topic)->policy;
   call.origin = plan.origin;
-  call.discovery_peers = Others(state.config.self, plan);
+  call.discovery_peers = Others(state, plan);
   const auto tombstone = state.tombstones.find(plan.id);
   if (tombstone != state.tombstones.end()) call.election = tombstone->second;
   // Otherwise the new replica could load the log of an old majority, and be superseded with it.
@@ -157,8 +158,7 @@ void Introduce(ControllerState& state) {
       continue;
     }
     const bool told =
-        plan == nullptr ||
-        PostTo(state, *id, shard::DiscoveryCall{*id, Others(state.config.self, *plan)});
+        plan == nullptr || PostTo(state, *id, shard::DiscoveryCall{*id, Others(state, *plan)});
     if (!told) state.act_again = true;
     id = told ? state.to_introduce.erase(id) : std::next(id);
   }

@@ -12,13 +12,16 @@ namespace quorum::shard {
 
 namespace {
 
-// The replicas that this one may ask for its leader, and believes.
+// The replicas that this one may ask for its leader, and believes. A lost directory is not among
+// them, because it may lead an old majority after a recovery.
 raft::DiscoveryPeers KnownPeers(const HostedReplica& hosted, const ReplicaKey& self) {
   std::vector<ReplicaKey> peers = hosted.found_peers;
   if (!hosted.plan.has_value()) return raft::DiscoveryPeers{std::move(peers)};
+  const std::vector<ReplicaKey>& lost = hosted.plan->unfit;
   for (const auto* list : {&hosted.plan->assignment, &hosted.plan->leaving}) {
-    std::copy_if(list->begin(), list->end(), std::back_inserter(peers),
-                 [&self](const ReplicaKey& key) { return key != self; });
+    std::copy_if(list->begin(), list->end(), std::back_inserter(peers), [&](const ReplicaKey& key) {
+      return key != self && std::find(lost.begin(), lost.end(), key) == lost.end();
+    });
   }
   return raft::DiscoveryPeers{std::move(peers)};
 }

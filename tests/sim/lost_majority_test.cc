@@ -42,6 +42,13 @@ TEST(LostMajority, EachSeedPasses) {
   }
 }
 
+// Node 4 was assigned before the catalog knew of the partition's recovery. Its new replica loaded
+// the log of the old majority, and was superseded with it.
+TEST(LostMajority, OldMajorityRuns_ANewReplicaDoesNotAskIt) {
+  for (const uint64_t seed : {430u, 486u, 1163u})
+    EXPECT_EQ(RunLostMajority(seed, nullptr), "") << seed;
+}
+
 TEST(LostMajority, GenerationIsNotCompared_IsFound) {
   const std::string violation = FindWith(Plant::kGenerationIsNotCompared);
   EXPECT_EQ(violation.rfind("I28: ", 0), 0u) << violation;
