@@ -18,6 +18,11 @@ const ReplicaKey* FindOn(const std::vector<ReplicaKey>& replicas, NodeId node) {
   return found == replicas.end() ? nullptr : &*found;
 }
 
+bool MayMiss(const PartitionPlan& plan, const ReplicaKey& key) {
+  const bool reached = plan.life == PartitionLife::kCreated && !plan.moving();
+  return !reached && !Names(plan.assignment, key) && !Names(plan.leaving, key);
+}
+
 PartitionPlan MetadataPlan(const Catalog& catalog, const VoterSet& voters) {
   if (const PartitionPlan* stored = catalog.FindPlan(kMetadataPartition)) return *stored;
   PartitionPlan plan;

@@ -18,6 +18,10 @@ bool Names(const std::vector<ReplicaKey>& replicas, const ReplicaKey& key);
 // The replica on that node, with any directory; null if there is none.
 const ReplicaKey* FindOn(const std::vector<ReplicaKey>& replicas, NodeId node);
 
+// True if `key` could be a voter although the plan does not name it: no leader has reached the plan
+// yet, and a recovery of the catalog may have lost a move to `key`.
+bool MayMiss(const PartitionPlan& plan, const ReplicaKey& key);
+
 // The plan of `__metadata`. Until the catalog has a record for it, its assignment is `voters`.
 PartitionPlan MetadataPlan(const Catalog& catalog, const VoterSet& voters);
 

@@ -2,7 +2,7 @@
 //
 // A recovery is applied to stopped nodes, so the catalog knows nothing of it. Each node therefore
 // compares its directory with the catalog, and reports what the catalog lacks: recovered
-// partitions, lost directories, and replicas of topics that a recovered catalog has forgotten. In
+// partitions, lost directories, and the topics and moves that a recovered catalog has forgotten. In
 // the other direction it tells its replicas of the recoveries that the catalog knows, because an
 // old voter may never meet the new leader.
 
@@ -15,6 +15,7 @@
 
 #include "service/base/generation.h"
 #include "service/controller/controller_state.h"
+#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {
@@ -49,11 +50,15 @@ void AskForVoters(ControllerState& state, PartitionId id) {
 bool AddForgotten(ControllerState& state, RecoveryReport* report) {
   size_t asked = 0;
   for (const auto& [id, life] : state.local) {
-    if (life != LocalLife::kOpen || !IsForgotten(state.catalog, id)) continue;
+    if (life != LocalLife::kOpen) continue;
+    const bool forgotten = IsForgotten(state.catalog, id);
+    const PartitionPlan* plan = state.catalog.FindPartition(id);
+    if (!forgotten && (plan == nullptr || !MayMiss(*plan, state.config.self))) continue;
     const auto known = state.recovery.voters.find(id);
     if (known == state.recovery.voters.end()) {
       if (asked++ < kReportedMax) AskForVoters(state, id);
-    } else if (report->partitions.size() < kReportedMax) {
+    } else if ((forgotten || Names(known->second, state.config.self)) &&
+               report->partitions.size() < kReportedMax) {
       report->partitions.push_back(ReportedPartition{id, Epoch(0), known->second});
     }
   }

@@ -143,7 +143,10 @@ std::optional<PartitionPlan> PlanFor(const Catalog& catalog, const ReplicaKey& r
   const PartitionId id = reported.partition;
   PartitionPlan plan;
   if (const PartitionPlan* known = catalog.FindPlan(id)) {
-    if (reported.recovered_in <= known->recovered_in) return std::nullopt;
+    // Lost records may have moved the partition to the reporter. Then the assigned replicas find
+    // their leader only if the plan names it.
+    const bool missed = MayMiss(*known, reporter) && Names(reported.voters, reporter);
+    if (reported.recovered_in <= known->recovered_in && !missed) return std::nullopt;
     plan = *known;
   } else if (id != kMetadataPartition && !NoteFound(catalog, reported, found)) {
     return std::nullopt;
@@ -154,7 +157,7 @@ std::optional<PartitionPlan> PlanFor(const Catalog& catalog, const ReplicaKey& r
   const std::vector<ReplicaKey> target = takes_voters ? reported.voters : plan.assignment;
   plan.id = id;
   plan.life = PartitionLife::kCreated;
-  plan.recovered_in = reported.recovered_in;
+  plan.recovered_in = std::max(plan.recovered_in, reported.recovered_in);
   plan = Replan(catalog, std::move(plan), target, MoveReason::kRecovery);
   // The base may have been an observer. The assigned replicas must know it, because it leads.
   if (!Names(plan.assignment, reporter) && !Names(plan.leaving, reporter)) {

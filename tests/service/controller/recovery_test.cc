@@ -309,6 +309,23 @@ TEST_F(Recovery, C212_SupersededReplicaIsRefilled_AndAddedAgain) {
   EXPECT_TRUE(Await([&] { return Voters(id) == Nodes{1, 4}; }));
 }
 
+TEST_F(Recovery, C213_MoveIsLost_TheNodeThatHasThePartitionReportsIt) {
+  Start(3, 1);
+  const PartitionId id = CreateOn({2});
+  cluster().RunFor(seconds(1));
+  Stop({1});
+  ASSERT_EQ(Alter(Entry(id, {4})).error, ControllerError::kNone);
+  ASSERT_TRUE(Await([&] { return Voters(id) == Nodes{4}; }));
+  const Offset end = Fill(id);
+  Stop({2, 3, 4});
+  Recover({1}, {2, 3});
+  ASSERT_TRUE(Await([&] { return node(1).HasReplica(id); }));
+  Restart({4});
+  ASSERT_TRUE(Await([&] { return Voters(id) == Nodes{1}; }));
+  EXPECT_GE(node(1).Find(id)->log().end(), end);
+  EXPECT_TRUE(Await([&] { return !node(4).HasReplica(id); }));
+}
+
 // Node 1 misses everything that Diverge does, and its copy of the catalog is the one that survives.
 class OldCatalog : public Recovery {
  protected:
