@@ -165,6 +165,7 @@ void Fields(InspectedReplica& replica, Field field) {
   field("epoch", replica.epoch);
   field("end", replica.end);
   field("committed", replica.committed);
+  field("image_end", replica.image_end);
   field("promised_end", replica.promised_end);
   field("later_epochs", replica.later_epochs);
   field("newest_time_ms", replica.newest_time_ms);

@@ -130,7 +130,11 @@ std::optional<Epoch> FirstEpoch(const Copies& copies, const ReplicaKey& base) {
                static_cast<int64_t>(hash % uint64_t{kPlaces}) * kEpochsPerPlace);
 }
 
-bool MayHoldMore(const InspectedReplica& other, const InspectedReplica& base) {
+// The base holds the committed records below `committed`.
+bool MayHoldMore(const InspectedReplica& other, const InspectedReplica& base, Offset committed) {
+  // An image above its own log may stand for records that the base lacks. Readers would get them
+  // from it, and other records at the same offsets from the base.
+  if (other.image_end > std::max(committed, other.committed.offset)) return true;
   // A damaged log may be longer than it seems.
   return other.condition == Condition::kDamaged || other.condition == Condition::kSuperseded ||
          IsLeftBehind(other, base) || base.end < other.end || !Holds(base, other.committed);
@@ -160,8 +164,8 @@ absl::StatusOr<PlannedRecovery> PlanPartition(const Copies& copies,
                           newest.voters,    {}};
   for (const Copy& copy : copies) {
     if (copy.key == base.key || copy.replica->condition == Condition::kDeleted) continue;
-    planned.others.push_back(
-        Survivor{copy.key, copy.replica->end, MayHoldMore(*copy.replica, *base.replica)});
+    const bool superseded = MayHoldMore(*copy.replica, *base.replica, committed.offset);
+    planned.others.push_back(Survivor{copy.key, copy.replica->end, superseded});
   }
   return planned;
 }

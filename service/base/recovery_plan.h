@@ -44,6 +44,8 @@ struct InspectedReplica {
   OffsetAndEpoch end;
   // The replica knew that the log is committed up to here.
   OffsetAndEpoch committed;
+  // Its image stands for the records below this offset, which may lie above `end`.
+  Offset image_end;
   // The leader epochs that begin at or above `committed`, with their first offsets, rising.
   std::vector<std::pair<Epoch, Offset>> later_epochs;
   // The latest set of the log; empty if the replica knows none.

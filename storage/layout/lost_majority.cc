@@ -47,7 +47,10 @@ InspectedReplica InspectReplica(const RecoveredReplica& replica) {
   found.leader = replica.election.leader;
   found.promised_end = replica.election.promised_end;
   found.end = EndOf(replica);
-  found.committed = PointAt(replica, replica.high_watermark_bound);
+  found.image_end = replica.start.image.end;
+  // An image stands only for committed records, and may be newer than the stored bound.
+  const Offset imaged = std::min(found.image_end, replica.log_end);
+  found.committed = PointAt(replica, std::max(replica.high_watermark_bound, imaged));
   for (const auto& epoch : replica.leader_epochs) {
     if (epoch.second >= found.committed.offset) found.later_epochs.push_back(epoch);
   }

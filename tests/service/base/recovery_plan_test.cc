@@ -124,6 +124,19 @@ TEST(RecoveryPlan, UnsoundReplica_CountsAsLostAndKeepsAGreaterLog) {
   }
 }
 
+TEST(RecoveryPlan, ImageReachesAboveTheCommittedRecords_ItsReplicaIsSuperseded) {
+  Inspection loading = Node(2, End(1, 3), {1, 2, 3});
+  InspectedReplica& replica = loading.replicas.front();
+  replica.condition = Condition::kIncomplete;
+  replica.committed = replica.end;
+  for (const int64_t image_end : {5, 6}) {
+    replica.image_end = Offset(image_end);
+    const PlannedRecovery planned = Planned({Node(1, End(1, 9), {1, 2, 3}), loading}, {3});
+    ASSERT_EQ(planned.others.size(), 1u);
+    EXPECT_EQ(planned.others.front().superseded, image_end > 5);
+  }
+}
+
 TEST(RecoveryPlan, GreatestLogLacksCommittedRecords_TheirHolderIsTheBase) {
   Inspection holder = Node(2, End(2, 8), {1, 2, 3, 4, 5});
   holder.replicas.front().committed = End(2, 8);
