@@ -72,7 +72,8 @@ void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
     return;
   }
   WakeOutvoted(hosted, steps);
-  if (!points_.MayAppend(hosted) || IsRestoring(hosted)) return;
+  if (!points_.MayAppend(hosted) || points_.AdoptOwnStart(hosted, steps)) return;
+  if (IsRestoring(hosted)) return;
   const PointState* newest = hosted.points().Newest();
   if (newest == nullptr) {
     // The digest and the count of bytes begin with the first point.

@@ -58,6 +58,21 @@ bool PointWriter::Adopt(const HostedReplica& hosted, const ImageId& image, Offse
   return true;
 }
 
+// Only a recovery from a lost majority can cause that. Its base may have installed a start, and not
+// yet have fetched the record that adopts it. The replicas would then keep two images, and a
+// restored partition would wait for an upload that it already has.
+bool PointWriter::AdoptOwnStart(const HostedReplica& hosted, Steps& steps) const {
+  const LogStart& own = hosted.points().start();
+  if (own.state == nullptr) return false;
+  const Adoption& logged = hosted.points().Newest()->adopted;
+  LogPoint point;
+  point.adopt = Adoption{std::max(logged.start, own.point().offset),
+                         Replaces(own.image, logged.image) ? own.image : logged.image};
+  if (*point.adopt == logged) return false;
+  Append(hosted, point, steps);
+  return true;
+}
+
 void PointWriter::Append(const HostedReplica& hosted, LogPoint point, Steps& steps) const {
   const std::optional<AgreedTime> time = AgreeOnTime(context_, sessions_, hosted);
   if (time.has_value()) point.time_ms = time->latest;

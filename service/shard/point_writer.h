@@ -33,6 +33,9 @@ class PointWriter {
   // majority agrees on the log below that start.
   bool Adopt(const HostedReplica& hosted, const ImageId& image, Offset start_max,
              Steps& steps) const;
+  // Adopts the start and the image of this replica, if they are newer than the newest adoption of
+  // its log. Otherwise does nothing and returns false.
+  bool AdoptOwnStart(const HostedReplica& hosted, Steps& steps) const;
 
  private:
   void Append(const HostedReplica& hosted, LogPoint point, Steps& steps) const;
