@@ -122,7 +122,7 @@ void Cleaner::OfferFold(const HostedReplica& hosted, Steps& steps) {
 
 bool Cleaner::ConcludeFold(const HostedReplica& hosted, std::string* dispute, Steps& steps) {
   const PointState* newest = hosted.points().Newest();
-  const std::optional<ImageId> own = shelf_.HeldFor(hosted.id, newest);
+  const std::optional<ImageId> own = shelf_.HeldFor(hosted, newest);
   const Tally images = TallyImages(hosted, newest->offer->image, own);
   if (images.agreed) return points_.Adopt(hosted, *own, own->end, steps);
   if (!images.outvoted_by.has_value()) {

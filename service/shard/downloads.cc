@@ -266,6 +266,8 @@ void Downloads::OnAnswer(PartitionId partition, Download* download,
   const bool of_image = download->start.has_value();
   if (of_image) {
     const ImageId& image = download->start->image;
+    const bool lacks = piece.error == SnapshotError::kSnapshotNotFound;
+    shelf_.NoteAnswer(partition, image, *download->peer, lacks);
     sound = sound && piece.digest == image.digest && piece.size == image.size &&
             piece.position == download->position &&
             piece.bytes.size() <= image.size - piece.position;

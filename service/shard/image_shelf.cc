@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/base/generation.h"
 
 namespace quorum::shard {
 
@@ -70,10 +71,15 @@ bool ImageShelf::Holds(PartitionId partition, const ImageId& image) const {
   return found != entries.end() && found->second.held;
 }
 
-std::optional<ImageId> ImageShelf::HeldFor(PartitionId partition, const PointState* point) const {
+// The offer of a fold names only its end. After a recovery from a lost majority, an older fold with
+// the same end may stand for records that are lost. So then only a new fold counts.
+std::optional<ImageId> ImageShelf::HeldFor(const HostedReplica& hosted,
+                                           const PointState* point) const {
   if (point == nullptr) return std::nullopt;
-  for (const auto& [image, entry] : EntriesOf(partition)) {
-    if (entry.held && IsOffered(*point, image)) return image;
+  for (const auto& [image, entry] : EntriesOf(hosted.id)) {
+    const bool doubtful = image.kind == ImageKind::kFold &&
+                          IsLaterGeneration(entry.folded_in, hosted.replica.election().epoch);
+    if (entry.held && !doubtful && IsOffered(*point, image)) return image;
   }
   return std::nullopt;
 }
@@ -109,10 +115,10 @@ void ImageShelf::Delete(PartitionId partition, const ImageId& image, uint64_t co
   agenda_.LookNow(partition);
 }
 
-void ImageShelf::Fold(const storage::FoldRequest& request, Done<ImageId> done) {
+void ImageShelf::Fold(const storage::FoldRequest& request, Epoch epoch, Done<ImageId> done) {
   const PartitionId id = request.partition;
   CHECK(folds_.emplace(id, RunningFold{request.end}).second) << id;
-  const auto ended = [this, id, base = request.base, copy = CopyOf(id, request.base),
+  const auto ended = [this, id, epoch, base = request.base, copy = CopyOf(id, request.base),
                       done = std::move(done)](absl::StatusOr<ImageId> image, Steps& steps) {
     const bool buried = folds_.extract(id).mapped().buried;
     agenda_.LookNow(id);
@@ -120,7 +126,9 @@ void ImageShelf::Fold(const storage::FoldRequest& request, Done<ImageId> done) {
       NoteWrite(id, base) = Entry{++copies_, false, context_.now};
     }
     if (image.ok() && !buried) {
-      NoteWrite(id, *image).held = true;
+      Entry& entry = NoteWrite(id, *image);
+      entry.held = true;
+      entry.folded_in = epoch;
       context_.seams.observer.OnFolded(id, *image);
     } else if (image.ok() && CopyOf(id, *image) == 0) {
       context_.seams.images.Delete(id, *image);
@@ -164,6 +172,24 @@ void ImageShelf::NoteReader(PartitionId partition, const ImageId& image) {
   if (CopyOf(partition, image) != 0) images_.at(partition).at(image).read_at = context_.now;
 }
 
+void ImageShelf::NoteAnswer(PartitionId partition, const ImageId& image, const ReplicaKey& peer,
+                            bool lacks) {
+  if (lacks) {
+    Lack& lack = lacks_[partition];
+    if (std::exchange(lack.image, image) != image) lack.peers.clear();
+    lack.peers.insert(peer);
+  } else if (PeerLacks(partition, image, peer)) {
+    lacks_.at(partition).peers.erase(peer);
+  }
+}
+
+bool ImageShelf::PeerLacks(PartitionId partition, const ImageId& image,
+                           const ReplicaKey& peer) const {
+  const auto found = lacks_.find(partition);
+  return found != lacks_.end() && found->second.image == image &&
+         found->second.peers.count(peer) > 0;
+}
+
 void ImageShelf::Sweep(const HostedReplica& hosted) {
   const Duration linger = context_.config.snapshots.linger;
   std::vector<ImageId> unused;
@@ -194,6 +220,7 @@ void ImageShelf::Clear(PartitionId partition) {
     context_.seams.images.Delete(partition, image);
   }
   images_.erase(partition);
+  lacks_.erase(partition);
   const auto fold = folds_.find(partition);
   if (fold != folds_.end()) fold->second.buried = true;
 }

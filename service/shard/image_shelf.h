@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -39,21 +40,25 @@ class ImageShelf {
   // Also true for an image that has no bytes to store.
   bool Holds(PartitionId partition, const ImageId& image) const;
   // The held image for the open offer at this point, if there is one.
-  std::optional<ImageId> HeldFor(PartitionId partition, const PointState* point) const;
+  std::optional<ImageId> HeldFor(const HostedReplica& hosted, const PointState* point) const;
   // The end of the fold that runs; absent if there is none.
   std::optional<Offset> Folding(PartitionId partition) const;
   // When somebody has last read an image that ends below `end`.
   MonoTime LastRead(PartitionId partition, Offset end) const;
 
   // See storage::ImageStore. A partition has one fold at a time. An image that turns out to be
-  // missing or damaged is no longer held.
-  void Fold(const storage::FoldRequest& request, Done<ImageId> done);
+  // missing or damaged is no longer held. `epoch` is that of the replica.
+  void Fold(const storage::FoldRequest& request, Epoch epoch, Done<ImageId> done);
   void Write(PartitionId partition, const ImageId& image, uint64_t position, std::string bytes,
              Done<storage::ImageWriteProgress> done);
   void Read(PartitionId partition, const ImageId& image, uint64_t position, size_t max_bytes,
             Done<std::string> done);
   // Notes that a client or a peer reads the image, so that it stays.
   void NoteReader(PartitionId partition, const ImageId& image);
+  // Notes whether a peer has answered that it lacks an image. Only the answers about the last such
+  // image of a partition are kept.
+  void NoteAnswer(PartitionId partition, const ImageId& image, const ReplicaKey& peer, bool lacks);
+  bool PeerLacks(PartitionId partition, const ImageId& image, const ReplicaKey& peer) const;
 
   // Deletes the images that neither the log nor a reader needs. The start of the replica must be
   // synced.
@@ -69,6 +74,8 @@ class ImageShelf {
     bool held = false;
     MonoTime written_at;
     MonoTime read_at = MonoTime::min();
+    // The epoch in which this process has folded it; 0 if it was downloaded, or found on the disk.
+    Epoch folded_in = {};
   };
   using Entries = std::map<ImageId, Entry>;
 
@@ -82,12 +89,17 @@ class ImageShelf {
     Offset end;
     bool buried = false;
   };
+  struct Lack {
+    ImageId image;
+    std::set<ReplicaKey> peers;
+  };
 
   const ShardContext& context_;
   Agenda& agenda_;
   std::map<PartitionId, Entries> images_;
   const Entries none_;
   std::map<PartitionId, RunningFold> folds_;
+  std::map<PartitionId, Lack> lacks_;
   uint64_t copies_ = 0;
 };
 

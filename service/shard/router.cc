@@ -89,7 +89,7 @@ Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<Mailb
       pieces_(context_, replicas_, &shelf_),
       refills_(context_, replicas_, writer_, &agenda_),
       scrubber_(context_, replicas_, &shelf_),
-      plans_(context_, leader_sessions_, &agenda_),
+      plans_(context_, leader_sessions_, shelf_, &agenda_),
       witnesses_(context_) {}
 
 void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInput& input) {

@@ -85,7 +85,7 @@ void Trimmer::Fold(const HostedReplica& hosted, const PointState& point) {
   const LogStart& start = hosted.points().start();
   const bool offered = point.offer.has_value() && point.offer->image.kind == ImageKind::kFold &&
                        point.offer->image.end > std::max(start.image.end, start.point().offset);
-  if (!offered || shelf_.HeldFor(hosted.id, &point).has_value()) {
+  if (!offered || shelf_.HeldFor(hosted, &point).has_value()) {
     failed_.erase(hosted.id);
     agenda_.SetAlarm(hosted.id, Alarm::kFoldFailed, "");
     return;
@@ -104,13 +104,14 @@ void Trimmer::Fold(const HostedReplica& hosted, const PointState& point) {
       point.offer->image.end,
       point.offer->fold_version,
       start.image.size + hosted.log.derived.BytesAbove(start.state.get())};
-  shelf_.Fold(request, [this, request, life = hosted.life](const absl::StatusOr<ImageId>& image,
-                                                           Steps& steps) {
+  const auto ended = [this, request, life = hosted.life](const absl::StatusOr<ImageId>& image,
+                                                         Steps& steps) {
     const HostedReplica* asked = replicas_.Find(request.partition);
     if (image.ok() || asked == nullptr || asked->life != life) return;
     // After a trim or an installation, the input of the fold is gone and not damaged.
     if (asked->points().start().image == request.base) OnFoldFailed(request, image.status(), steps);
-  });
+  };
+  shelf_.Fold(request, hosted.replica.election().epoch, ended);
 }
 
 void Trimmer::OnFoldFailed(const storage::FoldRequest& request, const absl::Status& status,

@@ -111,7 +111,7 @@ void Router::Look(HostedReplica& hosted) {
   if (const PointState* point = hosted.points().NewestCommitted()) {
     report.log = raft::PointDigest{point->offset(), point->summary.digest.value_or(0)};
   }
-  report.image = shelf_.HeldFor(hosted.id, hosted.points().Newest());
+  report.image = shelf_.HeldFor(hosted, hosted.points().Newest());
   report.reached_by = plans_.ReachedBy(hosted);
   const ImageId& image = hosted.points().start().image;
   report.restored =

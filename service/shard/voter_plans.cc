@@ -30,22 +30,6 @@ bool RestsOnRestoredImage(const HostedReplica& hosted) {
          point->adopted.image.IsStored();
 }
 
-// A voter may have been added before it had loaded the newest image, because its log was caught up.
-// If it then led and removed the others, their burial would delete the last copies of that image.
-// So a leader without the image keeps each voter that it can still load the image from.
-bool NeedsImageFrom(const ShardContext& context, const LeaderSessions& sessions,
-                    const HostedReplica& hosted, const VoterSet& next) {
-  const PointState* point = hosted.points().Newest();
-  if (point == nullptr || !point->adopted.image.IsStored()) return false;
-  if (!Replaces(point->adopted.image, hosted.points().start().image)) return false;
-  for (raft::ReplicaDescription& row : hosted.replica.Describe(context.now)) {
-    if (!row.voter || next.Contains(row.key)) continue;
-    sessions.Complete(hosted, &row);
-    return row.last_fetch > context.now - context.config.raft.fetch_timeout;
-  }
-  return false;
-}
-
 std::string Explain(const raft::PlanWait& wait) {
   const std::string node =
       wait.replica.has_value() ? absl::StrCat("node ", wait.replica->id.value()) : "the voters";
@@ -101,13 +85,30 @@ void VoterPlans::Look(const HostedReplica& hosted, Steps& steps) {
   }
 }
 
+// A voter may have been added before it had loaded the newest image, because its log was caught up.
+// If it then led and removed the others, their burial would delete the last copies of that image.
+// So a leader without the image keeps each voter that it can still load the image from.
+// After a recovery from a lost majority nobody may have it, so a voter that lacks it too may go.
+bool VoterPlans::NeedsImageFrom(const HostedReplica& hosted, const VoterSet& next) const {
+  const PointState* point = hosted.points().Newest();
+  if (point == nullptr || !point->adopted.image.IsStored()) return false;
+  if (!Replaces(point->adopted.image, hosted.points().start().image)) return false;
+  for (raft::ReplicaDescription& row : hosted.replica.Describe(context_.now)) {
+    if (!row.voter || next.Contains(row.key)) continue;
+    if (shelf_.PeerLacks(hosted.id, point->adopted.image, row.key)) return false;
+    sessions_.Complete(hosted, &row);
+    return row.last_fetch > context_.now - context_.config.raft.fetch_timeout;
+  }
+  return false;
+}
+
 raft::PlanStep VoterPlans::NextStep(const HostedReplica& hosted) const {
   const auto found = efforts_.find(hosted.id);
   const Effort effort = found == efforts_.end() ? Effort{context_.now} : found->second;
   const raft::PlanFacts facts{context_.now, sessions_.Seen(hosted), context_.now - effort.since,
                               RestsOnRestoredImage(hosted)};
   raft::PlanStep step = raft::NextPlanStep(hosted.replica.state(), *hosted.plan, facts);
-  if (step.voters.has_value() && NeedsImageFrom(context_, sessions_, hosted, *step.voters)) {
+  if (step.voters.has_value() && NeedsImageFrom(hosted, *step.voters)) {
     return raft::PlanStep{std::nullopt, std::nullopt,
                           raft::PlanWait{Kind::kCatchingUp, context_.config.self}};
   }

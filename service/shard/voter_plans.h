@@ -18,6 +18,7 @@
 #include "service/shard/agenda.h"
 #include "service/shard/client_calls.h"
 #include "service/shard/hosted_replica.h"
+#include "service/shard/image_shelf.h"
 #include "service/shard/session_tables.h"
 #include "service/shard/shard_context.h"
 #include "service/shard/steps.h"
@@ -26,8 +27,9 @@ namespace quorum::shard {
 
 class VoterPlans {
  public:
-  VoterPlans(const ShardContext& context, const LeaderSessions& sessions, Agenda* agenda)
-      : context_(context), sessions_(sessions), agenda_(*agenda) {}
+  VoterPlans(const ShardContext& context, const LeaderSessions& sessions, const ImageShelf& shelf,
+             Agenda* agenda)
+      : context_(context), sessions_(sessions), shelf_(shelf), agenda_(*agenda) {}
 
   // Whether Look has anything to do. This is asked after each step of a replica.
   bool NeedsLook(const HostedReplica& hosted) const;
@@ -56,12 +58,14 @@ class VoterPlans {
   };
 
   bool IsJoining(const HostedReplica& hosted) const;
+  bool NeedsImageFrom(const HostedReplica& hosted, const VoterSet& next) const;
   raft::PlanStep NextStep(const HostedReplica& hosted) const;
   void Lead(const HostedReplica& hosted, Steps& steps);
   void AskForDialBack(PartitionId partition, const ReplicaKey& voter);
 
   const ShardContext& context_;
   const LeaderSessions& sessions_;
+  const ImageShelf& shelf_;
   Agenda& agenda_;
   std::map<PartitionId, Effort> efforts_;
   // One entry for each directory that was a voter where this node has joined.
