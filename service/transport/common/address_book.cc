@@ -149,10 +149,18 @@ uint64_t AddressBook::Answers(NodeId node) const {
   return found == nodes_.end() ? 0 : found->second.answers;
 }
 
-void AddressBook::Answered(NodeId node) {
+// A slow answer looks like a failure too. Without the way back, calls would go to the old address
+// until one of them fails with no other answer in between.
+void AddressBook::Answered(NodeId node, const std::string& address) {
   MutexLock lock(&mutex_);
   const auto found = nodes_.find(node);
-  if (found != nodes_.end()) ++found->second.answers;
+  if (found == nodes_.end()) return;
+  ++found->second.answers;
+  for (Directory& directory : found->second.directories) {
+    for (size_t i = 0; i < directory.current; ++i) {
+      if (directory.known[i].address == address) directory.current = i;
+    }
+  }
 }
 
 void AddressBook::Failed(NodeId id, const std::string& address, uint64_t answers_before) {
