@@ -17,6 +17,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/format_level.h"
 
 namespace quorum::server {
 namespace {
@@ -34,24 +35,19 @@ constexpr Duration kNameWait = std::chrono::seconds(10);
 // The number of replicas that the health page names. The log names all of them.
 constexpr size_t kNamedMax = 10;
 
-// Counts the assigned replicas for which `counts` is true. With `all`, the replicas of the catalog
-// and those that leave their partitions count too. Reads the catalog in pages.
+// Counts the partitions for which `counts` is true; the catalog itself only with `internal`. Reads
+// the catalog in pages.
 template <typename Counts>
-size_t CountReplicas(const controller::CatalogView& view, bool all, const Counts& counts) {
+size_t CountPartitions(const controller::CatalogView& view, bool internal, const Counts& counts) {
   constexpr size_t kPage = 1'000;
   size_t count = 0;
   std::string after;
   for (;;) {
     const auto topics = view.ListTopics(after, kPage);
     for (const auto& topic : topics) {
-      if (topic->internal && !all) continue;
-      for (const controller::PartitionView& partition : topic->partitions) {
-        const auto& keys = partition.assignment;
-        count += static_cast<size_t>(std::count_if(keys.begin(), keys.end(), counts));
-        if (!all) continue;
-        const auto& old = partition.leaving;
-        count += static_cast<size_t>(std::count_if(old.begin(), old.end(), counts));
-      }
+      if (topic->internal && !internal) continue;
+      const auto& partitions = topic->partitions;
+      count += static_cast<size_t>(std::count_if(partitions.begin(), partitions.end(), counts));
     }
     if (topics.size() < kPage) return count;
     after = topics.back()->name;
@@ -61,15 +57,31 @@ size_t CountReplicas(const controller::CatalogView& view, bool all, const Counts
 // Counts the replicas that the catalog assigns to `self`, without the replica of the catalog
 // itself.
 size_t CountAssigned(const controller::CatalogView& view, const ReplicaKey& self) {
-  return CountReplicas(view, false, [&self](const ReplicaKey& key) { return key == self; });
+  return CountPartitions(view, false, [&self](const controller::PartitionView& partition) {
+    return std::count(partition.assignment.begin(), partition.assignment.end(), self) > 0;
+  });
 }
 
-// True if the catalog still names replicas of this node id on another disk.
+// True if one of the replicas has the node id of `self` and another disk.
+bool NamesEarlierDisk(const std::vector<ReplicaKey>& keys, const ReplicaKey& self) {
+  return std::any_of(keys.begin(), keys.end(),
+                     [&self](const ReplicaKey& key) { return key.id == self.id && key != self; });
+}
+
 bool ReplacesADisk(const controller::CatalogView& view, const ReplicaKey& self) {
-  const auto is_earlier = [&self](const ReplicaKey& key) {
-    return key.id == self.id && key != self;
-  };
-  return CountReplicas(view, true, is_earlier) > 0;
+  return CountPartitions(view, true, [&self](const controller::PartitionView& partition) {
+           return NamesEarlierDisk(partition.assignment, self) ||
+                  NamesEarlierDisk(partition.leaving, self);
+         }) > 0;
+}
+
+// Counts the partitions that the controller will give to this disk, but has not yet, because it
+// limits its moves. They have no replica here that could count itself.
+size_t CountQueued(const controller::CatalogView& view, const ReplicaKey& self) {
+  if (view.FormatLevel() < kLevelOfVoterChanges) return 0;
+  return CountPartitions(view, true, [&self](const controller::PartitionView& partition) {
+    return partition.created && NamesEarlierDisk(partition.assignment, self);
+  });
 }
 
 }  // namespace
@@ -160,7 +172,10 @@ void HealthWatch::AddMargin(MonoTime now, HealthInputs* inputs) {
   heard.margin.Add(voters.margin);
   cluster_margin_.Set(heard.margin);
   if (!self_.await_voters) return;
-  inputs->replacing = voters.replacing;
+  const size_t queued = parts_.health.was_ready() ? 0 : CountQueued(parts_.catalog, self_.key);
+  // The last of these replicas needs a moment to open and to find its leader.
+  if (queued > 0 && settled_at_.has_value()) settled_at_ = now + kSettleTime;
+  inputs->replacing = voters.replacing + queued;
   const bool settled = settled_at_.has_value() && now >= *settled_at_;
   inputs->margin = settled ? JudgeMargin(heard, voters) : std::nullopt;
 }

@@ -106,6 +106,8 @@ class NodeHealth {
 
   bool live() const { return live_; }
   bool ready() const { return ready_; }
+  // True from the first moment of readiness on.
+  bool was_ready() const { return was_ready_; }
   bool stoppable() const { return stoppable_; }
   // The reasons why the node is not ready, or should not be stopped, one per line. Empty if there
   // is none.

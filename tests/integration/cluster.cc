@@ -177,6 +177,21 @@ testing::AssertionResult Cluster::CreateTopic(const std::string& name, uint32_t 
   return AwaitAllLed(name);
 }
 
+testing::AssertionResult Cluster::Assign(const std::string& topic,
+                                         const std::vector<int32_t>& nodes) {
+  v1::AlterQuorumRequest request;
+  request.add_topics()->set_topic(topic);
+  v1::AlterQuorumRequest::Partition* partition = request.mutable_topics(0)->add_partitions();
+  partition->set_partition(0);
+  for (const int32_t node : nodes) partition->add_target_replicas()->set_node_id(node);
+  return Await("the plan is accepted", [&] {
+    v1::AlterQuorumResponse response;
+    const grpc::Status status =
+        Call(*stubs(1).admin, &v1::AdminService::Stub::AlterQuorum, request, &response);
+    return status.ok() ? "" : testing::PrintToString(FailureOf(status));
+  });
+}
+
 testing::AssertionResult Cluster::DeleteTopic(const std::string& name, int32_t through) {
   v1::DeleteTopicRequest request;
   request.set_name(name);

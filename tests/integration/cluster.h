@@ -75,6 +75,8 @@ class Cluster {
   testing::AssertionResult CreateTopic(const std::string& name, uint32_t partitions,
                                        uint32_t replicas, int32_t through = 1);
   testing::AssertionResult DeleteTopic(const std::string& name, int32_t through = 1);
+  // Assigns partition 0 of the topic to these nodes. Does not wait for the move.
+  testing::AssertionResult Assign(const std::string& topic, const std::vector<int32_t>& nodes);
 
   // Waits for a leader that has committed in its epoch, and returns its description of the quorum.
   testing::AssertionResult AwaitQuorum(const std::string& topic, uint32_t partition,

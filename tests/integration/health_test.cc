@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <string>
@@ -138,6 +139,46 @@ TEST_F(HealthTest, TheFlagOverridesBoth) {
   cluster_.node(2).Start();
   EXPECT_TRUE(cluster_.AwaitHealth(2, kReady));
   EXPECT_TRUE(cluster_.AwaitHealth(2, kStoppable));
+}
+
+testing::AssertionResult MoveTo(Cluster& cluster, const std::string& topic,
+                                const std::vector<int32_t>& nodes) {
+  if (auto assigned = cluster.Assign(topic, nodes); !assigned) return assigned;
+  return Await("the voters are the assigned ones", [&]() -> std::string {
+    PartitionQuorum quorum;
+    if (!cluster.AwaitQuorum(topic, 0, &quorum)) return "no leader";
+    std::vector<int32_t> voters;
+    for (const auto& voter : quorum.current_voters()) voters.push_back(voter.node_id());
+    return voters == nodes ? "" : quorum.ShortDebugString();
+  });
+}
+
+// With four live voters of five, no margin holds the node back. A move that cannot end keeps the
+// controller from beginning the replacement of the topic.
+TEST(NewDiskTest, ItsPartitionsWaitForOtherMoves_TheNodeIsNotReady) {
+  ClusterOptions options{3, 3};
+  options.flags.insert(options.flags.end(), {"--moves-max=1", "--replace-after-ms=2000",
+                                             "--balance-after-ms=0", "--metadata-voters=3"});
+  Cluster cluster(options);
+  ASSERT_TRUE(cluster.Start());
+  ASSERT_TRUE(cluster.AwaitLiveness());
+  ASSERT_TRUE(cluster.CreateTopic(kTopic, 1, 6));
+  ASSERT_TRUE(cluster.CreateTopic("stuck", 1, 1));
+  ASSERT_TRUE(MoveTo(cluster, kTopic, {1, 2, 3, 4, 5}));
+  ASSERT_TRUE(MoveTo(cluster, "stuck", {1}));
+  cluster.node(6).Kill();
+  ASSERT_TRUE(cluster.Assign("stuck", {1, 6}));
+
+  Node& replaced = cluster.node(5);
+  replaced.Kill();
+  fs::remove_all(replaced.data_dir());
+  ASSERT_EQ(replaced.Run({"format", "--cluster-id=test", "--node-id=5", "--join"}).exit_code, 0);
+  replaced.Start();
+  ASSERT_TRUE(cluster.AwaitHealth(5, kServes));
+  const MonoTime end = Now() + std::chrono::seconds(5);
+  while (Now() < end) ASSERT_TRUE(cluster.AwaitHealth(5, kReady, false));
+  cluster.node(6).Start();
+  EXPECT_TRUE(cluster.AwaitHealth(5, kReady));
 }
 
 }  // namespace

@@ -37,21 +37,6 @@ testing::AssertionResult AwaitLine(const Node& node, const std::string& text) {
   });
 }
 
-testing::AssertionResult Assign(Cluster& cluster, const std::string& topic,
-                                const std::vector<int32_t>& nodes) {
-  v1::AlterQuorumRequest request;
-  request.add_topics()->set_topic(topic);
-  v1::AlterQuorumRequest::Partition* partition = request.mutable_topics(0)->add_partitions();
-  partition->set_partition(0);
-  for (const int32_t node : nodes) partition->add_target_replicas()->set_node_id(node);
-  return Await("the plan is accepted", [&] {
-    v1::AlterQuorumResponse response;
-    const grpc::Status status =
-        Call(*cluster.stubs(1).admin, &v1::AdminService::Stub::AlterQuorum, request, &response);
-    return status.ok() ? "" : testing::PrintToString(FailureOf(status));
-  });
-}
-
 template <typename Holds>
 testing::AssertionResult AwaitQuorumThat(Cluster& cluster, const std::string& topic,
                                          const std::string& what, const Holds& holds) {
@@ -169,7 +154,7 @@ TEST(JoiningTest, ANodeThatNobodyCanReachGetsNoVote) {
   ASSERT_TRUE(cluster.AwaitServing(1));
   ASSERT_TRUE(cluster.CreateTopic("orders", 1, 1));
   ASSERT_TRUE(cluster.Start());
-  ASSERT_TRUE(Assign(cluster, "orders", {1, 2}));
+  ASSERT_TRUE(cluster.Assign("orders", {1, 2}));
   ASSERT_TRUE(AwaitLine(node, "node 1 cannot reach this node"));
   ASSERT_TRUE(AwaitQuorumThat(cluster, "orders", "the plan says why it waits", [](const auto& q) {
     return q.current_voters_size() == 1 && absl::StrContains(q.plan_wait().text(), "unreachable");
@@ -191,7 +176,7 @@ TEST(JoiningTest, ANodeThatWasAwayFindsTheNewVotersAndAllKeepTheFounding) {
     return absl::StrContains(peers, cluster.node(4).address()) ? "" : "not yet";
   }));
   cluster.node(3).Kill();
-  ASSERT_TRUE(Assign(cluster, kCatalog, {4}));
+  ASSERT_TRUE(cluster.Assign(kCatalog, {4}));
   int64_t moved_at = 0;
   ASSERT_TRUE(AwaitQuorumThat(cluster, kCatalog, "node 4 votes alone", [&](const auto& quorum) {
     moved_at = quorum.high_watermark();
