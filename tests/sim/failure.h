@@ -17,7 +17,7 @@ class Failure {
   // say what was seen.
   template <typename... Parts>
   void Report(const char* invariant, const Parts&... parts) {
-    if (abandoned_ || (!only_.empty() && only_ != invariant)) return;
+    if (abandoned_ != nullptr || (!only_.empty() && only_ != invariant)) return;
     if (text_.empty()) text_ = absl::StrCat(invariant, ": ", parts...);
   }
 
@@ -27,17 +27,21 @@ class Failure {
 
   // Ends the run without a failure, because its faults have gone beyond what the product promises
   // to survive.
-  void Abandon() { abandoned_ = true; }
+  void Abandon(const char* why) {
+    if (abandoned_ == nullptr) abandoned_ = why;
+  }
+  // The reason for Abandon; null if it was not called.
+  const char* abandoned() const { return abandoned_; }
 
   // Whether the run must end.
-  bool over() const { return abandoned_ || failed(); }
+  bool over() const { return abandoned_ != nullptr || failed(); }
   bool failed() const { return !text_.empty(); }
   const std::string& text() const { return text_; }
 
  private:
   std::string text_;
   std::string only_;
-  bool abandoned_ = false;
+  const char* abandoned_ = nullptr;
 };
 
 }  // namespace quorum::sim

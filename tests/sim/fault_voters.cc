@@ -54,7 +54,8 @@ void Faults::WatchSkew(PartitionId partition, const VoterSet& voters) {
   const auto skewed = std::count_if(voters.begin(), voters.end(), [&](const Voter& voter) {
     return skewed_.count({partition, voter.key.id}) > 0;
   });
-  if (static_cast<size_t>(skewed) >= voters.Majority()) world_.failure.Abandon();
+  if (static_cast<size_t>(skewed) >= voters.Majority())
+    world_.failure.Abandon("a majority folds wrongly");
 }
 
 Duration Faults::DrawTurn() {
@@ -140,17 +141,22 @@ void Faults::EndKill() {
 
 void Faults::BringBackOldDisk() {
   for (const auto& [id, spare] : spare_disks_) {
-    SimNode& node = NodeOf(spare.key);
-    const bool busy = !node.up() || node.forgetful() || node.disk().fenced();
-    if (busy || swapped_.count(id) > 0 || !world_.catalog.IsRetired(spare.key)) continue;
-    SwapDisks(node);
-    // The new directory is silent for so long that an unknown one could take its place.
-    const Duration length =
-        world_.options.voters.replace_after + 3 * world_.options.raft.fetch_timeout;
-    return After(length, [this, &node] {
-      if (swapped_.count(node.id()) > 0) SwapDisks(node);
-    });
+    if (world_.catalog.IsRetired(spare.key) && BringBack(spare)) return;
   }
+}
+
+bool Faults::BringBack(const SimNode::SpareDisk& spare) {
+  SimNode& node = NodeOf(spare.key);
+  const bool busy = !node.up() || node.forgetful() || node.disk().fenced();
+  if (busy || swapped_.count(node.id()) > 0 || WouldReviveCatalog(spare)) return false;
+  SwapDisks(node);
+  // The new directory is silent for so long that an unknown one could take its place.
+  const Duration length =
+      world_.options.voters.replace_after + 3 * world_.options.raft.fetch_timeout;
+  After(length, [this, &node] {
+    if (swapped_.count(node.id()) > 0) SwapDisks(node);
+  });
+  return true;
 }
 
 void Faults::SwapDisks(SimNode& node) {

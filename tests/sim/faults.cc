@@ -118,6 +118,8 @@ void Faults::Inject(FaultKind kind) {
       return ForgetLives();
     case FaultKind::kOldDisk:
       return BringBackOldDisk();
+    case FaultKind::kLostMajority:
+      return LoseMajority();
     default:
       return InjectAroundStarts(kind, node);
   }
@@ -349,8 +351,10 @@ bool Faults::Survives(PartitionId partition, const std::vector<ReplicaKey>& vote
 }
 
 bool Faults::IsLost(TopicId topic) const {
+  if (world_.catalog.WasDeleted(topic)) return true;
   for (const auto& [partition, fact] : world_.catalog.partitions()) {
     if (partition.topic != topic) continue;
+    if (HasLostBackup(partition)) return true;
     for (const VoterSet* voters : world_.oracle.SetsInUse(partition)) {
       if (!Survives(partition, KeysOf(*voters))) return true;
     }
@@ -387,7 +391,7 @@ void Faults::MarkDestroyed(PartitionId partition, const ReplicaKey& key) {
 }
 
 bool Faults::MayDestroyAll(const SimNode& node) const {
-  if (swapped_.count(node.id()) > 0) return false;
+  if (node.vacant() || swapped_.count(node.id()) > 0) return false;
   for (const auto& [partition, fact] : world_.catalog.partitions()) {
     if (!MayDestroy(partition, node.key())) return false;
   }
@@ -397,7 +401,10 @@ bool Faults::MayDestroyAll(const SimNode& node) const {
 void Faults::MarkDestroyed(const SimNode& node) { lost_.insert(node.key()); }
 
 void Faults::Wipe(SimNode& node) {
-  if (!MayDestroyAll(node)) return;
+  if (MayDestroyAll(node)) LoseDisk(node);
+}
+
+void Faults::LoseDisk(SimNode& node) {
   if (node.up()) {
     node.Crash(true);
     AfterCrash(node);
@@ -414,7 +421,7 @@ void Faults::MoveObserver() {
   const PartitionFact& fact = world_.catalog.partitions().at(partition);
   SimNode& node = RandomNode();
   if (partition == kMetadataPartition || fact.NamesNode(node.id()) || !node.up()) return;
-  if (world_.options.voters.moves()) return;
+  if (!world_.options.HasObservers()) return;
   world_.statistics.Add(Counter::kObserversMoved);
   if (node.Find(partition) != nullptr) return node.CloseObserver(partition);
   node.OpenObserver(partition, fact.voters);

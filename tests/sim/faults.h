@@ -11,11 +11,13 @@
 // But the catalog may place a new partition on disks that are already lost, and a leader may remove
 // a voter that is only cut off before it has noticed a loss. Such a partition never works again,
 // and its topic has to be deleted (Topics::Settle). If that happens to `__metadata`, the run ends.
+// Only fault_recovery.cc destroys a majority on purpose, and then recovers from it.
 //
 //   faults.cc           faults that happen at random
 //   fault_scripts.cc    sequences of faults that random faults would hardly ever produce
 //   fault_snapshots.cc  faults around images, installations and refills
 //   fault_voters.cc     faults around changes of the voters, and replaced disks that come back
+//   fault_recovery.cc   lost majorities, and the operator who recovers from them
 //   forgotten_lives.cc  data directories that have forgotten something, but keep their id
 //
 // Thread: the simulator's only one.
@@ -34,6 +36,7 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/process_start.h"
+#include "service/base/recovery_plan.h"
 #include "storage/memory/memory_disk.h"
 #include "tests/sim/producers.h"
 #include "tests/sim/sim_node.h"
@@ -58,7 +61,8 @@ class Faults {
   // The catalog has just committed a new plan. May keep it from one voter, and let that one lead
   // after the first step.
   void OnPlan(PartitionId partition);
-  // Whether a partition of the topic has permanently lost too many voters to work.
+  // Whether a partition of the topic has permanently lost too many voters to work, or a recovery
+  // has lost the deletion of the topic.
   bool IsLost(TopicId topic) const;
   // Whether a fault has destroyed or damaged this replica, or the catalog has retired it.
   bool IsDestroyed(PartitionId partition, const ReplicaKey& key) const;
@@ -70,6 +74,12 @@ class Faults {
   void KillInNextChange() { kills_ = true; }
   bool has_killed() const { return killed_ != nullptr; }
   void EndKill();
+  // Sets the function that runs when a recovery plan was applied, before any node starts again.
+  void WatchRecoveries(std::function<void(const RecoveryPlan&)> on_recovered) {
+    on_recovered_ = std::move(on_recovered);
+  }
+  // True from the choice of a majority to destroy until the recovery. Heal must wait meanwhile.
+  bool awaits_recovery() const { return awaits_recovery_; }
 
  private:
   using Links = std::vector<std::pair<NodeId, NodeId>>;
@@ -101,6 +111,8 @@ class Faults {
   // Flips a bit of the log. False if there is none, or if the partition would not survive it.
   bool Damage(SimNode& node, PartitionId partition);
   void Wipe(SimNode& node);
+  // Wipes the disk, whether or not its partitions survive that.
+  void LoseDisk(SimNode& node);
   void MoveObserver();
   // Whether the partition survives the loss of this replica.
   bool MayDestroy(PartitionId partition, const ReplicaKey& key) const;
@@ -174,8 +186,22 @@ class Faults {
   void CrashSoon(SimNode& node, Duration delay);
   // Starts a node on the disk that it had before a wipe, once the catalog has retired that.
   void BringBackOldDisk();
+  // Starts its node on that disk for a while. False if that is not possible now.
+  bool BringBack(const SimNode::SpareDisk& spare);
   // Exchanges the disk of the node with its spare one, and starts the node.
   void SwapDisks(SimNode& node);
+
+  // --- fault_recovery.cc ---
+
+  void LoseMajority();
+  // Stops all nodes, and gives each a disk that can be inspected. Returns those that have one.
+  std::vector<SimNode*> StopAll();
+  void Recover();
+  void RefillSuperseded();
+  // Whether only lost disks have had the records with which a recovered partition was restored.
+  bool HasLostBackup(PartitionId partition) const;
+  // Whether the old voters of a recovered `__metadata` would have a majority with this disk.
+  bool WouldReviveCatalog(const SimNode::SpareDisk& spare) const;
 
   // --- forgotten_lives.cc ---
 
@@ -225,6 +251,11 @@ class Faults {
   // See KillInNextChange.
   bool kills_ = false;
   SimNode* killed_ = nullptr;
+
+  // Only for fault_recovery.cc.
+  std::function<void(const RecoveryPlan&)> on_recovered_;
+  bool awaits_recovery_ = false;
+  bool refills_superseded_ = false;
 };
 
 }  // namespace quorum::sim

@@ -47,7 +47,11 @@ StartChain NextStart(const storage::MemoryImage* image) {
 // Other faults may cut any link, and may bring back a disk that was taken out.
 bool Faults::IsRefusedByAll(const SimNode& node, const StartChain& next) const {
   const auto refuses = [&](const storage::MemoryImage& image) {
-    KnownStarts memory(ReadNode(image).starts);
+    StoredStarts stored = ReadNode(image).starts;
+    // The catalog may overrule the first start that a node has heard of a directory.
+    DirectoryStarts& known = stored.others[node.key().directory];
+    if (known.newer_follows == StartId()) known.newer.reset();
+    KnownStarts memory(std::move(stored));
     return memory.Hear(node.key().directory, next.present, next.past, 0) ==
            KnownStarts::Verdict::kFenced;
   };
@@ -56,6 +60,7 @@ bool Faults::IsRefusedByAll(const SimNode& node, const StartChain& next) const {
     if (returns && !refuses(spare.directory.database)) return false;
   }
   return std::all_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
+    if (other->vacant()) return false;
     return other->id() == node.id() || other->forgetful() || refuses(other->disk().image());
   });
 }

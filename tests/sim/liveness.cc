@@ -125,8 +125,13 @@ std::string SimCluster::WhatStartMisses(PartitionId partition, SimNode& node) co
   if (replica.quarantine().has_value()) return "is not refilled";
   if (replica.loading().has_value()) return "still loads a snapshot";
   if (replica.election().promised_end.has_value()) return "still has a promised end";
-  const PointState& now = world_.snapshots.Model(partition).now();
+  PointState now = world_.snapshots.Model(partition).now();
   const LogStart& start = *node.FindStart(partition);
+  // A recovery may have lost the record that has adopted this start.
+  if (oracle_.partitions().at(partition).recovered_in > Epoch(0) &&
+      start.point().offset >= now.adopted.start && start.image.end >= now.adopted.image.end) {
+    now.adopted = Adoption{start.point().offset, start.image};
+  }
   if (start.point().offset != now.adopted.start || start.image != now.adopted.image) {
     // All holders of the image were moved away before another voter had loaded it. The voters keep
     // their longer logs until the next image (docs/guarantees.md).
@@ -161,8 +166,8 @@ std::string SimCluster::WhatMembersMiss() const {
   }
   missing = producers_->WhatIsMissing();
   if (!missing.empty()) return missing;
-  const size_t pending =
-      workload_->pending() + tables_->pending() + movers_->pending() + operator_->pending();
+  const size_t pending = workload_->pending() + tables_->pending() + movers_->pending() +
+                         operator_->pending() + applicants_->pending();
   if (pending == 0) return "";
   return absl::StrCat(pending, " calls of clients are not answered");
 }
@@ -208,6 +213,10 @@ std::string SimCluster::WhatNodeMisses(SimNode& node) const {
 
 std::string SimCluster::WhatIsLeft(SimNode& node) const {
   for (const PartitionId& partition : node.Partitions()) {
+    const bool knows_voters = !node.Find(partition)->voters().Latest().empty();
+    if (catalog_.forgotten().count(partition) > 0 && knows_voters) {
+      return absl::StrCat("holds ", ToText(partition), ", which the catalog has not found again");
+    }
     if (catalog_.deleted().count(partition) == 0) continue;
     return absl::StrCat("still holds the deleted ", ToText(partition));
   }
@@ -276,6 +285,7 @@ void SimCluster::CheckLiveness() {
   faults_->Heal();
   movers_->Stop();
   operator_->Stop();
+  applicants_->Stop();
   topics_->Settle([this](TopicId topic) { return faults_->IsLost(topic); });
   const Duration limit = 30 * (options_.raft.fetch_timeout + options_.disk.worn_extra);
   NoteTargets();

@@ -59,7 +59,7 @@ std::string SimCluster::WhatPlanMisses(PartitionId partition, const PartitionFac
   }
   if (partition == kMetadataPartition) return "";
   for (const auto& node : nodes_) {
-    if (!options_.voters.moves() || fact.NamesVoter(node->key())) continue;
+    if (options_.HasObservers() || fact.NamesVoter(node->key())) continue;
     if (node->Find(partition) == nullptr) continue;
     return absl::StrCat("keeps a removed replica on node ", node->id().value());
   }

@@ -97,6 +97,13 @@ void LogModel::Advance() {
   for (; taken_ < log_.size(); ++taken_) Take(log_[taken_]);
 }
 
+void LogModel::KeepAdoptions(const LogModel& lost, Offset end) {
+  starts_.insert(lost.starts_.begin(), lost.starts_.upper_bound(end));
+  for (const ImageId& image : lost.images_) {
+    if (image.end <= end) images_.insert(image);
+  }
+}
+
 ProducerState& LogModel::Touch(int64_t id, Offset offset) {
   ProducerState& producer = producers_[id];
   producer.id = id;

@@ -43,6 +43,10 @@ class LogModel {
   // Replays the batches that were committed since the last call.
   void Advance();
 
+  // A recovery has replaced the log of `lost` from `end` on. A replica may have installed a start
+  // or an image below that offset whose adoption is lost. It may keep them.
+  void KeepAdoptions(const LogModel& lost, Offset end);
+
   // The table that the records in [from, end) make.
   Table Fold(Offset from, Offset end) const;
   // The states at all points. They have no candidates and no digest, whose values are not promised.

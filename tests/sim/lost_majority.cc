@@ -14,8 +14,8 @@
 #include "service/base/record_codec.h"
 #include "service/base/recovery_plan.h"
 #include "service/controller/catalog.h"
-#include "storage/layout/lost_majority.h"
 #include "storage/layout/read_batches.h"
+#include "tests/sim/offline_recovery.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace quorum::sim {
@@ -85,14 +85,13 @@ class Script {
   bool Found();
   bool Diverge();
   bool Recover();
-  void Apply(int id, const RecoveryPlan& plan);
   bool ReturnOldVoters();
   bool FindNewerTopic();
   bool ReplaceDisks();
   bool CheckKept();
 
   void Crash(int id) { node(id).Crash(prng_.Chance(500'000)); }
-  storage::RecoveredStore ReadDisk(int id);
+  Inspection ReadDisk(int id) { return Inspect(node(id).disk().image()); }
   SimNode* LeaderOf(PartitionId partition, int64_t generation);
   void Watch();
   bool Await(const char* what, const std::function<bool()>& done);
@@ -122,12 +121,6 @@ class Script {
   // The replicas that the recovery has left behind, with the last ends of their logs.
   std::map<std::pair<int, PartitionId>, OffsetAndEpoch> left_behind_;
 };
-
-storage::RecoveredStore Script::ReadDisk(int id) {
-  storage::FoundStore found;
-  CHECK(!storage::RecoverImage(node(id).disk().image(), {}, &found).has_value());
-  return found.store;
-}
 
 SimNode* Script::LeaderOf(PartitionId partition, int64_t generation) {
   for (int id = 1; id <= kJoiner; ++id) {
@@ -271,30 +264,13 @@ bool Script::Diverge() {
   return true;
 }
 
-// The first attempts may end in a crash, before or after their write.
-void Script::Apply(int id, const RecoveryPlan& plan) {
-  storage::MemoryDisk& disk = node(id).disk();
-  disk.SetObservers([] {}, [] {});
-  for (bool finished = false; !finished;) {
-    storage::RecoveredStore store;
-    CHECK(!disk.Recover({plan.cluster_id, NodeId(id)}, &store).has_value());
-    storage::RecoveryWrite write;
-    const auto error = storage::PrepareRecovery(store, plan, node(id).clock().WallTimeMs(), &write);
-    CHECK(!error.has_value()) << *error;
-    if (!write.writes.empty()) disk.Submit(std::move(write.writes), [] {});
-    finished = prng_.Chance(600'000);
-    if (finished) (void)disk.CompleteWrites(disk.PendingWriteSets());
-    disk.Crash({0, prng_.Below(2)});
-  }
-}
-
 // Node 4 is inspected, is down and in no plan, or runs all the time.
 bool Script::Recover() {
   node(survivor_).disk().PowerCut();
   // A late attempt to create a topic may have given both a replica. Then the plan needs node 4.
-  const std::vector<storage::RecoveredReplica> held = ReadDisk(survivor_).replicas;
+  const std::vector<InspectedReplica> held = ReadDisk(survivor_).replicas;
   const bool needed = std::any_of(held.begin(), held.end(), [&](const auto& replica) {
-    return replica.voters.Latest().Contains(node(kJoiner).key());
+    return Has(replica.voters, node(kJoiner).key());
   });
   const uint64_t fate = needed ? 0 : prng_.Below(3);
   if (fate != 2) Crash(kJoiner);
@@ -303,7 +279,7 @@ bool Script::Recover() {
   std::vector<Inspection> inspections;
   for (const int id : inspected) {
     node(id).disk().PowerCut();
-    inspections.push_back(storage::Inspect(ReadDisk(id)));
+    inspections.push_back(ReadDisk(id));
   }
   const RecoveryPlan plan =
       PlanRecovery(inspections, {node(lost_[0]).key().directory, node(lost_[1]).key().directory})
@@ -315,7 +291,7 @@ bool Script::Recover() {
     };
     kept_.erase(std::remove_if(kept_.begin(), kept_.end(), is_lost), kept_.end());
   }
-  for (const int id : inspected) Apply(id, plan);
+  for (const int id : inspected) Apply(plan, node(id), prng_);
   for (const int id : inspected) node(id).Start();
   const std::optional<PartitionId> fresh = Create(1);
   const auto ids = Ask<controller::ProducerIdAllocation>(
@@ -341,9 +317,9 @@ bool Script::ReturnOldVoters() {
   for_links(&SimNetwork::Cut);
   for (const int id : returning) {
     node(id).disk().PowerCut();
-    for (const storage::RecoveredReplica& replica : ReadDisk(id).replicas) {
+    for (const InspectedReplica& replica : ReadDisk(id).replicas) {
       const bool recovered = replica.partition == old_ || replica.partition == kMetadataPartition;
-      if (recovered && replica.log_end > Offset(0)) left_behind_[{id, replica.partition}] = {};
+      if (recovered && replica.end.offset > Offset(0)) left_behind_[{id, replica.partition}] = {};
     }
     node(id).Start();
   }

@@ -1,8 +1,9 @@
 // A simulated recovery from a lost majority (docs/voters.md): two of three founders are lost, the
 // cluster is recovered, the old voters return, and blank disks take their places.
 //
-// The oracles demand that no acknowledged record is ever lost, and a recovery breaks that promise
-// on purpose. So this script hides the nodes from them, and has its own checks:
+// Ordinary seeds recover under all faults (fault_recovery.cc). But their oracles follow one
+// catalog, and here the old voters run a second one. So this script hides the nodes from the
+// oracles, and has its own checks:
 //
 //   I28       each epoch has one leader, and a replica with records of the old generation enters
 //             the new one only by the plan, or as superseded with its log untouched;

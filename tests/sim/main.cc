@@ -6,9 +6,11 @@
 #include <cstdint>
 #include <cstdlib>
 #include <iostream>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
@@ -17,6 +19,7 @@
 #include "tests/sim/plants.h"
 #include "tests/sim/seed_range.h"
 #include "tests/sim/seed_run.h"
+#include "tests/sim/sim_options.h"
 
 namespace quorum::sim {
 namespace {
@@ -30,6 +33,7 @@ constexpr char kHelp[] = R"(Simulates clusters, one per seed, on one thread and 
   --seeds=N       how many seeds; 100 if not given
   --from=S        the first one; 1 if not given
   --jobs=N        that many processes share the seeds; 1 if not given
+  --with=WORD     only seeds whose options contain the word, such as lost-majority or wipe
   --plant=WatermarkShowsAtEpochStart     with this planted bug: the run is expected to fail
   --find-plants=N says for every planted bug which of the first N seeds finds it
   --verbose       prints the trace
@@ -45,11 +49,21 @@ struct Flags {
   uint64_t jobs = 1;
   uint64_t find_plants = 0;
   std::string plant;
+  std::string with;
   bool verbose = false;
   bool keep_going = false;
   bool hashes = false;
   bool help = false;
 };
+
+// The first seed from `from` on whose options contain the word; absent if none is near.
+std::optional<uint64_t> FindSeed(uint64_t from, const std::string& word) {
+  constexpr uint64_t kTriesMax = 10'000;
+  for (uint64_t i = 0; i < kTriesMax; ++i) {
+    if (absl::StrContains(Describe(DrawOptions(from + i)), word)) return from + i;
+  }
+  return std::nullopt;
+}
 
 bool ParseFlag(absl::string_view argument, Flags* flags) {
   if (absl::ConsumePrefix(&argument, "--seeds=")) {
@@ -66,6 +80,10 @@ bool ParseFlag(absl::string_view argument, Flags* flags) {
     flags->plant = std::string(argument.data(), argument.size());
     return plants::ParsePlant(argument) != Plant::kNone;
   }
+  if (absl::ConsumePrefix(&argument, "--with=")) {
+    flags->with = std::string(argument.data(), argument.size());
+    return FindSeed(1, flags->with).has_value();
+  }
   if (argument == "--verbose") return flags->verbose = true;
   if (argument == "--keep-going") return flags->keep_going = true;
   if (argument == "--hashes") return flags->hashes = true;
@@ -77,14 +95,23 @@ bool ParseFlag(absl::string_view argument, Flags* flags) {
 constexpr uint64_t kReplayEvery = 25;
 
 int RunSeeds(const Flags& flags) {
-  const SeedRange range{flags.from, flags.seeds, flags.jobs, flags.keep_going};
-  RangeResult result = RunRange(range, [&](uint64_t seed, Statistics* statistics) {
+  std::vector<uint64_t> chosen;
+  for (uint64_t next = flags.from; !flags.with.empty() && chosen.size() < flags.seeds;) {
+    const std::optional<uint64_t> seed = FindSeed(next, flags.with);
+    if (!seed.has_value()) break;
+    chosen.push_back(*seed);
+    next = *seed + 1;
+  }
+  const SeedRange range{0, flags.with.empty() ? flags.seeds : chosen.size(), flags.jobs,
+                        flags.keep_going};
+  RangeResult result = RunRange(range, [&](uint64_t index, Statistics* statistics) {
+    const uint64_t seed = flags.with.empty() ? flags.from + index : chosen[index];
     const bool replay = seed % kReplayEvery == 0;
     return RunSeed(SeedRequest{seed, flags.plant, flags.verbose, replay, flags.hashes}, statistics);
   });
   std::cout << "seen in " << result.statistics.Get(Counter::kSeeds) << " seeds:\n";
   result.statistics.Print(std::cout);
-  if (flags.plant.empty()) {
+  if (flags.plant.empty() && flags.with.empty()) {
     for (const std::string& name : NotSeen(result)) {
       std::cout << "FAILED: this must happen in so many seeds, but did not: " << name << '\n';
       result.failed = 1;

@@ -48,6 +48,15 @@ std::optional<ElectionState> ReadElection(const storage::MemoryImage& image,
   return election.ok() ? std::optional<ElectionState>(*election) : std::nullopt;
 }
 
+bool HasLog(const storage::MemoryImage& image, PartitionId partition, const ReplicaLog& committed) {
+  const storage::MemoryImage::Family& family = image.family(ColumnFamily::kLog);
+  return ReadStart(image, partition).point().offset > committed.origin().offset ||
+         family.lower_bound(storage::PartitionKey(partition)) !=
+             family.lower_bound(storage::PartitionEndKey(partition));
+}
+
+}  // namespace
+
 PartitionId PartitionOf(const storage::Write& write) {
   return std::visit(Overloaded{
                         [](const storage::PutCatalogPosition&) { return PartitionId(); },
@@ -57,8 +66,6 @@ PartitionId PartitionOf(const storage::Write& write) {
                     },
                     write);
 }
-
-}  // namespace
 
 std::string ToText(PartitionId partition) {
   return absl::StrCat("[", partition.topic.value(), ":", partition.index, "]");
@@ -97,8 +104,20 @@ void Oracle::Reload(const ReplicaKey& key, const storage::MemoryImage& image) {
     const auto found = view.replicas.find(key);
     if (found == view.replicas.end()) continue;
     ReplicaView& replica = found->second;
-    replica.start = ReadStart(image, id);
     replica.replacing = 0;
+    replica.durable_election = ReadElection(image, id);
+    replica.submitted_election = replica.durable_election.value_or(ElectionState());
+    replica.committed = Offset(0);
+    replica.exposed = Offset(0);
+    const ElectionState& election = replica.submitted_election;
+    if (!election.superseded) replica.superseded_end.reset();
+    replica.left_behind = view.recovered_in > Epoch(0) && HasLog(image, id, view.committed) &&
+                          (election.superseded || IsBeforeRecovery(id, election.epoch));
+    if (replica.left_behind) {
+      replica.LeaveBehind();
+      continue;
+    }
+    replica.start = ReadStart(image, id);
     std::optional<ReplicaLog> log =
         ReadLog(image, id, view.committed.Below(replica.start.point().offset), replica.durable);
     if (!log.has_value()) {
@@ -111,17 +130,10 @@ void Oracle::Reload(const ReplicaKey& key, const storage::MemoryImage& image) {
     replica.durable = *std::move(log);
     replica.submitted = replica.durable;
     replica.agreed = replica.durable.size();
-    replica.durable_election = ReadElection(image, id);
-    replica.submitted_election = replica.durable_election.value_or(ElectionState());
     replica.checked_end = replica.submitted.end();
-    replica.committed = Offset(0);
-    replica.exposed = Offset(0);
     // The disk says that an earlier process led this epoch. OnStopped may have dropped that
     // leadership because its write was not synced, but the write survived in the page cache.
-    const std::optional<ElectionState>& election = replica.durable_election;
-    if (election.has_value() && election->leader == key) {
-      view.leaders.try_emplace(election->epoch, Leadership{key, 0, true});
-    }
+    if (election.leader == key) view.leaders.try_emplace(election.epoch, Leadership{key, 0, true});
   }
 }
 
@@ -211,6 +223,9 @@ void Oracle::Apply(const ProcessId& process, const storage::Write& write) {
                      failure_.Report("birth", ToText(birth.partition), " ", ToText(process.key),
                                      " is born on top of a log");
                    }
+                 },
+                 [&](const storage::ForgetReplica& forget) {
+                   partitions_[forget.partition].replicas[process.key].forgot = true;
                  },
                  [&](const storage::BuryReplica& burial) { SubmitBurial(process, burial); },
                  [](const auto&) {},
@@ -340,6 +355,12 @@ void Oracle::ForgetName(PartitionView& view, const RecordBatch& batch, bool lost
 
 void Oracle::AfterRound(const ProcessId& process) {
   for (const auto& [partition, epoch] : elected_) {
+    if (IsBeforeRecovery(partition, epoch)) {
+      statistics_.Add(Counter::kOldMajorities);
+      // See Faults::WouldReviveCatalog. Replicas without a log may have made up the majority.
+      if (partition == kMetadataPartition) failure_.Abandon("an old majority leads the catalog");
+      continue;
+    }
     CheckCompleteness(process, partition, epoch);
     CheckElection(process, partition, epoch);
   }

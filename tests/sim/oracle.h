@@ -20,6 +20,7 @@
 //   I13  The start of a log carries the voter set that was in force there.
 //   I20  The start of a log falls only by a refill or a burial, and all below it is committed.
 //   I22  No replica supports a log that is shorter than one that it has acknowledged.
+//   I28  A replica that a recovery has left behind keeps its log, and takes no part any more.
 //
 // Other oracles check the answers to clients (I9, I14, I18: oracle_clients.h, oracle_producers.h),
 // the fetch sessions (oracle_sessions.h), the catalog (oracle_catalog.h), the content of starts and
@@ -29,6 +30,7 @@
 //   oracle_elections.cc  I1 to I4
 //   oracle_commits.cc    I5 to I8, I10, I11
 //   oracle_starts.cc     I12, I13, I20, I22
+//   oracle_recoveries.cc I28, and the records that a recovery gives up
 //
 // Thread: the simulator's only one.
 
@@ -42,6 +44,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/recovery_plan.h"
 #include "service/raft/replica.h"
 #include "service/raft/trace.h"
 #include "service/shard/peer_messages.h"
@@ -85,9 +88,14 @@ class Oracle {
   void OnStarted(const ProcessId& process, const storage::MemoryImage& image, bool synced);
   void OnWiped(const ReplicaKey& key);
   void OnDamaged(const ReplicaKey& key, PartitionId partition);
+  // The plan was applied to the base, whose disk holds `image`. Returns the offset from which on
+  // the committed log has changed. Call OnStopped for each node after the last partition.
+  Offset OnRecovered(const PlannedRecovery& planned, const storage::MemoryImage& image);
 
   // --- events of the product ---
 
+  // Drops the writes to logs that a recovery has left behind. All oracles get only the rest.
+  storage::WriteSet WithoutLeftBehind(const ReplicaKey& key, storage::WriteSet set);
   void OnSubmit(const ProcessId& process, const storage::WriteSet& set);
   void OnSynced(const ProcessId& process, const storage::WriteSet& set);
   void OnTrace(const ProcessId& process, PartitionId partition, const raft::TraceEvent& event);
@@ -109,6 +117,9 @@ class Oracle {
   const std::map<PartitionId, PartitionView>& partitions() const { return partitions_; }
   // The committed voter set, and each newer one that is in some log and may still be committed.
   std::vector<const VoterSet*> SetsInUse(PartitionId partition) const;
+  bool IsLeftBehind(const ReplicaKey& key, PartitionId partition) const;
+  // Whether a recovery has ended the generation of this epoch.
+  bool IsBeforeRecovery(PartitionId partition, Epoch epoch) const;
 
  private:
   // A vote or poll for a log that is too short, unless a leader has cut the voter's log meanwhile.
@@ -140,6 +151,10 @@ class Oracle {
                  const RecordBatch& batch);
   void ForgetName(PartitionView& view, const RecordBatch& batch, bool lost);
   void Reload(const ReplicaKey& key, const storage::MemoryImage& image);
+
+  bool IsWatched(const ReplicaKey& key, const storage::Write& write);
+  void CheckLeftBehind(const ProcessId& process, PartitionId partition,
+                       const raft::Replica& replica);
 
   void NoteLeader(const ProcessId& process, PartitionId partition, Epoch epoch);
   void NoteVote(const ProcessId& process, PartitionId partition, Epoch epoch,
@@ -175,6 +190,8 @@ class Oracle {
   std::vector<ShortVote> short_votes_;
 };
 
+// The empty id for a write that belongs to the node.
+PartitionId PartitionOf(const storage::Write& write);
 std::vector<ReplicaKey> KeysOf(const VoterSet& voters);
 
 // Short forms for failure reports, such as "[1:0]" and "2/4711".

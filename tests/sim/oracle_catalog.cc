@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
 #include "service/base/overloaded.h"
 #include "service/base/record_codec.h"
 #include "service/controller/catalog_records.h"
@@ -73,8 +74,15 @@ bool PartitionFact::NamesNode(NodeId node) const {
 bool PartitionFact::NamesVoter(const ReplicaKey& key) const { return Has(voters, key); }
 
 const PartitionFact& CatalogOracle::Fact(PartitionId partition) const {
-  const auto exists = partitions_.find(partition);
-  return exists != partitions_.end() ? exists->second : deleted_.at(partition);
+  for (const auto* facts : {&partitions_, &deleted_}) {
+    const auto found = facts->find(partition);
+    if (found != facts->end()) return found->second;
+  }
+  return forgotten_.at(partition);
+}
+
+uint32_t CatalogOracle::AllowedLevel() const {
+  return std::max(catalog_.format_level(), recovered_end_ > Offset(0) ? kLevelOfVoterChanges : 0);
 }
 
 void CatalogOracle::OnFounded(const std::vector<ReplicaKey>& voters) {
@@ -85,13 +93,58 @@ void CatalogOracle::OnFounded(const std::vector<ReplicaKey>& voters) {
   oracle_.OnPartition(kMetadataPartition, MakeVoterSet(voters));
   for (const ReplicaKey& key : voters) {
     born_.insert({kMetadataPartition, key});
+    named_.insert(key);
     oracle_.OnFounded(key);
   }
 }
 
-void CatalogOracle::Advance() {
+void CatalogOracle::Advance() { Replay(kOffsetLimit); }
+
+void CatalogOracle::OnRecovered(Offset from) {
+  statistics_.Add(Counter::kCatalogRecoveries);
+  kept_end_ = from;
+  recovered_end_ = oracle_.Committed(kMetadataPartition).end();
+  for (const auto& [partition, fact] : partitions_) {
+    earlier_plans_[partition].insert(fact.plans.begin(), fact.plans.end());
+  }
+  PartitionFact metadata = partitions_.extract(kMetadataPartition).mapped();
+  metadata.plans.erase(std::next(metadata.plans.begin()), metadata.plans.end());
+  metadata.voters = metadata.first_voters();
+  forgotten_.merge(partitions_);
+  forgotten_.merge(deleted_);
+  partitions_[kMetadataPartition] = std::move(metadata);
+  topics_.clear();
+  retired_.clear();
+  compared_.clear();
+  catalog_ = Catalog();
+  taken_ = 0;
+  // The kept records were counted and announced before.
+  const Statistics counted = statistics_;
+  OnPartition on_partition = std::exchange(on_partition_, nullptr);
+  OnLaterRecord on_plan = std::exchange(on_plan_, nullptr);
+  Replay(from);
+  statistics_ = counted;
+  on_partition_ = std::move(on_partition);
+  on_plan_ = std::move(on_plan);
+  Advance();
+  // Without a record, the voters of `__metadata` are its assignment.
+  if (catalog_.FindPlan(kMetadataPartition) == nullptr) {
+    const VoterSet& voters = oracle_.partitions().at(kMetadataPartition).CommittedVoters();
+    partitions_.at(kMetadataPartition).voters = KeysOf(voters);
+  }
+}
+
+// The uncommitted records of a base may give the same id as the committed ones that are lost. No
+// survivor can know that (docs/guarantees.md).
+void CatalogOracle::OnIdRepeated(Offset offset, const char* kind, uint64_t id) {
+  if (offset < kept_end_) return;
+  if (offset < recovered_end_) return failure_.Abandon("a base repeats an id");
+  failure_.Report("catalog", kind, " id ", id, " is given a second time");
+}
+
+void CatalogOracle::Replay(Offset end) {
   const ReplicaLog& log = oracle_.Committed(kMetadataPartition);
-  for (; taken_ < log.size(); ++taken_) {
+  for (; taken_ < log.size() && log[taken_].base_offset() < end; ++taken_) {
     const auto records = DecodeRecords(log[taken_]);
     if (!records.ok()) {
       failure_.Report("catalog", "the records at ", log[taken_].base_offset().value(),
@@ -117,7 +170,7 @@ void CatalogOracle::Apply(Offset offset, const controller::CatalogRecord& record
   }
   std::visit(Overloaded{
                  [&](const controller::Broker& broker) { OnBroker(broker); },
-                 [&](const controller::Directory& directory) { OnDirectory(directory); },
+                 [&](const controller::Directory& directory) { OnDirectory(offset, directory); },
                  [&](const controller::Topic& topic) { OnTopic(offset, topic); },
                  [&](const controller::PartitionPlan& plan) { OnPlan(plan); },
                  [&](const controller::TopicDeletion& deletion) { OnDeletion(offset, deletion); },
@@ -137,17 +190,24 @@ void CatalogOracle::OnTopic(Offset offset, const controller::Topic& topic) {
       !known->second.deleted_at.has_value()) {
     return statistics_.Add(Counter::kAlterations);
   }
-  statistics_.Add(Counter::kTopicsCreated);
+  const bool found = catalog_.WasFound(topic.id);
+  statistics_.Add(found ? Counter::kTopicsFound : Counter::kTopicsCreated);
   if (!topics_.emplace(topic.id, TopicFact{topic.name, offset, std::nullopt}).second ||
-      topics_.rbegin()->first != topic.id) {
-    failure_.Report("catalog", "topic id ", topic.id.value(), " is given a second time");
+      (topic.id <= highest_topic_ && !found)) {
+    OnIdRepeated(offset, "topic", topic.id.value());
   }
+  highest_topic_ = std::max(highest_topic_, topic.id);
 }
 
 void CatalogOracle::OnPlan(const controller::PartitionPlan& plan) {
   const auto known = partitions_.find(plan.id);
   if (known != partitions_.end()) return OnLaterPlan(plan, known->second);
   PartitionFact fact;
+  if (const auto forgotten = forgotten_.extract(plan.id)) {
+    fact.voters = fact.plans[Offset(0)] = forgotten.mapped().first_voters();
+    fact.created = plan.life == controller::PartitionLife::kCreated;
+    return OnLaterPlan(plan, partitions_[plan.id] = fact);
+  }
   fact.voters = fact.plans[Offset(0)] = plan.assignment;
   partitions_[plan.id] = fact;
   oracle_.OnPartition(plan.id, MakeVoterSet(plan.assignment),
@@ -177,8 +237,16 @@ void CatalogOracle::OnBroker(const controller::Broker& broker) {
   failure_.Report("catalog", "the retired ", ToText(broker.key), " registers again");
 }
 
-void CatalogOracle::OnDirectory(const controller::Directory& directory) {
+void CatalogOracle::OnDirectory(Offset offset, const controller::Directory& directory) {
   const ReplicaKey key{directory.node, directory.id};
+  if (!directory.has_registered() && !directory.retired.has_value() && !HasNamed(key)) {
+    statistics_.Add(Counter::kNodeIds);
+    const auto has_id = [&](const ReplicaKey& other) { return other.id == key.id; };
+    if (std::any_of(named_.begin(), named_.end(), has_id)) {
+      OnIdRepeated(offset, "node", static_cast<uint64_t>(key.id.value()));
+    }
+  }
+  named_.insert(key);
   if (!directory.retired.has_value()) {
     if (IsRetired(key)) failure_.Report("catalog", ToText(key), " is no longer retired");
   } else if (retired_.insert(key).second && directory.retired->successor.has_value()) {
@@ -191,14 +259,13 @@ void CatalogOracle::OnDeletion(Offset offset, const controller::TopicDeletion& d
   // After an upgrade, a tombstone repeats each older deletion.
   if (topic != topics_.end() && topic->second.deleted_at.has_value()) return;
   statistics_.Add(Counter::kTopicsDeleted);
+  ever_deleted_.insert(deletion.id);
   if (topic != topics_.end()) topic->second.deleted_at = offset;
-  for (auto it = partitions_.begin(); it != partitions_.end();) {
-    if (it->first.topic != deletion.id) {
-      ++it;
-      continue;
+  for (auto* facts : {&partitions_, &forgotten_}) {
+    for (auto it = facts->begin(); it != facts->end();) {
+      const auto fact = it++;
+      if (fact->first.topic == deletion.id) deleted_.insert(facts->extract(fact));
     }
-    deleted_.insert(*it);
-    it = partitions_.erase(it);
   }
 }
 
@@ -233,7 +300,7 @@ void CatalogOracle::OnSubmit(const ProcessId& process, const storage::WriteSet& 
                                      " forgets its votes, and the partition is not deleted");
                    },
                    [&](const storage::PutCatalogPosition& put) {
-                     if (put.offset <= position()) return;
+                     if (put.offset <= catalog_.PositionOf(position())) return;
                      failure_.Report("catalog", ToText(process.key), " has acted up to ",
                                      put.offset.value(), "; committed is ", position().value());
                    },
@@ -276,9 +343,14 @@ void CatalogOracle::CheckBirth(const ProcessId& process, const storage::BirthRep
 
 void CatalogOracle::CheckBurial(const ProcessId& process, const storage::BuryReplica& burial) {
   statistics_.Add(Counter::kBurials);
+  if (forgotten_.count(burial.partition) > 0) {
+    return failure_.Report("I23", ToText(burial.partition), " ", ToText(process.key),
+                           " is buried, because the recovered catalog does not know it");
+  }
   const auto exists = partitions_.find(burial.partition);
   if (exists == partitions_.end()) return;
-  const auto& plans = exists->second.plans;
+  auto plans = exists->second.plans;
+  plans.insert(earlier_plans_[burial.partition].begin(), earlier_plans_[burial.partition].end());
   const auto assigns = [&](const auto& plan) { return Has(plan.second, process.key); };
   const auto first = std::find_if(plans.begin(), plans.end(), assigns);
   // The simulator opens and closes observers itself, because the catalog cannot name them yet.

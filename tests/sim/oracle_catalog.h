@@ -14,6 +14,9 @@
 //     (I23).
 //   * An assignment changes only after the partition was created, and with a higher plan version.
 //   * A retired directory never registers again.
+//   * A generated node id has never belonged to another directory.
+//   * A recovered catalog gives out no id of the records that it has lost, and deletes no replica
+//     of a topic that they have created.
 //
 // Faults and clients also ask the CatalogOracle which partitions exist.
 //
@@ -85,6 +88,8 @@ class CatalogOracle {
 
   // Replays the records that were committed since the last call.
   void Advance();
+  // A recovery has given up the committed records from `from` on, and has committed others.
+  void OnRecovered(Offset from);
   // The controller of the node has run a round. `caught_up` is true if the node says that topics
   // which it does not know do not exist.
   void CheckNode(NodeId node, const controller::Catalog& catalog, bool caught_up);
@@ -98,10 +103,18 @@ class CatalogOracle {
   const std::map<PartitionId, PartitionFact>& partitions() const { return partitions_; }
   // All partitions that were ever deleted.
   const std::map<PartitionId, PartitionFact>& deleted() const { return deleted_; }
-  // The partition must exist, or have been deleted.
+  // The partitions that only lost records have created, until the catalog finds them again.
+  const std::map<PartitionId, PartitionFact>& forgotten() const { return forgotten_; }
+  // The partition must exist, or have been deleted or forgotten.
   const PartitionFact& Fact(PartitionId partition) const;
   // Whether a committed record has retired the directory.
   bool IsRetired(const ReplicaKey& key) const { return retired_.count(key) > 0; }
+  // Whether any record has deleted the topic. A recovery may have lost that record.
+  bool WasDeleted(TopicId topic) const { return ever_deleted_.count(topic) > 0; }
+  // Whether a record, which may be lost by now, has given this node id to this directory.
+  bool HasNamed(const ReplicaKey& key) const { return named_.count(key) > 0; }
+  // The highest format level that a node may store. A recovery raises it before the catalog does.
+  uint32_t AllowedLevel() const;
   const std::map<TopicId, TopicFact>& topics() const { return topics_; }
   const controller::Catalog& catalog() const { return catalog_; }
   Offset position() const { return catalog_.position(); }
@@ -111,13 +124,17 @@ class CatalogOracle {
   }
 
  private:
+  // Replays the committed batches below `end`.
+  void Replay(Offset end);
+  // The record at `offset` gives out an id that an earlier record has given out.
+  void OnIdRepeated(Offset offset, const char* kind, uint64_t id);
   void Apply(Offset offset, const controller::CatalogRecord& record);
   void OnTopic(Offset offset, const controller::Topic& topic);
   void OnDeletion(Offset offset, const controller::TopicDeletion& deletion);
   void OnPlan(const controller::PartitionPlan& plan);
   void OnLaterPlan(const controller::PartitionPlan& plan, PartitionFact& fact);
   void OnBroker(const controller::Broker& broker);
-  void OnDirectory(const controller::Directory& directory);
+  void OnDirectory(Offset offset, const controller::Directory& directory);
   void CheckBirth(const ProcessId& process, const storage::BirthReplica& birth);
   void CheckBurial(const ProcessId& process, const storage::BuryReplica& burial);
   // Keeps a birth that breaks the rules, and reports it only at the end of the run. The run ends
@@ -136,9 +153,20 @@ class CatalogOracle {
   controller::Catalog catalog_;
   std::map<PartitionId, PartitionFact> partitions_;
   std::map<PartitionId, PartitionFact> deleted_;
+  std::map<PartitionId, PartitionFact> forgotten_;
+  // The assignments before the recoveries of the catalog. Some of them are lost.
+  std::map<PartitionId, std::map<Offset, std::vector<ReplicaKey>>> earlier_plans_;
   std::map<TopicId, TopicFact> topics_;
   std::set<std::pair<PartitionId, ReplicaKey>> born_;
   std::set<ReplicaKey> retired_;
+  // Recoveries take nothing from these three.
+  std::set<TopicId> ever_deleted_;
+  std::set<ReplicaKey> named_;
+  TopicId highest_topic_;
+  // The newest recovery has kept the committed records below `kept_end_`. From there up to
+  // `recovered_end_` its base had other records, which were not committed before.
+  Offset kept_end_;
+  Offset recovered_end_;
   // The offset at which the catalog of each node was last compared.
   std::map<NodeId, Offset> compared_;
   // The end of the committed catalog when the process of each node started.

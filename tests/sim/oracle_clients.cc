@@ -83,6 +83,15 @@ void ClientOracle::OnAppendLost(uint64_t id) {
   statistics_.Add(Counter::kAppendsUnknown);
 }
 
+void ClientOracle::OnRecovered(PartitionId partition, Offset from) {
+  for (auto& [id, attempt] : attempts_) {
+    const bool lost = attempt.partition == partition && attempt.outcome == Outcome::kCommitted &&
+                      attempt.base_offset >= from;
+    if (lost) attempt.outcome = Outcome::kUnknown;
+  }
+  acknowledged_ends_[partition] = std::min(acknowledged_ends_[partition], from);
+}
+
 void ClientOracle::OnRead(NodeId node, PartitionId partition, Offset from,
                           const shard::ReadResult& result) {
   shown_.push_back(Shown{node, partition, from, result});

@@ -61,6 +61,8 @@ class ClientOracle {
   void OnAppendDone(uint64_t attempt, const shard::AppendResult& result);
   // The process that was asked has ended without an answer, so the outcome is unknown.
   void OnAppendLost(uint64_t attempt);
+  // A recovery has given up the committed records from `from` on.
+  void OnRecovered(PartitionId partition, Offset from);
 
   void OnRead(NodeId node, PartitionId partition, Offset from, const shard::ReadResult& result);
   void OnDescribe(NodeId node, const shard::PartitionDescription& description);

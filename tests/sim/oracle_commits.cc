@@ -32,6 +32,7 @@ void Oracle::CheckCompleteness(const ProcessId& process, PartitionId partition, 
 void Oracle::CheckReplica(const ProcessId& process, PartitionId partition) {
   const raft::Replica* replica = find_replica_(process.key.id, partition);
   if (replica == nullptr) return;
+  if (IsLeftBehind(process.key, partition)) return CheckLeftBehind(process, partition, *replica);
   if (replica->quarantine().has_value()) return TakeLastCommits(process, partition);
   ReplicaView& view = partitions_[partition].replicas[process.key];
   CheckLeadership(process, partition, *replica);

@@ -63,6 +63,18 @@ void ProducerOracle::OnBound(PartitionId partition, const ProducerBinding& bindi
   bindings_.emplace_back(partition, binding);
 }
 
+void ProducerOracle::OnRecovered(PartitionId partition, Offset from) {
+  for (auto& [payload, made] : made_) {
+    if (made.partition != partition || made.found.value_or(from) < from) continue;
+    made.found.reset();
+    made.too_late = false;
+  }
+  for (auto it = bound_.begin(); it != bound_.end();) {
+    it = std::get<PartitionId>(*it) == partition ? bound_.erase(it) : std::next(it);
+  }
+  models_.erase(partition);
+}
+
 void ProducerOracle::AfterRound() {
   for (const Answer& answer : answers_) CheckAnswer(answer);
   answers_.clear();

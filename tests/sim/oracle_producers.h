@@ -66,6 +66,8 @@ class ProducerOracle {
   // The attempt will never be answered.
   void OnLost(uint64_t attempt);
   void OnBound(PartitionId partition, const ProducerBinding& binding);
+  // A recovery has given up the committed records from `from` on. No attempt is open.
+  void OnRecovered(PartitionId partition, Offset from);
 
   // A round of a shard is over. Compares the answers of this round with the committed logs.
   void AfterRound();

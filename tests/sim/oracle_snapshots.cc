@@ -116,6 +116,14 @@ void SnapshotOracle::OnSubmit(const ReplicaKey& key, const storage::WriteSet& se
   }
 }
 
+void SnapshotOracle::OnRecovered(PartitionId partition, Offset from) {
+  History& history = histories_[partition];
+  const std::optional<LogModel> lost = std::move(history.model);
+  history.model.emplace(&oracle_.Committed(partition), options_.producers.expiry);
+  if (lost.has_value()) history.model->KeepAdoptions(*lost, from);
+  history.states.erase(history.states.lower_bound(from), history.states.end());
+}
+
 void SnapshotOracle::OnRead(NodeId node, PartitionId partition, Offset from, bool continues,
                             const shard::ReadResult& result) {
   if (!options_.beyond_tolerance) reads_.push_back(Read{node, partition, from, continues, result});

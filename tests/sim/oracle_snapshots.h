@@ -58,6 +58,8 @@ class SnapshotOracle {
   // The directory has synced the image. `bytes` is null if it has lost the image again already.
   void OnHeld(const ReplicaKey& key, PartitionId partition, const ImageId& image,
               const std::string* bytes);
+  // A recovery has given up the committed records from `from` on.
+  void OnRecovered(PartitionId partition, Offset from);
   // A read is answered now. `continues`: see ReadCall.
   void OnRead(NodeId node, PartitionId partition, Offset from, bool continues,
               const shard::ReadResult& result);

@@ -127,7 +127,7 @@ void Oracle::OnFetchLeaves(const ProcessId& process, const shard::FetchBatch& fe
   for (const shard::FetchEntry& entry : fetch.entries) {
     const bool asks =
         entry.refill == raft::Refill::kAsking || entry.refill == raft::Refill::kDemanding;
-    if (entry.withdraw || asks) continue;
+    if (entry.withdraw || asks || IsLeftBehind(process.key, entry.partition)) continue;
     OffsetAndEpoch& end = partitions_[entry.partition].replicas[process.key].acknowledged;
     end = std::max(end, OffsetAndEpoch{entry.fetch_offset, entry.last_fetched_epoch});
   }

@@ -57,6 +57,20 @@ struct ReplicaView {
   bool damaged = false;
   // The directory was wiped. This replica never returns.
   bool gone = false;
+  // The replica has dropped its tombstone, because its topic was deleted.
+  bool forgot = false;
+  // A recovery has left the log behind, so both logs above are empty (oracle_recoveries.cc).
+  bool left_behind = false;
+  // Where that log ended when the replica learned of the recovery.
+  std::optional<OffsetAndEpoch> superseded_end;
+
+  void LeaveBehind() {
+    submitted = durable = ReplicaLog();
+    start = LogStart();
+    agreed = 0;
+    acknowledged = OffsetAndEpoch();
+    left_behind = true;
+  }
 
   Offset TrueDurableEnd() const {
     return agreed == 0 ? durable.origin().offset : submitted[agreed - 1].next_offset();
@@ -86,7 +100,7 @@ struct PartitionView {
   // They are in force in a log that holds no voter set yet.
   VoterSet first_voters;
   std::map<ReplicaKey, ReplicaView> replicas;
-  // The records that any leader has committed. This log never gets shorter.
+  // The records that any leader has committed. Only a recovery makes this log shorter.
   ReplicaLog committed;
   // For each batch of `committed`, the epoch whose leader committed it.
   std::vector<Epoch> committed_in;
@@ -95,6 +109,8 @@ struct PartitionView {
   std::map<std::pair<Epoch, ReplicaKey>, ReplicaKey> votes;
   // By base offset and epoch.
   std::map<std::pair<int64_t, Epoch>, NamedBatch> names;
+  // The first epoch of the newest recovery from a lost majority; 0 if there was none.
+  Epoch recovered_in;
 
   // The set in force in a log: its latest one, committed or not.
   const VoterSet& VotersOf(const ReplicaLog& log) const {

@@ -405,6 +405,13 @@ void Producers::OnStopped(NodeId node) {
   }
 }
 
+void Producers::OnRecovered(PartitionId partition) {
+  known_.erase(partition);
+  for (size_t i = 0; i < writers_.size(); ++i) {
+    if (writers_[i].partition == partition) BeginLater(i);
+  }
+}
+
 std::string Producers::WhatIsMissing() const {
   for (const Writer& writer : writers_) {
     if (writer.window.empty() || IsOver(writer)) continue;

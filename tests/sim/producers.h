@@ -43,6 +43,8 @@ class Producers {
   void Stop() { stopped_ = true; }
   // The process of the node has ended, so its calls will never be answered.
   void OnStopped(NodeId node);
+  // The operator restarts the writers of a recovered partition, as docs/operations.md demands.
+  void OnRecovered(PartitionId partition);
   // Empty if every batch is in the log, or its partition is deleted, and no call is open.
   std::string WhatIsMissing() const;
   // The highest number of calls that may be open at the same time.

@@ -38,6 +38,9 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
   movers_ = std::make_unique<StartMovers>(&world_, &nodes_, prng_.Fork("movers"));
   operator_ = std::make_unique<VoterMovers>(&world_, &nodes_, faults_.get(),
                                             Prng(options.seed).Fork("operator"));
+  applicants_ =
+      std::make_unique<Applicants>(&world_, &nodes_, Prng(options.seed).Fork("applicants"));
+  faults_->WatchRecoveries([this](const RecoveryPlan& plan) { OnRecovered(plan); });
   catalog_.SetPlanObserver([this](const controller::PartitionPlan& plan) {
     tracer_.Note(NodeId(0),
                  absl::StrCat(ToText(plan.id), " has plan ", plan.version.value(), " ",
@@ -59,8 +62,7 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
     if (fact.created) return;
     faults_->OnPartition(fact);
     operator_->OnCreating(partition);
-    // The controller could give a node a replica while the simulator closes its observer.
-    if (!options_.voters.moves()) AddObservers(partition, fact);
+    if (options_.HasObservers()) AddObservers(partition, fact);
   });
 }
 
@@ -90,6 +92,7 @@ void SimCluster::Found() {
   const VoterSet voters = MakeVoterSet(founders);
   for (const auto& node : nodes_) {
     const bool founds = node->id().value() <= options_.voter_nodes;
+    if (!founds && options_.generated_ids) continue;
     node->Format(founds ? std::optional<VoterSet>(voters) : std::nullopt);
     node->Start();
   }
@@ -112,6 +115,33 @@ void SimCluster::AddObservers(PartitionId partition, const PartitionFact& fact) 
   }
 }
 
+void SimCluster::OnRecovered(const RecoveryPlan& plan) {
+  // A forwarded answer may have arrived since the last round.
+  clients_.AfterRound();
+  std::optional<Offset> catalog_lost_from;
+  for (const PlannedRecovery& planned : plan.partitions) {
+    const PartitionId partition = planned.partition;
+    const Offset from = oracle_.OnRecovered(planned, node(planned.base.id.value()).disk().image());
+    clients_.OnRecovered(partition, from);
+    producer_oracle_.OnRecovered(partition, from);
+    snapshots_.OnRecovered(partition, from);
+    producers_->OnRecovered(partition);
+    tables_->OnRecovered(partition, from);
+    if (partition == kMetadataPartition) catalog_lost_from = from;
+  }
+  for (const auto& node : nodes_) oracle_.OnStopped(node->key(), node->disk().image());
+  if (!catalog_lost_from.has_value()) return;
+  catalog_.OnRecovered(*catalog_lost_from);
+  topics_->OnRecovered(*catalog_lost_from);
+  // A deleted topic stands in the catalog again, and a survivor has forgotten its votes there.
+  // Nothing is promised of such a topic.
+  for (const auto& [partition, fact] : catalog_.partitions()) {
+    for (const auto& [key, replica] : oracle_.partitions().at(partition).replicas) {
+      if (replica.forgot && !replica.gone) failure_.Abandon("a forgotten topic stands again");
+    }
+  }
+}
+
 void SimCluster::CheckEverythingSometimes() {
   queue_.After(options_.raft.election_timeout / 2, [this] {
     for (const auto& node : nodes_) {
@@ -129,7 +159,8 @@ void SimCluster::CheckEverythingSometimes() {
       node->CheckAll(2 * (workload_->calls_max() + producers_->calls_max() + fetches) + given_up +
                      tables_->pending() + movers_->pending());
     }
-    if (faults_->IsLost(kMetadataPartition.topic)) failure_.Abandon();
+    if (!faults_->awaits_recovery() && faults_->IsLost(kMetadataPartition.topic))
+      failure_.Abandon("the catalog is lost");
     CheckEverythingSometimes();
   });
 }
@@ -150,11 +181,13 @@ void SimCluster::Run() {
   tables_->Start();
   movers_->Start();
   operator_->Start();
+  applicants_->Start();
   topics_->GoOn(options_.safety_length * 3 / 4);
   faults_->Start();
   network_.StartResets();
   if (options_.beyond_tolerance) failure_.CountOnly("P6");
   RunFor(options_.safety_length);
+  while (!failure_.over() && faults_->awaits_recovery()) queue_.RunNext();
   if (!failure_.over() && !options_.beyond_tolerance) CheckLiveness();
   if (!failure_.over() && !options_.beyond_tolerance) {
     clients_.Finish();
@@ -163,7 +196,10 @@ void SimCluster::Run() {
     catalog_.Finish();
   }
   voters_.Finish();
-  if (failure_.over() && !failure_.failed()) world_.statistics.Add(Counter::kAbandonedSeeds);
+  if (failure_.over() && !failure_.failed()) {
+    tracer_.Note(NodeId(0), absl::StrCat("the run ends early: ", failure_.abandoned()));
+    world_.statistics.Add(Counter::kAbandonedSeeds);
+  }
   world_.statistics.Add(Counter::kEvents, queue_.executed());
 }
 

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "service/base/prng.h"
+#include "tests/sim/applicants.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/oracle_voters.h"
 #include "tests/sim/producers.h"
@@ -64,6 +65,8 @@ class SimCluster {
   void CheckEverythingSometimes();
   // Gives a new partition observers on some of the nodes that have no voter of it.
   void AddObservers(PartitionId partition, const PartitionFact& fact);
+  // Tells the oracles and the clients which records the recovery has given up.
+  void OnRecovered(const RecoveryPlan& plan);
 
   void RunFor(Duration length);
 
@@ -145,6 +148,7 @@ class SimCluster {
   std::unique_ptr<Tables> tables_;
   std::unique_ptr<StartMovers> movers_;
   std::unique_ptr<VoterMovers> operator_;
+  std::unique_ptr<Applicants> applicants_;
   // The offset that each partition must commit up to. It is one above the end of the longest log
   // when everything was healed, so that only a partition that takes new appends can reach it.
   std::map<PartitionId, Offset> targets_;

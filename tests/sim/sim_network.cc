@@ -53,7 +53,7 @@ void SimNetwork::Heal() {
 }
 
 bool SimNetwork::Route(Message* message) {
-  if (options_.addresses) {
+  if (options_.addresses && message->from != kOutside) {
     transport::AddressBook* book = hosts_.at(message->from)->Addresses();
     const std::optional<std::string> address =
         book == nullptr ? std::nullopt : book->Choose(message->to);
@@ -80,8 +80,9 @@ NodeId SimNetwork::DestinationOf(const Message& message) const {
 
 // Does the same as GrpcPeerTransport.
 void SimNetwork::NoteRoute(const Message& message, const std::optional<Answer>& answer) {
+  if (message.address.empty()) return;
   transport::AddressBook* book = hosts_.at(message.from)->Addresses();
-  if (book == nullptr || message.address.empty()) return;
+  if (book == nullptr) return;
   const auto* response = answer.has_value() ? std::get_if<shard::LaneResponse>(&*answer) : nullptr;
   if (!answer.has_value() || (response != nullptr && response->responder.key.id != message.to.id)) {
     book->Failed(message.to.id, message.address, message.answers_before);

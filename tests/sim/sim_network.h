@@ -37,6 +37,9 @@
 
 namespace quorum::sim {
 
+// The sender of a call that comes from no node. It knows all addresses, and no cut affects it.
+inline constexpr NodeId kOutside(0);
+
 // The side of a node that the network uses.
 class NetworkHost {
  public:

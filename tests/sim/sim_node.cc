@@ -90,6 +90,7 @@ void SimNode::OpenShards(const storage::RecoveredStore& store) {
 
 void SimNode::Start() {
   CHECK(!up());
+  if (vacant()) return;
   ++life_;
   world_.statistics.Add(Counter::kRestarts);
   const uint64_t syncs = disk_.syncs();
@@ -116,9 +117,11 @@ void SimNode::Start() {
     world_.snapshots.OnStarted(key_, store.format_level);
     images_.OnStarted(store);
     for (const storage::RecoveredReplica& replica : store.replicas) {
+      if (world_.oracle.IsLeftBehind(key_, replica.partition)) continue;
       world_.snapshots.CheckStart(key_, replica.partition, replica.start);
     }
   }
+  has_old_catalog_ = world_.oracle.IsLeftBehind(key_, kMetadataPartition);
   OpenAddresses(store);
   OpenShards(store);
   if (!forgetful_) world_.voters.OnStarted(Identity());
@@ -308,6 +311,13 @@ void SimNode::Format(const std::optional<VoterSet>& founding_voters) {
   CHECK(!disk_.Format(plan).has_value());
 }
 
+void SimNode::Occupy(const DirectoryId& directory) {
+  CHECK(vacant());
+  key_.directory = directory;
+  Format(std::nullopt);
+  Start();
+}
+
 void SimNode::SetClockRate(int64_t rate_ppm) {
   clock_.SetRate(rate_ppm);
   RunAllSoon();
@@ -380,7 +390,14 @@ void SimNode::RunAllSoon() {
 
 shard::ShardApi* SimNode::ShardOf(Lane lane) { return up() ? slots_[SlotOf(lane)].get() : nullptr; }
 
+bool SimNode::HasMissedRecovery(PartitionId partition) const {
+  const raft::Replica* replica = Find(partition);
+  return replica != nullptr && world_.oracle.IsBeforeRecovery(partition, replica->election().epoch);
+}
+
 bool SimNode::Post(PartitionId partition, shard::ShardCall call) {
+  const bool is_own = std::holds_alternative<shard::DiscoveryCall>(call);
+  if (!is_own && HasMissedRecovery(partition)) return false;
   return up() && slots_[SlotOf(partition)]->Post(std::move(call));
 }
 

@@ -77,6 +77,10 @@ class SimNode : public NetworkHost,
   // Formats the disk as `quorumd format` does. With the first voters of `__metadata` the node
   // founds a cluster; without them it joins one.
   void Format(const std::optional<VoterSet>& founding_voters);
+  // True until the first Format. Such a node does not start.
+  bool vacant() const { return !disk_.formatted(); }
+  // Formats a vacant node to join with this directory id, and starts it.
+  void Occupy(const DirectoryId& directory);
   // Starts the process with the data on its disk.
   void Start();
   // Ends the process at once. A power cut also loses everything that was not synced; after a plain
@@ -167,7 +171,8 @@ class SimNode : public NetworkHost,
   void ProveCatalog(Duration timeout, std::function<void(std::optional<Offset>)> done) override;
   // Null while the process does not run.
   controller::NodeController* controller() { return controller_.get(); }
-  // Returns false if the process does not run, or if the mailbox of the shard is full.
+  // Returns false if the process does not run, or if the mailbox of the shard is full. Clients also
+  // reach no replica that has missed a recovery, because nothing is promised of its answers.
   bool Post(PartitionId partition, shard::ShardCall call);
   // The replica of the partition; null if this process has none.
   const raft::Replica* Find(PartitionId partition) const;
@@ -200,6 +205,7 @@ class SimNode : public NetworkHost,
   size_t SlotOf(PartitionId partition) const;
   shard::ShardConfig MakeConfig(const storage::RecoveredStore& store);
   void OpenAddresses(const storage::RecoveredStore& store);
+  bool HasMissedRecovery(PartitionId partition) const;
   void OpenShards(const storage::RecoveredStore& store);
   // Ends the process. `outcome` says which of its open writes survive on the disk.
   void End(const storage::CrashOutcome& outcome, bool power_cut);
@@ -282,6 +288,8 @@ class SimNode : public NetworkHost,
   std::unique_ptr<controller::NodeController> controller_;
   std::vector<Loop> loops_;
   bool leads_catalog_ = false;
+  // This process has begun with a catalog that a recovery has left behind.
+  bool has_old_catalog_ = false;
   std::set<PartitionId> observed_;
   WorldTime paused_until_ = WorldTime::zero();
   WorldTime stalled_until_ = WorldTime::zero();

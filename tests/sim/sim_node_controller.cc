@@ -74,7 +74,7 @@ void SimNode::ConfigureMoves(controller::ControllerConfig* config) const {
 MonoTime SimNode::RunController() {
   ++controller_rounds_;
   const MonoTime next = controller_->RunOnce();
-  if (!forgetful_) {
+  if (!forgetful_ && !has_old_catalog_) {
     world_.catalog.CheckNode(id_, controller_->catalog(), controller_->view().CaughtUp());
   }
   const bool led = std::exchange(leads_catalog_, controller_->leads());
@@ -153,7 +153,8 @@ void SimNode::OnCatalogFailure(const std::string& reason) {
 void SimNode::OnFenced(const std::string& reason, bool for_good) {
   // An upgrade does not wait for a node that has never registered. Its operator updates it then.
   const bool outdated = !for_good && world_.catalog.catalog().format_level() > 0 && UpdateProgram();
-  const bool retired = for_good && world_.catalog.IsRetired(key_);
+  const bool retired =
+      for_good && (world_.catalog.IsRetired(key_) || world_.catalog.catalog().IsLost(key_));
   if (!forgetful_ && !outdated && !retired) {
     world_.failure.Report("fenced", "node ", id_.value(), " ", ToText(key_),
                           " ends for no reason: ", reason);

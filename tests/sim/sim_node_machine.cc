@@ -93,15 +93,16 @@ void SimNode::CountRecords(const storage::WriteSet& set) {
 
 void SimNode::Submit(storage::WriteSet set, std::function<void()> on_durable) {
   CountRecords(set);
+  storage::WriteSet watched;
   if (!forgetful_) {
-    world_.catalog.OnSubmit(process(), set);
-    world_.oracle.OnSubmit(process(), set);
-    world_.voters.OnSubmit(set);
-    world_.snapshots.OnSubmit(key_, set, world_.catalog.catalog().format_level());
+    watched = world_.oracle.WithoutLeftBehind(key_, set);
+    world_.catalog.OnSubmit(process(), watched);
+    world_.oracle.OnSubmit(process(), watched);
+    world_.voters.OnSubmit(watched);
+    world_.snapshots.OnSubmit(key_, watched, world_.catalog.AllowedLevel());
   }
-  const storage::WriteSet copy = set;
-  disk_.Submit(std::move(set), [this, copy, on_durable = std::move(on_durable)] {
-    if (!forgetful_) world_.oracle.OnSynced(process(), copy);
+  disk_.Submit(std::move(set), [this, watched, on_durable = std::move(on_durable)] {
+    world_.oracle.OnSynced(process(), watched);
     on_durable();
   });
   world_.statistics.Max(Counter::kSyncsInFlightMax, disk_.PendingWriteSets());
@@ -185,7 +186,7 @@ void SimNode::OnQuarantine(PartitionId partition, const std::string& reason) {
   if (forgetful_) return;
   const auto& replicas = world_.oracle.partitions().at(partition).replicas;
   const auto found = replicas.find(key_);
-  if (found != replicas.end() && found->second.damaged) return;
+  if (found != replicas.end() && (found->second.damaged || found->second.left_behind)) return;
   world_.failure.Report("quarantine", ToText(partition), " ", ToText(key_),
                         " quarantines itself for no fault of its disk: ", reason);
 }

@@ -66,6 +66,7 @@ constexpr FaultProfile kProfiles[] = {
     {"little-room", 150'000, 10, 40},
     {"refill-race", 200'000, 10, 30},
     {"old-disk", 0, 8, 20},
+    {"lost-majority", 0, 8, 25},
 };
 static_assert(std::size(kProfiles) == kFaultKinds);
 
@@ -367,6 +368,19 @@ void DrawVoters(Prng prng, SimOptions* options) {
   if (prng.Chance(600'000)) DrawOperator(prng, options);
 }
 
+// Partitions that lose their majority, and are recovered (fault_recovery.cc).
+void DrawLostMajority(Prng prng, SimOptions* options) {
+  if (!prng.Chance(150'000) || options->beyond_tolerance) return;
+  Enable(FaultKind::kLostMajority, prng, options);
+  if (options->voter_nodes + options->observer_nodes < 3) ++options->observer_nodes;
+}
+
+void DrawGeneratedIds(Prng prng, SimOptions* options) {
+  if (!prng.Chance(150'000) || options->beyond_tolerance) return;
+  options->generated_ids = true;
+  options->observer_nodes = std::max(options->observer_nodes, 1);
+}
+
 void DrawBounds(Prng& prng, SimOptions* options) {
   constexpr size_t kRoundItems[] = {1, 3, 10, 4096, 4096, 4096};
   constexpr size_t kBytes[] = {100, 1'000, 10'000, 1'000'000, 1'000'000};
@@ -431,6 +445,8 @@ SimOptions DrawOptions(uint64_t seed) {
   MakeMostSeedsSmall(Prng(seed).Fork("size"), &options);
   DrawSnapshots(Prng(seed).Fork("snapshots"), &options);
   DrawVoters(Prng(seed).Fork("voters"), &options);
+  DrawLostMajority(Prng(seed).Fork("lost majority 177107"), &options);
+  DrawGeneratedIds(Prng(seed).Fork("generated ids 57948"), &options);
   return options;
 }
 
@@ -472,7 +488,8 @@ std::string Describe(const SimOptions& options) {
                   " metadata_voters=", voters.metadata_voters, " racks=", voters.racks,
                   " replace=", ms(voters.replace_after), " move=", ms(voters.move_after),
                   " balance=", ms(voters.balance_after), " return=", ms(voters.leader_return_after),
-                  " moves<=", voters.moves_max, " aimed_ppm=", voters.disturb_ppm, " faults:");
+                  " moves<=", voters.moves_max, " aimed_ppm=", voters.disturb_ppm,
+                  options.generated_ids ? " generated-ids" : "", " faults:");
   if (options.beyond_tolerance) absl::StrAppend(&text, " BEYOND-TOLERANCE");
   for (size_t kind = 0; kind < kFaultKinds; ++kind) {
     if (options.fault_every[kind] == Duration::zero()) continue;

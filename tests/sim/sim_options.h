@@ -56,6 +56,7 @@ enum class FaultKind : size_t {
   kLittleRoom,
   kRefillRace,
   kOldDisk,
+  kLostMajority,
   kCount,
 };
 
@@ -209,6 +210,8 @@ struct SimOptions {
   int voter_nodes = 3;
   // The nodes that join the cluster.
   int observer_nodes = 0;
+  // Whether they are formatted without a node id (applicants.h).
+  bool generated_ids = false;
   TopicOptions topics;
   // Whether faults and clients wait until the first topics exist.
   bool calm_start = false;
@@ -245,6 +248,9 @@ struct SimOptions {
   Duration safety_length = Duration::zero();
 
   bool Has(FaultKind kind) const { return EveryOf(kind) != Duration::zero(); }
+  // Whether the simulator may open and close observers of its own. Otherwise the controller could
+  // give a node a replica while the simulator closes its observer.
+  bool HasObservers() const { return !voters.moves() && !Has(FaultKind::kLostMajority); }
   Duration EveryOf(FaultKind kind) const { return fault_every[static_cast<size_t>(kind)]; }
 };
 

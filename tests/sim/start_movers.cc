@@ -32,7 +32,7 @@ void StartMovers::Tick() {
   const controller::Catalog& catalog = world_.catalog.catalog();
   if (catalog.format_level() < kLevelOfPoints) return Upgrade();
   for (const auto& [partition, plan] : catalog.partitions()) {
-    if (!plan.origin.has_value()) continue;
+    if (world_.oracle.Committed(partition).origin().offset == Offset(0)) continue;
     const ImageId& image = world_.snapshots.Model(partition).now().adopted.image;
     if (image.IsAwaited() && restoring_.insert(partition).second) Begin(Upload{partition, image});
   }
@@ -134,6 +134,7 @@ void StartMovers::Begin(Upload upload) {
   const bool restores = !upload.stamp.has_value();
   const Table table = world_.snapshots.Model(upload.partition).Fold(Offset(0), upload.image.end);
   upload.bytes = table.ToImage(restores ? "" : absl::StrCat(prng_.Next()));
+  upload.recovered_in = world_.oracle.partitions().at(upload.partition).recovered_in;
   upload.image.size = upload.bytes.size();
   upload.image.digest = DigestOf(upload.bytes);
   if (!restores) world_.snapshots.OnUpload(upload.image, *upload.stamp);
@@ -143,6 +144,9 @@ void StartMovers::Begin(Upload upload) {
 }
 
 void StartMovers::Send(const Upload& upload) {
+  // The operator restarts the application after a recovery, because its state may be lost.
+  const Epoch recovered_in = world_.oracle.partitions().at(upload.partition).recovered_in;
+  if (upload.stamp.has_value() && upload.recovered_in != recovered_in) return;
   SimNode& node = ChooseNode(upload.partition);
   shard::UploadCall call{upload.partition,
                          upload.image,
@@ -165,6 +169,8 @@ void StartMovers::OnAnswer(Upload upload, const StartResult* result) {
     world_.statistics.Add(restores ? Counter::kRestores : Counter::kUploads);
     if (!world_.snapshots.Model(upload.partition).HasAdopted(upload.image))
       report(" is acknowledged, and is not committed");
+    // A recovery may lose the adoption. Then the records must be uploaded again.
+    if (restores) restoring_.erase(upload.partition);
     return;
   }
   if (result != nullptr && result->refusal != StartRefusal::kNone) {

@@ -46,6 +46,8 @@ class StartMovers {
     int tries = 3;
     // The bytes do not have the digest of `image`.
     bool spoiled = false;
+    // PartitionView::recovered_in when the client has read the records for `bytes`.
+    Epoch recovered_in = {};
   };
 
   void Tick();

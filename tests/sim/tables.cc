@@ -17,6 +17,14 @@ void Tables::Start() {
   for (Reader& reader : readers_) Wait(reader);
 }
 
+void Tables::OnRecovered(PartitionId partition, Offset from) {
+  for (Reader& reader : readers_) {
+    if (reader.partition != partition) continue;
+    reader.image.reset();
+    if (reader.next > from) reader = Reader();
+  }
+}
+
 void Tables::Wait(Reader& reader) {
   const Duration election = world_.options.raft.election_timeout;
   const bool sleeps = prng_.Chance(80'000);

@@ -31,6 +31,8 @@ class Tables {
   void Start();
   // Makes no new calls from now on.
   void Stop() { stopped_ = true; }
+  // The operator restarts the readers that have seen a record from `from` on.
+  void OnRecovered(PartitionId partition, Offset from);
   // The number of calls that wait for an answer.
   size_t pending() const { return calls_.size(); }
 

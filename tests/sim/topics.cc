@@ -85,7 +85,18 @@ std::string Topics::CreateShortLived() {
   return topics_.back().name;
 }
 
+void Topics::AdoptFound() {
+  for (const auto& [id, found] : world_.catalog.catalog().topics()) {
+    const auto is_same = [&name = found.name](const Topic& topic) { return topic.name == name; };
+    if (std::any_of(topics_.begin(), topics_.end(), is_same)) continue;
+    Topic& topic = Add(found.partition_count);
+    topic.name = found.name;
+    topic.wish = Wish::kExists;
+  }
+}
+
 void Topics::DeleteLost() {
+  AdoptFound();
   for (size_t i = 0; i < topics_.size(); ++i) {
     // This topic is created when all nodes work again.
     if (topics_[i].short_lived) continue;
@@ -229,6 +240,7 @@ bool Topics::Judge(Attempt& attempt, const ControllerResult& result) {
   switch (result.error) {
     case ControllerError::kNone:
       attempt.outcome = Outcome::kDone;
+      attempt.done_at = result.catalog_offset;
       CheckDone(attempt, result);
       return true;
     case ControllerError::kOutcomeUnknown:
@@ -316,6 +328,16 @@ void Topics::OnStopped(NodeId node) {
   }
 }
 
+void Topics::OnRecovered(Offset from) {
+  for (auto& [id, attempt] : attempts_) {
+    const bool lost = attempt.outcome == Outcome::kDone && attempt.done_at >= from;
+    if (lost) attempt.outcome = Outcome::kUnknown;
+  }
+  for (size_t i = 0; i < topics_.size(); ++i) {
+    if (topics_[i].wishes > 0 && topics_[i].fulfilled) WishFor(i, topics_[i].wish);
+  }
+}
+
 void Topics::Finish() {
   struct Count {
     int done = 0;
@@ -331,7 +353,7 @@ void Topics::Finish() {
     world_.failure.Report("liveness", topics_[attempt.topic].name, " a call was never answered");
   }
   for (const auto& [id, fact] : world_.catalog.topics()) {
-    ++counts[{fact.name, Wish::kExists}].committed;
+    if (!world_.catalog.catalog().WasFound(id)) ++counts[{fact.name, Wish::kExists}].committed;
     if (fact.deleted_at.has_value()) ++counts[{fact.name, Wish::kIsGone}].committed;
   }
   for (const auto& [what, count] : counts) {

@@ -53,6 +53,8 @@ class Topics {
   std::string CreateShortLived();
   // The process of the node has ended, so its calls will never be answered.
   void OnStopped(NodeId node);
+  // A recovery has given up the committed records of the catalog from `from` on.
+  void OnRecovered(Offset from);
   // The run is over. Compares the answers with the catalog, which no longer changes.
   void Finish();
 
@@ -81,6 +83,8 @@ class Topics {
     Offset sent_at;
     uint32_t sent_level = 0;
     Outcome outcome = Outcome::kPending;
+    // The offset of the acknowledged change.
+    Offset done_at;
   };
 
   Topic& Add(uint32_t partitions);
@@ -98,6 +102,8 @@ class Topics {
   void CheckInTheWay(const Attempt& attempt, const controller::ControllerResult& result);
   void CheckUnknownTopic(const Attempt& attempt);
   void OnFulfilled(size_t topic);
+  // Looks after the topics that a recovered catalog has found again under another name.
+  void AdoptFound();
   void DeleteLost();
 
   World& world_;
