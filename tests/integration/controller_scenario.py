@@ -4,6 +4,7 @@ killed, and a third controller finishes the work. Each decision must be in the l
 
     ControllerScenario(case, cluster, "orders", ["python3", "controller.py"]).run()
 
+`run_moves` instead moves the partition from node to node under one controller.
 `generated_stubs.make` must have run before.
 """
 
@@ -110,6 +111,27 @@ class ControllerScenario:
         case.assertEqual(third.decided(), SHARDS - third.known())
         case.assertEqual(third.end(), 0, third.output())
         self._check_log(epoch)
+
+    def run_moves(self, follower_words):
+        """`follower_words` start a program that prints the key of each record."""
+        case, cluster = self._case, self._cluster
+        self._words[-1] = str(1000 * SHARDS)
+        controller = self._start()
+        follower = Program([*follower_words, *self._words[-3:-1]])
+        case.addCleanup(follower.close)
+        case.assertEqual(controller.known(), 0)
+        leader = cluster.leader(self._topic, 0)[0]
+        others = [node for node in cluster.addresses if node != leader]
+        for nodes in (others[:1], others[1:], [leader, *others]):
+            cluster.move(self._topic, nodes)
+            count = len(list(self._tail(until_high_watermark=True))) + 20
+            wait_until("the follower gets new decisions",
+                       lambda: len(follower.output().split()) > count)
+        case.assertIsNone(controller.process.poll(), controller.output())
+        controller.process.kill()
+        case.assertIsNone(follower.process.poll(), follower.output()[-1000:])
+        wanted = ["controller"] + [f"shard-{shard}" for shard in range(count - 1)]
+        case.assertEqual(follower.output().split()[:count], wanted)
 
     def _check_log(self, killed_epoch):
         """Checks that the log has each decision once, and that the killed leader committed some of

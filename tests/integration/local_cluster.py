@@ -163,6 +163,25 @@ class LocalCluster:
         for partition in range(partitions):
             self.leader(name, partition)
 
+    def move(self, topic, nodes):
+        """Assigns partition 0 to these nodes, and waits until they are its voters."""
+        from quorum.v1 import admin_pb2, admin_pb2_grpc
+
+        targets = [{"node_id": node} for node in nodes]
+        alter = admin_pb2.AlterQuorumRequest(
+            topics=[{"topic": topic, "partitions": [{"partition": 0, "target_replicas": targets}]}]
+        )
+        describe = admin_pb2.DescribeQuorumRequest(topics=[{"topic": topic, "partitions": [0]}])
+        with self.channel(next(iter(self.processes))) as channel:
+            stub = admin_pb2_grpc.AdminServiceStub(channel)
+            stub.AlterQuorum(alter, timeout=WAIT_SECONDS)
+
+            def voters():
+                quorum = stub.DescribeQuorum(describe, timeout=WAIT_SECONDS).topics[0].partitions[0]
+                return {voter.node_id for voter in quorum.current_voters}
+
+            wait_until(f"{topic}:0 has the voters {nodes}", lambda: voters() == set(nodes))
+
     def leader(self, topic, partition, after_epoch=0):
         """Waits for a leader of a later epoch that has committed a record, and returns (node,
         epoch)."""

@@ -62,6 +62,28 @@ TEST(MovedNodesTest, AllServeUnderTheirNewAddresses) {
   workload.StopAndCheck();
 }
 
+// C-205. Nodes 3 to 5 are in no list, so the others learn their addresses only from them.
+TEST(MovedNodesTest, FiveServeWithTwoInTheBootstrapList) {
+  Cluster cluster{ClusterOptions{5, 0}};
+  ASSERT_TRUE(cluster.Start());
+  ASSERT_TRUE(cluster.CreateTopic(kTopic, 1, 3));
+  ASSERT_TRUE(cluster.Assign(kTopic, {3, 4, 5}));
+  for (const int32_t id : cluster.ids()) cluster.node(id).Kill();
+  cluster.MoveAll();
+  for (const int32_t id : cluster.ids()) {
+    cluster.node(id).settings().flags.back() =
+        "--bootstrap=" + cluster.node(1).address() + "," + cluster.node(2).address();
+    cluster.node(id).Start();
+  }
+  for (const int32_t id : cluster.ids()) {
+    ASSERT_TRUE(Await("it listens", [&] { return Listens(cluster.stubs(id)) ? "" : "not yet"; }));
+  }
+  const MonoTime started = Now();
+  ASSERT_TRUE(cluster.AwaitServing());
+  ASSERT_TRUE(cluster.AwaitAllLed(kTopic));
+  EXPECT_LT(Now() - started, std::chrono::seconds(5));
+}
+
 // C-205
 TEST(MovedNodesTest, OneFollowerMovesWithoutAnElection) {
   ClusterOptions options;

@@ -1,6 +1,6 @@
-"""Tests the example programs in five languages with a cluster whose leaders are killed. The
-commands of client/examples/README.md build the programs. Also tests the Go module, the generated
-stubs, grpcurl and `buf curl`.
+"""Tests the example programs in five languages with a cluster whose leaders are killed, and
+whose voters change. The commands of client/examples/README.md build the programs. Also tests the Go
+module, the generated stubs, grpcurl and `buf curl`.
 
 usage: polyglot_test.py QUORUMD GRPCURL BUF
 """
@@ -101,6 +101,19 @@ class ControllerTest(unittest.TestCase):
 
     def test_python(self):
         self.run_controller("Python")
+
+    def test_partition_leaves_its_nodes_under_each_controller_and_a_go_reader(self):
+        follower = os.path.join(SCRATCH.name, "go_follow")
+        source = os.path.join(ROOT, "tests", "integration", "go_follow.go")
+        run(shlex.join(["go", "build", "-o", follower, source]), os.path.join(ROOT, "client", "go"))
+        CLUSTER.start()
+        for number, language in enumerate(LANGUAGES):
+            with self.subTest(language):
+                BUILDS[language].result()
+                topic = f"moved-{number}"
+                CLUSTER.create_topic(topic)
+                scenario = ControllerScenario(self, CLUSTER, topic, commands(language)[1])
+                scenario.run_moves([follower])
 
     def test_records_that_are_gone_are_an_error(self):
         # tests/client tests the C++ client.

@@ -3,9 +3,10 @@
 usage: recovery_test.py QUORUMD QUORUMCTL RECORDED_LOAD
 
 A client appends from before the loss to the end. The survivor is frozen for a moment before the
-loss, so that acknowledged records and a topic are really lost. From the recovery on, every answer
-about the health of the cluster is compared with the truth (truth_watch.py), and the producers,
-tails and tables of both languages run.
+loss, so that acknowledged records and a topic are really lost. The producers, tails and tables
+of C++ and Python pause meanwhile, so that they lose no record. They must go on through the recovery
+without a restart. From the recovery on, every answer about the health of the cluster is compared
+with the truth (truth_watch.py).
 """
 
 import os
@@ -140,6 +141,13 @@ class RecoveryTest(unittest.TestCase):
         text = self.run_line(f"quorumctl topic describe {name} -o json")
         return int(re.search(r'"topicId":"(\d+)"', text).group(1))
 
+    def await_same_ends(self, topic):
+        def ends():
+            text = self.run_line(f"quorumctl quorum describe {topic}:0 -o json")
+            return re.findall(r'"logEndOffset":"(\d+)"', text)
+
+        wait_until(f"all voters have {topic}", lambda: len(set(found := ends())) == 1 < len(found))
+
     def test_two_disks_of_three_are_lost(self):
         loss, inspect, plan, apply, returning, replace = self.sections[TITLE]
         self.run_line("quorumctl topic create ledger --replicas=3")
@@ -151,6 +159,15 @@ class RecoveryTest(unittest.TestCase):
         writer = Writer()
         self.addCleanup(writer.stop)
         writer.await_progress()
+        clients = [
+            CppClients(QUORUMCTL, ADDRESSES, CLIENT_TOPICS[:2]),
+            PythonClients(ADDRESSES, CLIENT_TOPICS[2:]),
+        ]
+        for client in clients:
+            client.await_progress()
+            client.pause()
+        for topic in CLIENT_TOPICS:
+            self.await_same_ends(topic)
         self.run_line("until quorumctl status -o json | grep 'ShortOfVoters\":0'; do :; done")
         self.run_line(f"kill -STOP ${{pid[1]}}; export QUORUM_BOOTSTRAP={','.join(ADDRESSES[1:])}")
         writer.await_progress()
@@ -158,6 +175,8 @@ class RecoveryTest(unittest.TestCase):
                       "--replicas=1 || true; done")
         newer = self.topic_id("newer")
         self.shell.run(loss)
+        for client in clients:
+            client.resume()
         self.run_line("kill -CONT ${pid[1]}; unset QUORUM_BOOTSTRAP")
         self.check_survivor_tells_the_truth()
 
@@ -175,11 +194,7 @@ class RecoveryTest(unittest.TestCase):
         watch = TruthWatch(QUORUMCTL, ",".join(ADDRESSES), [1, 2, 3])
         self.addCleanup(watch.stop)
         watch.await_agreement(lambda: [each.last for each in watch.partitions] == [True] * number)
-        clients = [
-            RecordedLoad(RECORDED_LOAD, "recorded", 3, ADDRESSES),
-            CppClients(QUORUMCTL, ADDRESSES, CLIENT_TOPICS[:2]),
-            PythonClients(ADDRESSES, CLIENT_TOPICS[2:]),
-        ]
+        clients.append(RecordedLoad(RECORDED_LOAD, "recorded", 3, ADDRESSES))
         for block in (returning, replace):
             for client in clients:
                 client.await_progress()

@@ -54,6 +54,7 @@ class Clients:
         self.written, self.tailed, self.table = 0, [], {}
         self._errors = []
         self._stopping = threading.Event()
+        self._writing = threading.Lock()
         self._writer = self._run(self._write_all)
 
     def _run(self, work):
@@ -69,8 +70,9 @@ class Clients:
 
     def _write_all(self):
         while not self._stopping.wait(PAUSE_SECONDS):
-            self._write(f"k{self.written % KEYS}", str(self.written))
-            self.written += 1
+            with self._writing:
+                self._write(f"k{self.written % KEYS}", str(self.written))
+                self.written += 1
 
     def _write(self, key, value):
         raise NotImplementedError
@@ -86,9 +88,20 @@ class Clients:
         self._await("the table gets a new record",
                     lambda: any(int(value) >= new for value in list(self.table.values())))
 
+    def pause(self):
+        """Writes nothing until `resume`. Returns when the readers have all records."""
+        self._writing.acquire()
+        self._await_all()
+
+    def resume(self):
+        self._writing.release()
+
     def check(self):
         self._stopping.set()
         self._writer.join(WAIT_SECONDS)
+        self._await_all()
+
+    def _await_all(self):
         self._await("the tail gets all records", lambda: len(self.tailed) >= self.written)
         assert self.tailed == [str(number) for number in range(self.written)]
         self._await("the table has all last values", lambda: self.table == table_of(self.written))
