@@ -72,12 +72,14 @@ bool ImageShelf::Holds(PartitionId partition, const ImageId& image) const {
 }
 
 // The offer of a fold names only its end. After a recovery from a lost majority, an older fold with
-// the same end may stand for records that are lost. So then only a new fold counts.
+// the same end may stand for records that are lost. So then only a new fold counts, or the image of
+// the start, which the plan of the recovery has checked.
 std::optional<ImageId> ImageShelf::HeldFor(const HostedReplica& hosted,
                                            const PointState* point) const {
   if (point == nullptr) return std::nullopt;
   for (const auto& [image, entry] : EntriesOf(hosted.id)) {
     const bool doubtful = image.kind == ImageKind::kFold &&
+                          image != hosted.points().start().image &&
                           IsLaterGeneration(entry.folded_in, hosted.replica.election().epoch);
     if (entry.held && !doubtful && IsOffered(*point, image)) return image;
   }

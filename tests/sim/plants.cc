@@ -96,6 +96,8 @@ const std::vector<KnownPlant>& KnownPlants() {
       {"ImagePassesByItsNonces", 324},
       {"OldPlanIsFollowed", 79},
       {"AdditionBeforeDeadVoterLeaves", 7},
+      {"GenerationIsNotCompared", 29},
+      {"RecoveredCatalogBuries", 270},
   };
   return plants;
 }
