@@ -76,11 +76,18 @@ bool ReplacesADisk(const controller::CatalogView& view, const ReplicaKey& self) 
 }
 
 // Counts the partitions that the controller will give to this disk, but has not yet, because it
-// limits its moves. They have no replica here that could count itself.
+// limits its moves. They have no replica here that could count itself. A partition that has lost
+// its majority does not count, because its move cannot end.
 size_t CountQueued(const controller::CatalogView& view, const ReplicaKey& self) {
   if (view.FormatLevel() < kLevelOfVoterChanges) return 0;
-  return CountPartitions(view, true, [&self](const controller::PartitionView& partition) {
-    return partition.created && NamesEarlierDisk(partition.assignment, self);
+  std::set<ReplicaKey> current;
+  for (const controller::NodeView& node : view.Nodes()) current.insert(node.key);
+  return CountPartitions(view, true, [&](const controller::PartitionView& partition) {
+    const std::vector<ReplicaKey>& keys = partition.assignment;
+    if (!partition.created || !NamesEarlierDisk(keys, self)) return false;
+    const auto left = std::count_if(keys.begin(), keys.end(),
+                                    [&](const ReplicaKey& key) { return current.count(key) > 0; });
+    return static_cast<size_t>(left) > keys.size() / 2;
   });
 }
 
@@ -174,8 +181,8 @@ void HealthWatch::AddMargin(MonoTime now, HealthInputs* inputs) {
   if (!self_.await_voters) return;
   const size_t queued = parts_.health.was_ready() ? 0 : CountQueued(parts_.catalog, self_.key);
   // The last of these replicas needs a moment to open and to find its leader.
-  if (queued > 0 && settled_at_.has_value()) settled_at_ = now + kSettleTime;
-  inputs->replacing = voters.replacing + queued;
+  if (queued > 0) opened_at_ = now + kSettleTime;
+  inputs->replacing = std::max<size_t>(voters.replacing + queued, now < opened_at_ ? 1 : 0);
   const bool settled = settled_at_.has_value() && now >= *settled_at_;
   inputs->margin = settled ? JudgeMargin(heard, voters) : std::nullopt;
 }

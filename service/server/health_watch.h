@@ -78,6 +78,8 @@ class HealthWatch {
   MonoTime ask_at_;
   // From this time on, the reports of the other nodes are not older than this process.
   std::optional<MonoTime> settled_at_;
+  // From this time on, the replicas that take the votes of a replaced disk count themselves.
+  MonoTime opened_at_ = MonoTime::min();
   Board<transport::VoterMargin> cluster_margin_;
   Board<std::vector<std::string>> lost_files_;
   // When each replica was first seen quarantined; kNever once it is logged. Bounded by the replicas
