@@ -266,7 +266,9 @@ void Downloads::OnAnswer(PartitionId partition, Download* download,
   const bool of_image = download->start.has_value();
   if (of_image) {
     const ImageId& image = download->start->image;
-    const bool lacks = piece.error == SnapshotError::kSnapshotNotFound;
+    // A follower may ask for an image that is only offered, and that the peer still loads.
+    const bool lacks = piece.error == SnapshotError::kSnapshotNotFound &&
+                       Leads(replicas_.Find(partition)->replica);
     shelf_.NoteAnswer(partition, image, *download->peer, lacks);
     sound = sound && piece.digest == image.digest && piece.size == image.size &&
             piece.position == download->position &&

@@ -58,8 +58,8 @@ bool PointWriter::Adopt(const HostedReplica& hosted, const ImageId& image, Offse
   return true;
 }
 
-// Only a recovery from a lost majority can cause that. Its base may have installed a start, and not
-// yet have fetched the record that adopts it. The replicas would then keep two images, and a
+// Only a recovery from a lost majority can cause that. A survivor may have installed a start, and
+// not yet have fetched the record that adopts it. The replicas would then keep two images, and a
 // restored partition would wait for an upload that it already has.
 bool PointWriter::AdoptOwnStart(const HostedReplica& hosted, Steps& steps) const {
   const LogStart& own = hosted.points().start();

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "service/base/generation.h"
 #include "service/shard/log_points.h"
 
 namespace quorum::shard {
@@ -95,7 +96,8 @@ bool VoterPlans::NeedsImageFrom(const HostedReplica& hosted, const VoterSet& nex
   if (!Replaces(point->adopted.image, hosted.points().start().image)) return false;
   for (raft::ReplicaDescription& row : hosted.replica.Describe(context_.now)) {
     if (!row.voter || next.Contains(row.key)) continue;
-    if (shelf_.PeerLacks(hosted.id, point->adopted.image, row.key)) return false;
+    const bool recovered = GenerationOf(hosted.replica.election().epoch) > 0;
+    if (recovered && shelf_.PeerLacks(hosted.id, point->adopted.image, row.key)) return false;
     sessions_.Complete(hosted, &row);
     return row.last_fetch > context_.now - context_.config.raft.fetch_timeout;
   }
