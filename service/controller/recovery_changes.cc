@@ -155,10 +155,12 @@ std::optional<PartitionPlan> PlanFor(const Catalog& catalog, const ReplicaKey& r
   const bool takes_voters = plan.assignment.empty() || (catalog.WasFound(id.topic) &&
                                                         plan.assignment == std::vector{reporter});
   const std::vector<ReplicaKey> target = takes_voters ? reported.voters : plan.assignment;
+  const bool same_move = plan.moving() && reported.recovered_in <= plan.recovered_in;
+  const MoveReason reason = same_move ? plan.reason : MoveReason::kRecovery;
   plan.id = id;
   plan.life = PartitionLife::kCreated;
   plan.recovered_in = std::max(plan.recovered_in, reported.recovered_in);
-  plan = Replan(catalog, std::move(plan), target, MoveReason::kRecovery);
+  plan = Replan(catalog, std::move(plan), target, reason);
   // The base may have been an observer. The assigned replicas must know it, because it leads.
   if (!Names(plan.assignment, reporter) && !Names(plan.leaving, reporter)) {
     plan.leaving.push_back(reporter);
