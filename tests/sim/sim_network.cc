@@ -92,7 +92,7 @@ void SimNetwork::NoteRoute(const Message& message, const std::optional<Answer>& 
     book->Misled(message.to, message.address, message.answers_before);
     return;
   }
-  book->Answered(message.to.id, message.address);
+  book->Answered(message.to, message.address);
   if (response == nullptr) return;
   for (const KnownAddress& known : response->addresses) book->Learn(known);
 }

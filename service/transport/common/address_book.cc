@@ -151,12 +151,13 @@ uint64_t AddressBook::Answers(NodeId node) const {
 
 // A slow answer looks like a failure too. Without the way back, calls would go to the old address
 // until one of them fails with no other answer in between.
-void AddressBook::Answered(NodeId node, const std::string& address) {
+void AddressBook::Answered(const ReplicaKey& key, const std::string& address) {
   MutexLock lock(&mutex_);
-  const auto found = nodes_.find(node);
+  const auto found = nodes_.find(key.id);
   if (found == nodes_.end()) return;
   ++found->second.answers;
   for (Directory& directory : found->second.directories) {
+    if (directory.in_use().key != key) continue;
     for (size_t i = 0; i < directory.current; ++i) {
       if (directory.known[i].address == address) directory.current = i;
     }

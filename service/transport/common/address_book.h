@@ -66,9 +66,9 @@ class AddressBook {
 
   // The number of answers of the node, at any address. Ask for it before each call.
   uint64_t Answers(NodeId node) const;
-  // Must be called if the node has answered at `address`. If a failure has turned to an older
+  // Must be called if the directory has answered at `address`. If a failure has turned to an older
   // address, this one is used again.
-  void Answered(NodeId node, const std::string& address);
+  void Answered(const ReplicaKey& key, const std::string& address);
   // Must be called if the node could not be reached at `address`, or if another node answered
   // there. `answers_before` is the number of answers before the call. From then on Find returns the
   // next known address, if there is one. If the node has answered since, nothing changes.

@@ -101,7 +101,7 @@ void GrpcPeerTransport::Note(const ReplicaKey& asked, const PeerRoute& route,
     channels_.addresses().Misled(asked, route.address, answers_before);
     return;
   }
-  channels_.addresses().Answered(asked.id, route.address);
+  channels_.addresses().Answered(asked, route.address);
   for (const KnownAddress& known : answer.addresses) channels_.addresses().Learn(known);
 }
 

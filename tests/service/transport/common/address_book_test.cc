@@ -73,7 +73,7 @@ TEST(AddressBookTest, AFailureFromBeforeTheLastAnswerChangesNothing) {
   book.Learn(Word(6, "old:1"));
   book.Learn(Word(7, "new:1"));
   const uint64_t before = book.Answers(kNode);
-  book.Answered(kNode, "new:1");
+  book.Answered(Word(7, "new:1").key, "new:1");
   book.Failed(kNode, "new:1", before);
   EXPECT_EQ(book.Find(kNode), "new:1");
   book.Failed(kNode, "new:1", book.Answers(kNode));
@@ -84,11 +84,11 @@ TEST(AddressBookTest, AnAnswerTurnsBackToANewerAddressAndNeverToAnOlderOne) {
   AddressBook book;
   book.Learn(Word(6, "old:1"));
   book.Learn(Word(7, "new:1"));
-  book.Answered(kNode, "old:1");
+  book.Answered(Word(7, "new:1").key, "old:1");
   EXPECT_EQ(book.Find(kNode), "new:1");
   book.Failed(kNode, "new:1", book.Answers(kNode));
   ASSERT_EQ(book.Find(kNode), "old:1");
-  book.Answered(kNode, "new:1");
+  book.Answered(Word(7, "new:1").key, "new:1");
   EXPECT_EQ(book.Find(kNode), "new:1");
 }
 
