@@ -174,12 +174,20 @@ class LocalCluster:
         describe = admin_pb2.DescribeQuorumRequest(topics=[{"topic": topic, "partitions": [0]}])
         with self.channel(next(iter(self.processes))) as channel:
             stub = admin_pb2_grpc.AdminServiceStub(channel)
-            stub.AlterQuorum(alter, timeout=WAIT_SECONDS)
+
+            def accepted():
+                try:
+                    return stub.AlterQuorum(alter, timeout=WAIT_SECONDS)
+                except grpc.RpcError as error:
+                    if "it is being created" not in error.details():
+                        raise
+                    return None
 
             def voters():
                 quorum = stub.DescribeQuorum(describe, timeout=WAIT_SECONDS).topics[0].partitions[0]
                 return {voter.node_id for voter in quorum.current_voters}
 
+            wait_until("the plan is accepted", lambda: accepted() is not None)
             wait_until(f"{topic}:0 has the voters {nodes}", lambda: voters() == set(nodes))
 
     def leader(self, topic, partition, after_epoch=0):
