@@ -90,8 +90,8 @@ void OnDescribed(ControllerState& state, const shard::PartitionDescription& foun
   // A quarantined replica may have forgotten a vote, and a tombstone would hide that.
   if (found.quarantine.has_value()) return;
   // Until the catalog contains this process, it may be older than the plan that has assigned the
-  // replica to an earlier process.
-  if (!state.was_registered) return;
+  // replica to an earlier process. So may a plan that a recovery has brought back.
+  if (!state.was_registered || IsFromOldCatalog(state.catalog, *plan)) return;
   IntroduceIfStranded(state, *plan, found.hears_leader);
   if (found.released && version >= plan->version && MustGo(state, *plan) && state.caught_up &&
       IsOpen(state, plan->id)) {

@@ -18,6 +18,10 @@ const ReplicaKey* FindOn(const std::vector<ReplicaKey>& replicas, NodeId node) {
   return found == replicas.end() ? nullptr : &*found;
 }
 
+bool IsFromOldCatalog(const Catalog& catalog, const PartitionPlan& plan) {
+  return std::max(plan.version, plan.created_at) < catalog.PositionOf(Offset(0));
+}
+
 bool MayMiss(const PartitionPlan& plan, const ReplicaKey& key) {
   const bool reached = plan.life == PartitionLife::kCreated && !plan.moving();
   return !reached && !Names(plan.assignment, key) && !Names(plan.leaving, key);

@@ -18,6 +18,10 @@ bool Names(const std::vector<ReplicaKey>& replicas, const ReplicaKey& key);
 // The replica on that node, with any directory; null if there is none.
 const ReplicaKey* FindOn(const std::vector<ReplicaKey>& replicas, NodeId node);
 
+// True if a recovery of the catalog has brought the plan back, and it has no new version yet. Lost
+// records may have replaced it.
+bool IsFromOldCatalog(const Catalog& catalog, const PartitionPlan& plan);
+
 // True if `key` could be a voter although the plan does not name it: no leader has reached the plan
 // yet, and a recovery of the catalog may have lost a move to `key`.
 bool MayMiss(const PartitionPlan& plan, const ReplicaKey& key);

@@ -72,8 +72,7 @@ std::vector<const PartitionPlan*> FindOldPlans(const Catalog& catalog) {
   std::vector<const PartitionPlan*> old;
   for (const auto& [id, plan] : catalog.partitions()) {
     if (old.size() == kRenewedAtOnceMax) break;
-    if (plan.life == PartitionLife::kCreated &&
-        std::max(plan.version, plan.created_at) < catalog.PositionOf(Offset(0))) {
+    if (plan.life == PartitionLife::kCreated && IsFromOldCatalog(catalog, plan)) {
       old.push_back(&plan);
     }
   }
