@@ -114,6 +114,8 @@ class Script {
   // A partition of the founders, and one on node 4 alone, which the survivor has not heard of.
   PartitionId old_;
   PartitionId newer_;
+  // The preferred leader of the topic that was created last.
+  NodeId placed_on_;
   int64_t producer_ = 0;
   int names_ = 0;
   std::vector<Acknowledged> kept_;
@@ -195,6 +197,7 @@ std::optional<PartitionId> Script::Create(uint32_t replicas) {
     return controller::TopicCreation{absl::StrCat("topic-", ++names_), 1, replicas};
   });
   if (!created.has_value()) return std::nullopt;
+  placed_on_ = created->topic->partitions.front().assignment.front().id;
   return PartitionId{created->topic->id, 0};
 }
 
@@ -253,7 +256,10 @@ bool Script::Diverge() {
   while (!is_on_joiner()) {
     const std::optional<PartitionId> created = Create(1);
     newer_ = created.value_or(PartitionId());
-    if (!created.has_value() || !Append(newer_, 0)) return false;
+    if (!created.has_value()) return false;
+    // The controller may not have noticed yet that the survivor is down.
+    if (placed_on_ == NodeId(survivor_)) continue;
+    if (!Append(newer_, 0)) return false;
     if (!is_on_joiner()) kept_.pop_back();
   }
   const auto ids = Ask<controller::ProducerIdAllocation>(

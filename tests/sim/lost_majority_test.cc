@@ -49,6 +49,11 @@ TEST(LostMajority, OldMajorityRuns_ANewReplicaDoesNotAskIt) {
     EXPECT_EQ(RunLostMajority(seed, nullptr), "") << seed;
 }
 
+// A false alarm: the script waited for an append to a topic on the node that it had stopped.
+TEST(LostMajority, NewerTopicIsPlacedOnTheSurvivor_AnotherOneIsCreated) {
+  EXPECT_EQ(RunLostMajority(6573, nullptr), "");
+}
+
 TEST(LostMajority, GenerationIsNotCompared_IsFound) {
   const std::string violation = FindWith(Plant::kGenerationIsNotCompared);
   EXPECT_EQ(violation.rfind("I28: ", 0), 0u) << violation;
