@@ -106,6 +106,7 @@ void Faults::Recover() {
     if (absl::IsFailedPrecondition(plan.status())) return;
     return world_.failure.Report("recovery", "the plan is refused: ", plan.status().message());
   }
+  CheckComplete(*plan);
   for (SimNode* node : nodes) {
     if (node != overlooked || IsBase(*plan, node->key())) Apply(*plan, *node, prng_);
   }
@@ -120,6 +121,31 @@ void Faults::Recover() {
   After(prng_.Between(Duration::zero(), DrawLength()), [this] {
     for (const auto& [id, spare] : spare_disks_) BringBack(spare);
   });
+}
+
+// Otherwise the topic would only be deleted as lost, and no oracle would notice.
+void Faults::CheckComplete(const RecoveryPlan& plan) {
+  const auto has_majority = [this](const VoterSet* voters) {
+    const auto left = std::count_if(voters->begin(), voters->end(), [this](const Voter& voter) {
+      return NodeOf(voter.key).key() == voter.key;
+    });
+    return static_cast<size_t>(left) >= voters->Majority();
+  };
+  std::set<PartitionId> planned;
+  for (const PlannedRecovery& each : plan.partitions) planned.insert(each.partition);
+  for (const ReplicaKey& key : plan.survivors) {
+    for (const InspectedReplica& replica : Inspect(NodeOf(key).disk().image()).replicas) {
+      const PartitionId id = replica.partition;
+      if (replica.condition != InspectedReplica::Condition::kSound || replica.voters.empty() ||
+          planned.count(id) > 0 || world_.catalog.partitions().count(id) == 0) {
+        continue;
+      }
+      const std::vector<const VoterSet*> sets = world_.oracle.SetsInUse(id);
+      if (std::any_of(sets.begin(), sets.end(), has_majority)) continue;
+      world_.failure.Report("recovery", ToText(id), " has no majority and is in no plan; ",
+                            ToText(key), " knows the voters ", ToText(replica.voters));
+    }
+  }
 }
 
 // The operator finds them in `quorumctl status`, also after all faults have ended.

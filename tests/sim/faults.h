@@ -197,6 +197,8 @@ class Faults {
   // Stops all nodes, and gives each a disk that can be inspected. Returns those that have one.
   std::vector<SimNode*> StopAll();
   void Recover();
+  // The plan must name each partition that has no majority left, and of which it was shown a log.
+  void CheckComplete(const RecoveryPlan& plan);
   void RefillSuperseded();
   // Whether only lost disks have had the records with which a recovered partition was restored.
   bool HasLostBackup(PartitionId partition) const;
