@@ -108,6 +108,8 @@ std::string SimCluster::WhatStartMisses(PartitionId partition) const {
   const ImageId& image = now.adopted.image;
   if (image.IsAwaited()) return "is not restored";
   if (now.offer.has_value() && now.offer->image.kind == ImageKind::kFold) {
+    // A topic that a recovered catalog has found keeps all records, so its offer stays open.
+    if (catalog_.catalog().WasFound(partition.topic)) return "";
     return absl::StrCat("has not adopted the fold at ", now.offer->image.end.value());
   }
   const controller::Topic* topic = catalog_.catalog().FindTopic(partition.topic);
@@ -154,6 +156,7 @@ std::string SimCluster::WhatStartMisses(PartitionId partition, SimNode& node) co
     if (!std::all_of(first, log.lower_bound(storage::PartitionEndKey(partition)), is_sound))
       return "has not found a flipped bit";
   }
+  if (now.offer.has_value() && catalog_.catalog().WasFound(partition.topic)) return "";
   return node.images().WhatIsWrong(partition, now);
 }
 
