@@ -43,6 +43,14 @@ bool Election::IsLost() const { return Count(Answer::kGranted) + Count(Answer::k
 
 bool Election::HasRefusal() const { return Count(Answer::kRefused) > 0; }
 
+bool Election::ExpectsMajority() const {
+  size_t votes = Count(Answer::kGranted);
+  for (const Ballot& ballot : ballots_) {
+    if (ballot.expected && ballot.answer == Answer::kNone) ++votes;
+  }
+  return votes >= majority_;
+}
+
 std::vector<ReplicaKey> Election::Granting() const {
   std::vector<ReplicaKey> granting;
   for (const Ballot& ballot : ballots_) {

@@ -32,6 +32,8 @@ class Election {
     uint64_t request_number = 0;
     // The number of failures in a row. It determines the back-off.
     int failures = 0;
+    // The voter has granted the poll before this election, so it was alive a moment ago.
+    bool expected = false;
   };
 
   // Makes one ballot per voter. If `self` is a voter, it has granted already.
@@ -43,6 +45,8 @@ class Election {
   bool IsWon() const;
   bool IsLost() const;
   bool HasRefusal() const;
+  // True if the expected voters that have not answered yet would complete a majority.
+  bool ExpectsMajority() const;
   std::vector<ReplicaKey> Granting() const;
   // When the next request is due; kNever once the election is decided or every answer is final.
   MonoTime NextSend() const;

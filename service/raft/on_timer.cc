@@ -113,10 +113,13 @@ void Expire(State& state, Prospective& role, StepContext& context) {
 
 // Another election helps only if a voter has refused. Voters without an answer may still be syncing
 // their votes, and a new epoch would cost them another sync. So the candidate asks them again, in
-// case a request was lost.
+// case a request was lost. It also waits after a refusal, if the voters that have granted its poll
+// can still elect it. Otherwise two fast voters with different logs would never let a slow third
+// one decide.
 bool ShouldWaitForVotes(const Candidate& role, MonoTime now) {
   if (Planted(Plant::kSlowSyncsCountAsSilence)) return false;
-  return !role.election.HasRefusal() && now < role.patient_until;
+  const bool may_win = !role.election.HasRefusal() || role.election.ExpectsMajority();
+  return may_win && now < role.patient_until;
 }
 
 void Expire(State& state, Candidate& role, StepContext& context) {

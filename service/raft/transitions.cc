@@ -228,6 +228,11 @@ void BecomeCandidate(State& state, const char* reason, StepContext& context) {
   const ElectionState next{*epoch, std::nullopt, state.self, state.election.promised_end};
   Candidate role{Election(state.voters.Latest(), state.self, context.now),
                  DrawElectionDeadline(state, context), context.now + VotePatience(state.config)};
+  if (const auto* poll = std::get_if<Prospective>(&state.role)) {
+    for (const ReplicaKey& voter : poll->election.Granting()) {
+      if (Election::Ballot* ballot = role.election.Find(voter)) ballot->expected = true;
+    }
+  }
   TransitionTo(state, std::move(role), next, reason, context);
 }
 

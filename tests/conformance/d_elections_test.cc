@@ -274,6 +274,21 @@ TEST(ConformanceElections, C217_ACandidateWaitsForVotesThatNobodyHasRefused) {
   EXPECT_EQ(replica.role(), RoleKind::kLeader);
 }
 
+// Voter 2 has granted the poll, and voter 3 has not answered it.
+TEST(ConformanceElections, C217_AfterARefusalACandidateWaitsOnlyForThoseWhoGrantedItsPoll) {
+  ReplicaHarness slow = VoterOf(3);
+  slow.BecomeCandidate();
+  slow.Refuse(3);
+  slow.Advance(4 * slow.config().fetch_timeout - Ms(10));
+  EXPECT_EQ(slow.role(), RoleKind::kCandidate);
+  EXPECT_EQ(slow.epoch(), Epoch(1));
+
+  ReplicaHarness split = VoterOf(3);
+  split.BecomeCandidate();
+  split.Refuse(2);
+  split.AdvanceUntil(RoleKind::kProspective, 2 * split.config().election_timeout);
+}
+
 TEST(ConformanceElections, C217_ThePatienceOfACandidateEnds) {
   ReplicaHarness silent = VoterOf(3);
   silent.BecomeCandidate();
