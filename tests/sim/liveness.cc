@@ -129,6 +129,7 @@ std::string SimCluster::WhatStartMisses(PartitionId partition, SimNode& node) co
   if (replica.election().promised_end.has_value()) return "still has a promised end";
   PointState now = world_.snapshots.Model(partition).now();
   const LogStart& start = *node.FindStart(partition);
+  const ImageId logged = now.adopted.image;
   // A recovery may have lost the record that has adopted this start.
   if (oracle_.partitions().at(partition).recovered_in > Epoch(0) &&
       start.point().offset >= now.adopted.start && start.image.end >= now.adopted.image.end) {
@@ -156,6 +157,8 @@ std::string SimCluster::WhatStartMisses(PartitionId partition, SimNode& node) co
     if (!std::all_of(first, log.lower_bound(storage::PartitionEndKey(partition)), is_sound))
       return "has not found a flipped bit";
   }
+  // Such a replica keeps the image that its log has adopted, too.
+  if (start.image != logged) return "";
   if (now.offer.has_value() && catalog_.catalog().WasFound(partition.topic)) return "";
   return node.images().WhatIsWrong(partition, now);
 }
