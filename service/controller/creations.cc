@@ -56,7 +56,8 @@ void Learn(ControllerState& state, const shard::FetchAnswerEntry& entry) {
   const auto found = state.creations.find(entry.partition);
   if (found == state.creations.end()) return;
   if (entry.has_epoch) {
-    found->second.epoch = std::max(found->second.epoch, entry.header.epoch);
+    // A lower epoch counts too. One replica may be in a forged epoch, which no leader ever reaches.
+    found->second.epoch = entry.header.epoch;
     if (entry.header.leader.has_value()) found->second.leader = entry.header.leader;
   }
   NoteCommitted(state, entry.partition, entry.high_watermark.value_or(Offset(0)));
