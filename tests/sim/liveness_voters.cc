@@ -184,6 +184,9 @@ void SimCluster::CheckIsolation() {
   if (partitions.empty() || options_.disk.worn_ppm > 0 || ClocksWereWrong()) return;
   world_.statistics.Add(Counter::kIsolationTrials);
   const Standings before = TakeStandings();
+  // A preferred leader whose election has failed asks again after a long pause.
+  const auto asked = [this] { return world_.statistics.Get(Counter::kLeadsAskedBack); };
+  const uint64_t asked_before = asked();
   const auto any_node = [this]() -> SimNode& { return *nodes_[prng_.Below(nodes_.size())]; };
 
   tracer_.Note(NodeId(0), "the nodes hear of strangers");
@@ -196,6 +199,7 @@ void SimCluster::CheckIsolation() {
   }
   RunFor(options_.raft.election_timeout);
   std::string changed = WhatHasChanged(before, std::nullopt);
+  if (asked() > asked_before) return;
   if (!changed.empty()) return failure_.Report("I17", changed);
 
   const PartitionId disturbed =
@@ -210,7 +214,7 @@ void SimCluster::CheckIsolation() {
   }
   RunFor(2 * options_.raft.fetch_timeout);
   changed = WhatHasChanged(before, disturbed);
-  if (!changed.empty()) failure_.Report("I16", changed);
+  if (!changed.empty() && asked() == asked_before) failure_.Report("I16", changed);
 }
 
 }  // namespace quorum::sim

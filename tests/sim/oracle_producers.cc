@@ -321,6 +321,21 @@ bool ProducerOracle::IsDeposed(PartitionId partition, const shard::AppendResult&
   return !leaders.empty() && result.hint.epoch < leaders.rbegin()->first;
 }
 
+bool ProducerOracle::IsBeingFenced(const Made& made) const {
+  const PartitionView& view = oracle_.partitions().at(made.partition);
+  for (const auto& [key, replica] : view.replicas) {
+    for (size_t i = view.committed.size(); i < replica.submitted.size(); ++i) {
+      const BatchHeader header = HeaderOf(replica.submitted[i]).value();
+      for (const auto& [offset, binding] : header.bindings) {
+        if (binding.producer_id == made.stamp.id && binding.producer_epoch > made.stamp.epoch) {
+          return true;
+        }
+      }
+    }
+  }
+  return false;
+}
+
 void ProducerOracle::CheckFencedEpoch(const Attempt& attempt, const Made& made,
                                       const shard::AppendResult& result) {
   statistics_.Add(Counter::kBatchesOfOldEpochs);
@@ -333,6 +348,7 @@ void ProducerOracle::CheckFencedEpoch(const Attempt& attempt, const Made& made,
   // Once the producer has a newer epoch, a leader may forget the batches of the older ones.
   const auto known = model.producers.find(made.stamp.id);
   if (known == model.producers.end() || known->second.epoch != made.stamp.epoch) return;
+  if (IsBeingFenced(made)) return;
   if (model.forgotten[made.stamp.id] > made.forgotten_before) return;
   failure_.Report("condition", ToText(made.partition), " a batch of producer ", made.stamp.id,
                   " sequence ", made.stamp.base_sequence, " lies at ", made.found->value(),

@@ -151,6 +151,8 @@ class ProducerOracle {
   // Whether the leader that gave this answer had been replaced. A newer leader may then have
   // committed a batch that the old one did not know.
   bool IsDeposed(PartitionId partition, const shard::AppendResult& result) const;
+  // Whether an uncommitted record in some log binds a newer epoch of the batch's producer.
+  bool IsBeingFenced(const Made& made) const;
 
   Failure& failure_;
   Statistics& statistics_;
