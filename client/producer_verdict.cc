@@ -6,7 +6,7 @@ namespace quorum::client {
 namespace {
 
 // The number under `key` in the error's metadata, or `otherwise` if there is none.
-int64_t NumberIn(const Error& error, const char* key, int64_t otherwise) {
+int64_t MetadataNumber(const Error& error, const char* key, int64_t otherwise) {
   const auto found = error.metadata.find(key);
   int64_t number = 0;
   if (found == error.metadata.end() || !absl::SimpleAtoi(found->second, &number)) return otherwise;
@@ -21,14 +21,14 @@ bool ProvesRefused(const Error& error, const FailedBatch& batch) {
     case v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE:
       // The log expects a later number. So it holds records with these numbers, by a batch that it
       // no longer remembers.
-      if (NumberIn(error, "expected_sequence", 0) > batch.base_sequence) return false;
+      if (MetadataNumber(error, "expected_sequence", 0) > batch.base_sequence) return false;
       break;
     case v1::ERROR_REASON_OFFSET_MISMATCH:
       // A committed record stands above the expected offset, and will refuse every attempt that may
       // still arrive. It is not a record of this batch, because the log looks for duplicates first.
       // If the log is only too short, however, an earlier attempt may succeed later.
       if (batch.expected_offset.has_value() &&
-          NumberIn(error, "log_end", 0) > batch.expected_offset->value()) {
+          MetadataNumber(error, "log_end", 0) > batch.expected_offset->value()) {
         return true;
       }
       break;

@@ -22,7 +22,7 @@ void OfferOptions(const VerbHelp& program, const VerbHelp& verb, Suggestions* su
   }
 }
 
-Suggestions::Names NamesOf(const std::string& argument) {
+Suggestions::Names NamesToSuggest(const std::string& argument) {
   if (argument == "TOPIC") return Suggestions::Names::kTopics;
   if (argument == "PARTITION") return Suggestions::Names::kPartitions;
   if (argument == "TOPIC|PARTITION") return Suggestions::Names::kTopicsAndPartitions;
@@ -92,7 +92,7 @@ Suggestions SuggestionsFor(const VerbHelp& program, std::vector<std::string> wor
   } else if (read.arguments.empty()) {
     for (const VerbHelp& verb : read.verb->verbs) Offer(verb.name, verb.help, &suggestions);
     for (const std::string& choice : read.verb->argument_choices) Offer(choice, "", &suggestions);
-    suggestions.names = NamesOf(read.verb->argument);
+    suggestions.names = NamesToSuggest(read.verb->argument);
   }
   return suggestions;
 }

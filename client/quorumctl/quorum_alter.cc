@@ -35,7 +35,7 @@ std::vector<int32_t> IdsOf(const Replicas& replicas) {
   return ids;
 }
 
-std::string LookAt(const Target& target) {
+std::string LookAtMoves(const Target& target) {
   return absl::StrCat("quorumctl quorum describe ", target.ToString());
 }
 
@@ -64,7 +64,7 @@ Standing LookAtPlans(const std::string& what, Plans* open, const Session& sessio
   for (const auto& [index, nodes] : open->nodes) indexes.push_back(index);
   const Result<TopicQuorums> quorums =
       session.admin.DescribeTopicQuorums(open->topic, indexes, View::kLeader, session.Call());
-  const std::string look = LookAt({open->topic, {}});
+  const std::string look = LookAtMoves({open->topic, {}});
   if (!quorums.ok() && quorums.error().reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) {
     session.Explain(absl::StrCat(what, ": failed"), "somebody has deleted the topic",
                     "see which topics exist: quorumctl topic list");
@@ -153,11 +153,13 @@ ExitCode RunVerb(const QuorumAlter& command, Session& session) {
   const Target& target = command.target;
   const std::string what = absl::StrCat("alter quorum ", target.ToString());
   const Result<std::vector<Reassignment>> changes = ChangesOf(command, session);
-  if (!changes.ok()) return session.Fail(CallKind::kRead, what, changes.error(), LookAt(target));
+  if (!changes.ok())
+    return session.Fail(CallKind::kRead, what, changes.error(), LookAtMoves(target));
   if (changes.value().empty()) return ExitCode::kDone;
   const Result<int64_t> version =
       session.admin.AlterQuorum(changes.value(), command.dry_run, session.Call());
-  if (!version.ok()) return session.Fail(CallKind::kChange, what, version.error(), LookAt(target));
+  if (!version.ok())
+    return session.Fail(CallKind::kChange, what, version.error(), LookAtMoves(target));
   Plans plans{target.topic, {}, version.value()};
   for (const Reassignment& change : changes.value()) {
     std::vector<int32_t>& nodes = plans.nodes[change.partition.index];
@@ -173,7 +175,8 @@ ExitCode RunVerb(const ChangeVoter& command, Session& session) {
       absl::StrCat(command.add ? "add" : "remove", " voter ", command.node.value(),
                    command.add ? " to " : " from ", target.ToString());
   const Result<std::vector<uint32_t>> indexes = IndexesOf(target, session);
-  if (!indexes.ok()) return session.Fail(CallKind::kRead, what, indexes.error(), LookAt(target));
+  if (!indexes.ok())
+    return session.Fail(CallKind::kRead, what, indexes.error(), LookAtMoves(target));
   std::vector<VoterChange> changes;
   for (const uint32_t index : indexes.value()) {
     changes.push_back({{target.topic, index}, command.node});
@@ -181,7 +184,8 @@ ExitCode RunVerb(const ChangeVoter& command, Session& session) {
   const auto results = command.add
                            ? session.admin.AddVoters(changes, Wait::kAccepted, session.Call())
                            : session.admin.RemoveVoters(changes, Wait::kAccepted, session.Call());
-  if (!results.ok()) return session.Fail(CallKind::kChange, what, results.error(), LookAt(target));
+  if (!results.ok())
+    return session.Fail(CallKind::kChange, what, results.error(), LookAtMoves(target));
   Plans plans{target.topic};
   for (const v1::VoterChangeResult& result : results.value()) {
     plans.nodes[result.partition()] = IdsOf(result.voters());

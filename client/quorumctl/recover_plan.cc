@@ -53,7 +53,7 @@ std::optional<Inspection> ReadInspection(const std::string& path, const Session&
   return std::nullopt;
 }
 
-std::optional<Error> Write(const RecoveryPlan& plan, const std::string& path) {
+std::optional<Error> WritePlanFile(const RecoveryPlan& plan, const std::string& path) {
   Result<File> file = File::Open(path + ".new", File::Mode::kWrite);
   if (!file.ok()) return file.error();
   if (auto error = file.value().Truncate(0)) return error;
@@ -75,7 +75,7 @@ std::string ListText(const std::vector<int32_t>& nodes) {
   return text;
 }
 
-Json JsonOf(const RecoveryPlan& plan) {
+Json PlanJson(const RecoveryPlan& plan) {
   Json json = {{"acceptLoss", plan.partitions.size()},
                {"partitions", Json::array()},
                {"withoutSoundSurvivor", Json::array()}};
@@ -94,7 +94,7 @@ Json JsonOf(const RecoveryPlan& plan) {
   return json;
 }
 
-std::string TextOf(const RecoveryPlan& plan, const std::string& path) {
+std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
   constexpr Table::Align kRight = Table::Align::kRight;
   Table table({{"PARTITION"},
                {"BASE", kRight},
@@ -148,10 +148,10 @@ ExitCode RunVerb(const RecoverPlan& command, Session& session) {
                     "start the nodes, and replace the lost disks");
     return ExitCode::kRefused;
   }
-  if (const std::optional<Error> error = Write(*plan, command.plan_file)) {
+  if (const std::optional<Error> error = WritePlanFile(*plan, command.plan_file)) {
     return session.GiveUp(kFailure, *error, "name another file with --to");
   }
-  session.Tell(JsonOf(*plan), TextOf(*plan, command.plan_file));
+  session.Tell(PlanJson(*plan), PlanText(*plan, command.plan_file));
   return ExitCode::kDone;
 }
 

@@ -23,7 +23,7 @@ constexpr char kClearScreen[] = "\033[H\033[2J";
 constexpr size_t kOtherLines = 7;
 
 // The number of partitions in one answer. It keeps the answer well below the largest message.
-constexpr size_t kPartitionsTogether = 2'000;
+constexpr size_t kPartitionsPerCall = 2'000;
 
 // The state of the cluster at one moment.
 struct Look {
@@ -45,7 +45,7 @@ Result<std::vector<std::vector<std::string>>> Questions(const Status& command,
   for (const Topic& topic : listed.value()) {
     if (questions.empty() || topic.partition_count() > room) {
       questions.emplace_back();
-      room = kPartitionsTogether;
+      room = kPartitionsPerCall;
     }
     questions.back().push_back(topic.name());
     room -= std::min<size_t>(room, topic.partition_count());

@@ -8,7 +8,7 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-std::string StateOf(const Topic::Partition& partition) {
+std::string PartitionState(const Topic::Partition& partition) {
   switch (partition.state()) {
     case v1::PARTITION_STATE_CREATING:
       return "creating";
@@ -40,7 +40,7 @@ ExitCode RunVerb(const TopicDescribe& command, Session& session) {
                {"EPOCH", Align::kRight},
                {"REPLICAS"}});
   for (const auto& partition : topic.partitions()) {
-    table.AddRow({absl::StrCat(topic.name(), ":", partition.partition()), StateOf(partition),
+    table.AddRow({absl::StrCat(topic.name(), ":", partition.partition()), PartitionState(partition),
                   Cell(partition.has_leader_id(), partition.leader_id()),
                   Cell(partition.has_leader_epoch(), partition.leader_epoch()),
                   NodesOf(partition.replicas())});

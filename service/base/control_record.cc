@@ -30,9 +30,9 @@ constexpr uint32_t kRecoveryField = 7;
 constexpr uint32_t kLeaderField = 1;
 constexpr uint32_t kVoterKeysField = 2;
 constexpr uint32_t kGrantingKeysField = 3;
-constexpr uint32_t kProducerNameField = 1;
-constexpr uint32_t kProducerIdField = 2;
-constexpr uint32_t kProducerEpochField = 3;
+constexpr uint32_t kBindingNameField = 1;
+constexpr uint32_t kBindingIdField = 2;
+constexpr uint32_t kBindingEpochField = 3;
 constexpr uint32_t kOldVotersField = 1;
 constexpr uint32_t kLostField = 2;
 constexpr uint32_t kPlanDigestField = 3;
@@ -58,9 +58,9 @@ std::string EncodeBinding(const ProducerBinding& binding) {
   CHECK_GE(binding.producer_id, kNamedProducerIds);
   CHECK_GE(binding.producer_epoch, 0);
   std::string out;
-  wire::AddBytes(kProducerNameField, binding.name, &out);
-  wire::AddSignedVarint(kProducerIdField, binding.producer_id, &out);
-  wire::AddSignedVarint(kProducerEpochField, binding.producer_epoch, &out);
+  wire::AddBytes(kBindingNameField, binding.name, &out);
+  wire::AddSignedVarint(kBindingIdField, binding.producer_id, &out);
+  wire::AddSignedVarint(kBindingEpochField, binding.producer_epoch, &out);
   return out;
 }
 
@@ -142,12 +142,12 @@ std::optional<ProducerBinding> DecodeBinding(absl::string_view bytes) {
   wire::Reader reader(bytes);
   wire::Field field;
   while (reader.Next(&field)) {
-    if (field.number == kProducerNameField) {
+    if (field.number == kBindingNameField) {
       if (name.has_value() || field.type != wire::Type::kLengthDelimited) return std::nullopt;
       name = std::string(field.content);
-    } else if (field.number == kProducerIdField) {
+    } else if (field.number == kBindingIdField) {
       if (!TakeNumber(field, std::numeric_limits<int64_t>::max(), &id)) return std::nullopt;
-    } else if (field.number == kProducerEpochField) {
+    } else if (field.number == kBindingEpochField) {
       if (!TakeNumber(field, std::numeric_limits<int32_t>::max(), &epoch)) return std::nullopt;
     }
   }

@@ -1,6 +1,6 @@
 // The producers of a partition (KIP-98), as the shard and the storage know them: the state that a
 // replica keeps of each producer, and the part of a batch from which it computes that state. The
-// rules are in service/shard/producer_states.h.
+// rules are in service/shard/state/producer_states.h.
 //
 // Thread: plain values and pure functions.
 

@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "service/base/batch_fields.h"
 #include "service/base/check.h"
 #include "service/base/crc32c.h"
 #include "service/base/ids.h"
@@ -19,20 +20,6 @@
 
 namespace quorum {
 namespace {
-
-// Field numbers of quorum.v1.RecordBatch. The first three are the prefix. They are always present,
-// in this order and with a fixed width, so that a leader can put them before records that are
-// encoded already.
-constexpr uint32_t kCrcField = 1;
-constexpr uint32_t kBaseOffsetField = 2;
-constexpr uint32_t kLeaderEpochField = 3;
-constexpr uint32_t kRecordCountField = 4;
-constexpr uint32_t kBaseTimestampField = 5;
-constexpr uint32_t kMaxTimestampField = 6;
-constexpr uint32_t kProducerIdField = 7;
-constexpr uint32_t kProducerEpochField = 8;
-constexpr uint32_t kBaseSequenceField = 9;
-constexpr uint32_t kControlField = 10;
 
 constexpr size_t kCrcFieldSize = 1 + sizeof(uint32_t);
 constexpr size_t kPrefixSize = kCrcFieldSize + 2 * (1 + sizeof(uint64_t));

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/batch_fields.h"
 #include "service/base/check.h"
 #include "service/base/field_sequence.h"
 #include "service/base/record_batch.h"
@@ -23,14 +24,6 @@ namespace {
 // Field numbers of quorum.v1.RecordImage.
 constexpr uint32_t kBatchesField = 1;
 constexpr uint32_t kApplicationField = 2;
-// Field numbers of quorum.v1.RecordBatch.
-constexpr uint32_t kCrcField = 1;
-constexpr uint32_t kBaseOffsetField = 2;
-constexpr uint32_t kLeaderEpochField = 3;
-constexpr uint32_t kRecordCountField = 4;
-constexpr uint32_t kBaseTimestampField = 5;
-constexpr uint32_t kMaxTimestampField = 6;
-constexpr uint32_t kControlField = 10;
 
 constexpr size_t kApplicationPieceBytes = size_t{1} << 20;
 // More than the header of a batch and the added fields of one record can take.

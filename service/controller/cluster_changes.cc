@@ -10,9 +10,9 @@
 #include "absl/strings/str_join.h"
 #include "service/base/control_record.h"
 #include "service/base/format_level.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/judgement.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 
 namespace quorum::controller {
 

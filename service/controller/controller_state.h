@@ -48,15 +48,15 @@
 #include "service/base/record_codec.h"
 #include "service/base/record_image.h"
 #include "service/base/time.h"
-#include "service/controller/catalog.h"
-#include "service/controller/catalog_api.h"
-#include "service/controller/catalog_views.h"
-#include "service/controller/controller_config.h"
-#include "service/controller/controller_link.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/controller/api/controller_config.h"
+#include "service/controller/api/controller_link.h"
+#include "service/controller/catalog/catalog.h"
+#include "service/controller/catalog/catalog_views.h"
 #include "service/controller/plan_state.h"
-#include "service/shard/client_calls.h"
-#include "service/shard/peer_transport.h"
-#include "service/shard/shard_api.h"
+#include "service/shard/api/client_calls.h"
+#include "service/shard/api/peer_transport.h"
+#include "service/shard/api/shard_api.h"
 
 namespace quorum::controller {
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "service/base/record_codec.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/controller_state.h"
 
 namespace quorum::controller {

@@ -21,7 +21,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
 #include "service/base/plant.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/judgement.h"
 
 namespace quorum::controller {

@@ -19,7 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/control_record.h"
 #include "service/base/record_codec.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog_records.h"
 #include "service/controller/controller_state.h"
 #include "service/controller/judgement.h"
 

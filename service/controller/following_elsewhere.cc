@@ -57,8 +57,8 @@ std::vector<RecordBatch> Committed(const ControllerState& state,
 }
 
 // The records in the answer. Absent if it only helps to find the leader.
-std::optional<shard::ReadResult> Take(ControllerState& state,
-                                      const shard::FetchAnswerEntry& entry) {
+std::optional<shard::ReadResult> TakeFetched(ControllerState& state,
+                                             const shard::FetchAnswerEntry& entry) {
   if (!entry.has_epoch) return std::nullopt;
   state.source.epoch = entry.header.epoch;
   state.source.leader = entry.header.leader;
@@ -134,7 +134,7 @@ void OnAnswer(ControllerState& state, const ReplicaKey& asked,
   }
   const shard::FetchAnswerEntry& entry = answer->entries.front();
   if (entry.has_epoch && !FitsGeneration(state, entry.header.epoch)) return;
-  const std::optional<shard::ReadResult> read = Take(state, entry);
+  const std::optional<shard::ReadResult> read = TakeFetched(state, entry);
   if (entry.snapshot.has_value()) FetchHead(state, asked, *entry.snapshot, "");
   if (!read.has_value()) return;
   TakeRead(state, *read);

@@ -11,8 +11,8 @@
 #include <optional>
 #include <utility>
 
+#include "service/controller/catalog/plans.h"
 #include "service/controller/controller_state.h"
-#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {

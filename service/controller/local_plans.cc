@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "service/base/format_level.h"
+#include "service/controller/catalog/plans.h"
 #include "service/controller/controller_state.h"
-#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {
@@ -80,7 +80,7 @@ void IntroduceIfStranded(ControllerState& state, const PartitionPlan& plan, bool
 
 // The plan may have changed since the question. So the answer counts only if it carries the version
 // of the present plan.
-void OnDescribed(ControllerState& state, const shard::PartitionDescription& found) {
+void OnPlanDescribed(ControllerState& state, const shard::PartitionDescription& found) {
   const PartitionPlan* plan = state.catalog.FindPlan(found.partition);
   if (plan == nullptr || !found.committed_voters.has_value()) return;
   const Offset version = found.committed_voters->plan_version();
@@ -192,7 +192,7 @@ void FollowPlans(ControllerState& state) {
     id = TellPlan(state, *id) ? plans.untold.erase(id) : std::next(id);
   }
   if (plans.watched.awaited == 0 && !plans.finished.empty()) SendFinished(state);
-  PollReplicas(state, state.config.plans_asked_max, &Watched, &OnDescribed);
+  PollReplicas(state, state.config.plans_asked_max, &Watched, &OnPlanDescribed);
 }
 
 }  // namespace quorum::controller

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/plans.h"
 #include "service/controller/judgement.h"
-#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {

@@ -24,11 +24,11 @@
 #include "service/base/generation.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
-#include "service/controller/catalog_api.h"
-#include "service/controller/controller_config.h"
-#include "service/controller/controller_link.h"
-#include "service/shard/peer_transport.h"
-#include "service/shard/shard_api.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/controller/api/controller_config.h"
+#include "service/controller/api/controller_link.h"
+#include "service/shard/api/peer_transport.h"
+#include "service/shard/api/shard_api.h"
 
 namespace quorum::controller {
 

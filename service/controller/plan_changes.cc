@@ -11,9 +11,9 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
 #include "service/base/plant.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/plans.h"
 #include "service/controller/judgement.h"
-#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {

@@ -13,8 +13,8 @@
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
-#include "service/controller/arrangement.h"
-#include "service/controller/catalog_api.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/controller/catalog/arrangement.h"
 
 namespace quorum::controller {
 

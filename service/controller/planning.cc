@@ -14,11 +14,11 @@
 #include <utility>
 
 #include "service/base/format_level.h"
-#include "service/controller/arrangement.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/arrangement.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/plans.h"
 #include "service/controller/controller_state.h"
 #include "service/controller/judgement.h"
-#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {

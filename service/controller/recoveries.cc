@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "service/base/generation.h"
+#include "service/controller/catalog/plans.h"
 #include "service/controller/controller_state.h"
-#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {

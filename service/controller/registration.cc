@@ -21,7 +21,8 @@ bool SameEndpoints(const std::vector<ListenerEndpoint>& stored,
   return true;
 }
 
-void OnAnswer(ControllerState& state, Epoch epoch, const std::optional<ControllerResult>& result) {
+void OnRegistrationAnswer(ControllerState& state, Epoch epoch,
+                          const std::optional<ControllerResult>& result) {
   state.registering = false;
   state.register_at = state.now + state.config.retry;
   if (!result.has_value()) return;
@@ -113,7 +114,7 @@ void RegisterSelf(ControllerState& state) {
   Mailbox<Task>* mailbox = &state.mailbox;
   auto done = [mailbox, epoch = state.hint.epoch](std::optional<ControllerResult> result) {
     PostOwn(mailbox, [epoch, result = std::move(result)](ControllerState& owner) {
-      OnAnswer(owner, epoch, result);
+      OnRegistrationAnswer(owner, epoch, result);
     });
   };
   SendRegistration(state, OwnRegistration(state), std::move(done));

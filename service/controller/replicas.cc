@@ -26,8 +26,8 @@
 
 #include "service/base/generation.h"
 #include "service/base/plant.h"
+#include "service/controller/catalog/plans.h"
 #include "service/controller/controller_state.h"
-#include "service/controller/plans.h"
 
 namespace quorum::controller {
 namespace {
@@ -178,7 +178,7 @@ std::map<TopicId, size_t> CountElecting(ControllerState& state) {
 }
 
 // Whether the replica may be created now. If not, it is held back.
-bool Admit(ControllerState& state, const PartitionPlan& plan, size_t* electing) {
+bool AdmitToElect(ControllerState& state, const PartitionPlan& plan, size_t* electing) {
   if (!IsFirstBirth(state, plan) || state.electing.count(plan.id) > 0) return true;
   if (*electing >= kElectingMax) {
     state.held_back.insert(plan.id);
@@ -198,7 +198,7 @@ void GiveAssigned(ControllerState& state) {
     // removes it.
     const bool votes = Names(plan.leaving, state.config.self) && state.tombstones.count(id) == 0;
     if ((!place.has_value() && !votes) || state.local.count(id) > 0) continue;
-    if (Admit(state, plan, &electing[id.topic])) Give(state, plan, place);
+    if (AdmitToElect(state, plan, &electing[id.topic])) Give(state, plan, place);
   }
   state.release_at = state.now + state.config.fetch_timeout;
   // After a restart, a replica that was held back must still start with the first voters.

@@ -10,11 +10,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/api/topic_config.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/placement.h"
+#include "service/controller/catalog/topic_name.h"
 #include "service/controller/judgement.h"
-#include "service/controller/placement.h"
-#include "service/controller/topic_config.h"
-#include "service/controller/topic_name.h"
 
 namespace quorum::controller {
 

@@ -64,7 +64,7 @@ bool IsWellFormed(const State& state, const FetchRequest& request) {
 }
 
 // The checks of a request that only a leader serves, in the order of protocol.md 0.2.
-RaftError Judge(const State& state, const FetchRequest& request) {
+RaftError JudgeFetch(const State& state, const FetchRequest& request) {
   if (!IsWellFormed(state, request)) return RaftError::kInvalidRequest;
   if (request.current_leader_epoch < state.election.epoch) return RaftError::kFencedLeaderEpoch;
   if (request.current_leader_epoch > state.election.epoch) return RaftError::kUnknownLeaderEpoch;
@@ -79,7 +79,7 @@ RaftError Judge(const State& state, const FetchRequest& request) {
 // So its Fetch ends the leadership, and the next leader has a higher epoch.
 void CatchUpWithObserver(State& state, const FetchRequest& request, StepContext& context) {
   if (!std::holds_alternative<Leader>(state.role) || !request.replica.has_value()) return;
-  if (Judge(state, request) != RaftError::kUnknownLeaderEpoch) return;
+  if (JudgeFetch(state, request) != RaftError::kUnknownLeaderEpoch) return;
   if (state.voters.Latest().Contains(*request.replica) || !IsKnown(state, *request.replica)) return;
   BecomeUnattached(state, request.current_leader_epoch, "an observer is in a higher epoch",
                    context);
@@ -235,7 +235,7 @@ void OnFetchRequest(State& state, const FetchRequested& event, StepContext& cont
     return;
   }
   CatchUpWithObserver(state, request, context);
-  const RaftError error = Judge(state, request);
+  const RaftError error = JudgeFetch(state, request);
   if (error != RaftError::kNone) {
     ReplyEmpty(state, event.token, error, context);
     return;

@@ -29,7 +29,7 @@ namespace {
 // exceed the cap.
 constexpr Duration kSuccessorStep = std::chrono::milliseconds(20);
 
-void Reply(const State& state, Token token, RaftError error, StepContext& context) {
+void ReplyToEnd(const State& state, Token token, RaftError error, StepContext& context) {
   context.Emit(ReplyEndQuorumEpoch{token, EndQuorumEpochResponse{state.Header(error)}});
 }
 
@@ -68,14 +68,14 @@ Resigned::Notice* FindNotice(State& state, const Correlation& correlation) {
   return nullptr;
 }
 
-void BackOff(const State& state, Resigned::Notice& notice, const StepContext& context) {
+void BackOffNotice(const State& state, Resigned::Notice& notice, const StepContext& context) {
   notice.request_number = 0;
   ++notice.failures;
   notice.send_at = context.now + RetryBackoff(state.config, notice.failures);
 }
 
 // When to ask a voter again whether it can lead. Only a replica that shuts down must know this.
-MonoTime AskAgainAt(const State& state, const StepContext& context) {
+MonoTime NotifyAgainAt(const State& state, const StepContext& context) {
   if (!state.shutting_down) return kNever;
   const Duration wait = std::max(state.config.election_timeout / 4, state.config.retry_backoff);
   return RoundUp(context.now + wait, state.config.timer_grid);
@@ -88,13 +88,13 @@ void OnEndRequest(State& state, const EndQuorumEpochRequested& event, StepContex
   const Claim claim{request.epoch, request.leader, request.leader, "EndQuorumEpoch"};
   const RaftError error = AdoptFromLeader(state, request.voter, claim, context);
   if (error != RaftError::kNone) {
-    Reply(state, event.token, error, context);
+    ReplyToEnd(state, event.token, error, context);
     return;
   }
   TakeTurn(state, request, context);
   // A replica that shuts down does not become a successor, so the sender need not wait for it.
-  Reply(state, event.token, state.shutting_down ? RaftError::kBrokerNotAvailable : RaftError::kNone,
-        context);
+  ReplyToEnd(state, event.token,
+             state.shutting_down ? RaftError::kBrokerNotAvailable : RaftError::kNone, context);
 }
 
 void OnEndResponse(State& state, const EndQuorumEpochResponded& event, StepContext& context) {
@@ -105,19 +105,19 @@ void OnEndResponse(State& state, const EndQuorumEpochResponded& event, StepConte
   if (notice == nullptr || action == ResponseAction::kDone) return;
   if (action == ResponseAction::kBackOff) {
     notice->standing = Resigned::Standing::kCannotLead;
-    BackOff(state, *notice, context);
+    BackOffNotice(state, *notice, context);
     return;
   }
   notice->standing = Resigned::Standing::kMayLead;
   notice->failures = 0;
   notice->request_number = 0;
-  notice->send_at = AskAgainAt(state, context);
+  notice->send_at = NotifyAgainAt(state, context);
 }
 
 void OnEndFailed(State& state, const Correlation& correlation, StepContext& context) {
   Resigned::Notice* notice = FindNotice(state, correlation);
   if (notice == nullptr) return;
-  BackOff(state, *notice, context);
+  BackOffNotice(state, *notice, context);
   if (notice->failures >= 2) notice->standing = Resigned::Standing::kUnreachable;
 }
 

@@ -32,7 +32,7 @@
 namespace quorum::raft {
 namespace {
 
-bool IsWellFormed(const State& state, const VoteRequest& request) {
+bool IsWellFormedVote(const State& state, const VoteRequest& request) {
   if (request.candidate.id < NodeId(1) || request.candidate.directory.IsZero()) return false;
   if (request.candidate == state.self) return false;
   if (request.log_end.offset < Offset(0) || request.log_end.offset >= kOffsetLimit) return false;
@@ -111,7 +111,8 @@ bool MayRaiseEpoch(const State& state, const VoteRequest& request) {
   return IsKnown(state, request.candidate) || (state.IsVoter() && !HasLiveLeader(state));
 }
 
-void Reply(const State& state, Token token, RaftError error, bool granted, StepContext& context) {
+void ReplyToVote(const State& state, Token token, RaftError error, bool granted,
+                 StepContext& context) {
   context.Emit(ReplyVote{token, VoteResponse{state.Header(error), granted}});
 }
 
@@ -140,7 +141,7 @@ Election::Ballot* FindBallot(State& state, const Correlation& correlation) {
   return ballot;
 }
 
-void BackOff(const State& state, Election::Ballot& ballot, StepContext& context) {
+void BackOffBallot(const State& state, Election::Ballot& ballot, StepContext& context) {
   if (ballot.send_at == kNever) return;
   ballot.request_number = 0;
   ++ballot.failures;
@@ -217,7 +218,7 @@ void Count(State& state, Election::Ballot& ballot, bool granted, StepContext& co
 // the poll, only a connection had broken, and the replica follows it again. Otherwise a third voter
 // that hangs could keep the poll undecided, and the leader would get no Fetch from this replica
 // meanwhile.
-bool FollowAgain(State& state, const VoteResponded& event, StepContext& context) {
+bool FollowNamedLeader(State& state, const VoteResponded& event, StepContext& context) {
   const auto* poll = std::get_if<Prospective>(&state.role);
   if (poll == nullptr || !poll->leader_gone || event.response.granted) return false;
   if (event.response.header.leader != event.correlation.peer) return false;
@@ -230,25 +231,25 @@ bool FollowAgain(State& state, const VoteResponded& event, StepContext& context)
 
 void OnVoteRequest(State& state, const VoteRequested& event, StepContext& context) {
   const VoteRequest& request = event.request;
-  if (!IsWellFormed(state, request)) {
-    Reply(state, event.token, RaftError::kInvalidRequest, false, context);
+  if (!IsWellFormedVote(state, request)) {
+    ReplyToVote(state, event.token, RaftError::kInvalidRequest, false, context);
     return;
   }
   // Checked before anything is adopted, because a message that has reached the wrong node must not
   // change it.
   if (request.voter != state.self) {
-    Reply(state, event.token, RaftError::kInvalidVoterKey, false, context);
+    ReplyToVote(state, event.token, RaftError::kInvalidVoterKey, false, context);
     return;
   }
   if (request.epoch < state.election.epoch) {
-    Reply(state, event.token, RaftError::kFencedLeaderEpoch, false, context);
+    ReplyToVote(state, event.token, RaftError::kFencedLeaderEpoch, false, context);
     return;
   }
   if (request.epoch > state.election.epoch) {
     if (!MayRaiseEpoch(state, request)) {
       RefuseClaim(state, request.candidate, "its sender is not known to hold this partition",
                   context);
-      Reply(state, event.token, RaftError::kInconsistentVoterSet, false, context);
+      ReplyToVote(state, event.token, RaftError::kInconsistentVoterSet, false, context);
       return;
     }
     BecomeUnattached(state, request.epoch, "a vote request of a higher epoch", context);
@@ -264,7 +265,7 @@ void OnVoteRequest(State& state, const VoteRequested& event, StepContext& contex
   }
   StandBackLess(state, request);
   TraceVote(state, request, granted, context);
-  Reply(state, event.token, RaftError::kNone, granted, context);
+  ReplyToVote(state, event.token, RaftError::kNone, granted, context);
 }
 
 void OnVoteResponse(State& state, const VoteResponded& event, StepContext& context) {
@@ -278,25 +279,25 @@ void OnVoteResponse(State& state, const VoteResponded& event, StepContext& conte
   ballot = FindBallot(state, event.correlation);
   if (ballot == nullptr) return;
   if (action == ResponseAction::kBackOff) {
-    BackOff(state, *ballot, context);
+    BackOffBallot(state, *ballot, context);
     return;
   }
   if (event.response.header.error == RaftError::kUnsupportedVersion) {
     if (std::holds_alternative<Prospective>(state.role)) {
       BecomeCandidate(state, "a voter knows no pre-vote", context);
     } else {
-      BackOff(state, *ballot, context);
+      BackOffBallot(state, *ballot, context);
     }
     return;
   }
   ballot->failures = 0;
-  if (FollowAgain(state, event, context)) return;
+  if (FollowNamedLeader(state, event, context)) return;
   Count(state, *ballot, event.response.granted, context);
 }
 
 void OnVoteFailed(State& state, const Correlation& correlation, StepContext& context) {
   Election::Ballot* ballot = FindBallot(state, correlation);
-  if (ballot != nullptr) BackOff(state, *ballot, context);
+  if (ballot != nullptr) BackOffBallot(state, *ballot, context);
 }
 
 void SendDueVotes(State& state, StepContext& context) {

@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/server/command_line.h"
-#include "service/server/exit.h"
-#include "service/server/flags.h"
-#include "service/server/serve.h"
-#include "service/server/verbs.h"
-#include "service/server/version.h"
+#include "service/server/cli/command_line.h"
+#include "service/server/cli/flags.h"
+#include "service/server/cli/serve.h"
+#include "service/server/cli/verbs.h"
+#include "service/server/process/exit.h"
+#include "service/server/process/version.h"
 
 namespace quorum::server {
 namespace {

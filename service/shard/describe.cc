@@ -3,8 +3,8 @@
 
 #include <utility>
 
-#include "service/shard/caller.h"
 #include "service/shard/router.h"
+#include "service/shard/state/caller.h"
 
 namespace quorum::shard {
 

@@ -7,10 +7,10 @@
 #include <variant>
 
 #include "service/base/overloaded.h"
-#include "service/shard/caller.h"
-#include "service/shard/fetch_entries.h"
+#include "service/shard/peers/fetch_entries.h"
 #include "service/shard/router.h"
-#include "service/shard/starts.h"
+#include "service/shard/state/caller.h"
+#include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {
 namespace {

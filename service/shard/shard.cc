@@ -9,8 +9,8 @@
 
 #include "service/base/mailbox.h"
 #include "service/base/overloaded.h"
-#include "service/shard/caller.h"
 #include "service/shard/router.h"
+#include "service/shard/state/caller.h"
 
 namespace quorum::shard {
 namespace {

@@ -27,10 +27,10 @@
 #include "service/base/log_start.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
-#include "service/shard/client_calls.h"
-#include "service/shard/peer_messages.h"
-#include "service/shard/shard_api.h"
-#include "service/shard/shard_config.h"
+#include "service/shard/api/client_calls.h"
+#include "service/shard/api/peer_messages.h"
+#include "service/shard/api/shard_api.h"
+#include "service/shard/api/shard_config.h"
 #include "storage/api/recovery.h"
 
 namespace quorum::shard {

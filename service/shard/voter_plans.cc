@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "service/base/generation.h"
-#include "service/shard/log_points.h"
+#include "service/shard/state/log_points.h"
 
 namespace quorum::shard {
 

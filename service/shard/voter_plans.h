@@ -15,13 +15,13 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/raft/plan_steps.h"
-#include "service/shard/agenda.h"
-#include "service/shard/client_calls.h"
-#include "service/shard/hosted_replica.h"
-#include "service/shard/image_shelf.h"
-#include "service/shard/session_tables.h"
-#include "service/shard/shard_context.h"
-#include "service/shard/steps.h"
+#include "service/shard/api/client_calls.h"
+#include "service/shard/peers/session_tables.h"
+#include "service/shard/snapshots/image_shelf.h"
+#include "service/shard/state/agenda.h"
+#include "service/shard/state/hosted_replica.h"
+#include "service/shard/state/shard_context.h"
+#include "service/shard/state/steps.h"
 
 namespace quorum::shard {
 

@@ -5,7 +5,7 @@
 //   db/           the database
 //   images/       image_folder.h
 //   reserve       disk_reserve.h
-//   peers         service/server/peers_file.h; peers.new while it is being replaced
+//   peers         service/server/node/peers_file.h; peers.new while it is being replaced
 //
 // Durability rests on two operations only: the sync of a file, and the sync of a directory after a
 // file in it was created, removed or renamed.

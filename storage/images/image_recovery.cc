@@ -22,7 +22,7 @@ namespace quorum::storage {
 
 namespace {
 
-constexpr size_t kPieceBytes = size_t{1} << 20;
+constexpr size_t kCheckedPieceBytes = size_t{1} << 20;
 
 RecoveredReplica* FindLiving(PartitionId partition, RecoveredStore* store) {
   const auto found = std::lower_bound(
@@ -43,8 +43,8 @@ absl::Status CheckSize(const Manifest& manifest, const std::map<std::string, uin
 
 absl::Status CheckBytes(const ImageFiles& files, const Manifest& manifest, const ImageId& image) {
   Sha256 hash;
-  for (uint64_t at = 0; at < manifest.size; at += kPieceBytes) {
-    const absl::StatusOr<std::string> piece = ReadStored(files, manifest, at, kPieceBytes);
+  for (uint64_t at = 0; at < manifest.size; at += kCheckedPieceBytes) {
+    const absl::StatusOr<std::string> piece = ReadStored(files, manifest, at, kCheckedPieceBytes);
     if (!piece.ok()) return piece.status();
     hash.Add(*piece);
   }

@@ -19,7 +19,7 @@
 namespace quorum::storage {
 namespace {
 
-void AddPartition(PartitionId partition, FieldLine* line) {
+void AddPartitionField(PartitionId partition, FieldLine* line) {
   line->AddNumber("topic", static_cast<int64_t>(partition.topic.value()));
   line->AddNumber("partition", partition.index);
 }
@@ -62,7 +62,7 @@ void AddRecovery(const RecordBatch& batch, FieldLine* line) {
 
 FieldLine BatchLine(PartitionId partition, const RecordBatch& batch, DumpFormat format) {
   FieldLine line(format);
-  AddPartition(partition, &line);
+  AddPartitionField(partition, &line);
   line.AddNumber("base_offset", batch.base_offset().value());
   line.AddNumber("last_offset", batch.last_offset().value());
   line.AddNumber("epoch", batch.epoch().value());
@@ -96,7 +96,7 @@ bool DumpRecords(const RecordBatch& batch, DumpFormat format, const LineSink& si
 FieldLine DamagedBatchLine(PartitionId partition, const Cursor& cursor, const absl::Status& status,
                            DumpFormat format) {
   FieldLine line(format);
-  AddPartition(partition, &line);
+  AddPartitionField(partition, &line);
   const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor.key());
   if (key.has_value()) line.AddNumber("base_offset", key->offset.value());
   line.AddText("damage", std::string(status.message()));
@@ -119,7 +119,7 @@ void AddStart(const RecoveredReplica& replica, FieldLine* line) {
 
 FieldLine ReplicaLine(const RecoveredReplica& replica, DumpFormat format) {
   FieldLine line(format);
-  AddPartition(replica.partition, &line);
+  AddPartitionField(replica.partition, &line);
   if (replica.tombstone) {
     line.AddText("state", "tombstone");
     return line;
@@ -192,7 +192,7 @@ std::optional<FatalError> DumpQuorumState(const Image& image, std::optional<Part
     if (!election.ok()) return ErrorOfStatus(election.status());
     found = true;
     FieldLine line(format);
-    AddPartition(*partition, &line);
+    AddPartitionField(*partition, &line);
     line.AddNumber("epoch", election->epoch.value());
     AddReplica("leader", election->leader, &line);
     AddReplica("voted", election->voted, &line);

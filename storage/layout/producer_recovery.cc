@@ -5,7 +5,7 @@
 // take too long. So the replica stores the state from time to time, with the offset that it belongs
 // to: the summary. Recovery reads the stored state, and then the headers of all batches from that
 // offset to the log end. The shard applies these headers to the state
-// (service/shard/producer_states.h).
+// (service/shard/state/producer_states.h).
 //
 // Every producer must be older than the summary's offset, and the batches must follow it without a
 // gap. Otherwise the replica could accept a batch twice, so it counts as damaged.

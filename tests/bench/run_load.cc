@@ -12,6 +12,7 @@
 #include "tests/bench/quorum_callers.h"
 #include "tests/bench/quorum_cluster.h"
 #include "tests/bench/runs.h"
+#include "tests/bench/scenario.h"
 #include "tests/bench/unary_caller.h"
 
 namespace quorum::bench {
@@ -19,9 +20,7 @@ namespace {
 
 using Callers = std::vector<std::unique_ptr<Caller>>;
 
-double Seconds(Duration time) { return std::chrono::duration<double>(time).count(); }
-
-double Milliseconds(uint64_t nanoseconds) { return static_cast<double>(nanoseconds) / 1e6; }
+double MillisecondsOf(uint64_t nanoseconds) { return static_cast<double>(nanoseconds) / 1e6; }
 
 // Calls `make` for each caller, with the channel of the caller.
 template <typename Make>
@@ -100,9 +99,9 @@ nlohmann::json Report(const LoopResult& result, const Usage& before, const Usage
           {"first_error", result.first_error},
           {"calls_per_second", static_cast<double>(result.calls) / seconds},
           {"records_per_second", records / seconds},
-          {"p50_ms", Milliseconds(result.latency.Percentile(0.5))},
-          {"p99_ms", Milliseconds(result.latency.Percentile(0.99))},
-          {"max_ms", Milliseconds(result.latency.max())},
+          {"p50_ms", MillisecondsOf(result.latency.Percentile(0.5))},
+          {"p99_ms", MillisecondsOf(result.latency.Percentile(0.99))},
+          {"max_ms", MillisecondsOf(result.latency.max())},
           {"mean_ms", result.latency.Mean() / 1e6},
           {"syncs_per_second", PerSecond(before.syncs, after.syncs, seconds)},
           {"flushes_per_second", PerSecond(before.flushes, after.flushes, seconds)},
@@ -141,9 +140,9 @@ nlohmann::json RunSyncFloor(const Clock& clock, const SyncSpec& spec) {
   return {{"run", "fsync"},
           {"bytes", spec.bytes},
           {"syncs_per_second", static_cast<double>(floor.latency.count()) / Seconds(floor.elapsed)},
-          {"p50_ms", Milliseconds(floor.latency.Percentile(0.5))},
-          {"p99_ms", Milliseconds(floor.latency.Percentile(0.99))},
-          {"max_ms", Milliseconds(floor.latency.max())}};
+          {"p50_ms", MillisecondsOf(floor.latency.Percentile(0.5))},
+          {"p99_ms", MillisecondsOf(floor.latency.Percentile(0.99))},
+          {"max_ms", MillisecondsOf(floor.latency.max())}};
 }
 
 }  // namespace quorum::bench

@@ -22,7 +22,7 @@
 namespace quorum::bench {
 namespace {
 
-constexpr char kTopic[] = "voters";
+constexpr char kVotersTopic[] = "voters";
 constexpr size_t kWriters = 4;
 constexpr Duration kPauseAfterError = std::chrono::milliseconds(2);
 
@@ -58,7 +58,7 @@ class Writers {
   void Write() {
     v1::LogService::Stub stub(scenario_.channel(0));
     v1::AppendRequest request;
-    request.set_topic(kTopic);
+    request.set_topic(kVotersTopic);
     request.set_partition(0);
     request.add_records()->set_value(ValueOf(256));
     while (!stopping_) {
@@ -91,13 +91,13 @@ class Writers {
 void MoveTo(const Scenario& scenario, const Nodes& nodes) {
   v1::AlterQuorumRequest request;
   auto* topic = request.add_topics();
-  topic->set_topic(kTopic);
+  topic->set_topic(kVotersTopic);
   auto* partition = topic->add_partitions();
   partition->set_partition(0);
   for (const int32_t node : nodes) partition->add_target_replicas()->set_node_id(node);
   scenario.Call(0, &v1::AdminService::Stub::AlterQuorum, request);
   const auto done = [&] {
-    const auto quorum = scenario.Describe(0, kTopic).partitions().at(0);
+    const auto quorum = scenario.Describe(0, kVotersTopic).partitions().at(0);
     std::set<int32_t> voters;
     for (const auto& voter : quorum.current_voters()) voters.insert(voter.node_id());
     return !quorum.moving() && voters == std::set<int32_t>(nodes.begin(), nodes.end());
@@ -110,7 +110,7 @@ void MoveTo(const Scenario& scenario, const Nodes& nodes) {
 nlohmann::json RunVoters(const Clock& clock, const System& system, Duration settle) {
   CHECK_EQ(system.addresses.size(), 5u) << "--addresses must name five nodes";
   const Scenario scenario(clock, system);
-  scenario.Create(kTopic, 1);
+  scenario.Create(kVotersTopic, 1);
   Nodes present = {1};
   MoveTo(scenario, present);
   Writers writers(scenario);

@@ -10,8 +10,8 @@
 #include "gtest/gtest.h"
 #include "service/base/ids.h"
 #include "service/raft/voter_plan.h"
-#include "service/shard/client_calls.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/client_calls.h"
+#include "service/shard/api/peer_messages.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"
 

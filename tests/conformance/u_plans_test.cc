@@ -16,7 +16,7 @@
 #include "service/base/ids.h"
 #include "service/base/voter_set.h"
 #include "service/raft/voter_plan.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {

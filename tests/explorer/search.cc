@@ -29,7 +29,7 @@ uint64_t PackHalf(LocalId a, LocalId b, uint32_t history, LateId late) {
   return ((uint64_t{a} << kLocalBits | b) << kHalfHistoryBits | history) << kLateBits | late;
 }
 
-Packed Pack(const WorldState& state) {
+Packed PackWorld(const WorldState& state) {
   const uint32_t low = state.history % (1u << kHalfHistoryBits);
   return {
       PackHalf(state.locals[0], state.locals[1], low, state.late[0]),
@@ -83,14 +83,14 @@ class Searcher {
   void Expand(const WorldState& state) {
     const std::vector<Successor>& successors = model_.Successors(state);
     result_.moves += successors.size();
-    for (const Successor& successor : successors) seen_.prefetch(Pack(successor.state));
+    for (const Successor& successor : successors) seen_.prefetch(PackWorld(successor.state));
     for (const Successor& successor : successors) {
       if (result_.violation.empty()) Visit(successor.state);
     }
   }
 
   void Visit(const WorldState& state) {
-    const Packed packed = Pack(state);
+    const Packed packed = PackWorld(state);
     if (!seen_.insert(packed).second) return;
     order_.push_back(packed);
     const History& history = model_.history(state);
@@ -131,7 +131,7 @@ class Searcher {
   Move StepBack(size_t level, Packed* target) {
     for (size_t index = level_starts_[level];; ++index) {
       for (const Successor& successor : model_.Successors(Unpack(order_.at(index)))) {
-        if (Pack(successor.state) != *target) continue;
+        if (PackWorld(successor.state) != *target) continue;
         *target = order_[index];
         return successor.move;
       }

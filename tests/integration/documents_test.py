@@ -110,13 +110,14 @@ class QuotesTest(unittest.TestCase):
 
 class OperationsTest(unittest.TestCase):
     def test_metrics_with_an_alarm_exist(self):
-        metrics = set(re.findall(r'"((?:quorum|process)_\w+)"', read("service/server/metrics.cc")))
+        source = read("service/server/health/metrics.cc")
+        metrics = set(re.findall(r'"((?:quorum|process)_\w+)"', source))
         named = set(re.findall(r"\b((?:quorum|process)_\w+)", read("docs/operations.md")))
         self.assertGreater(len(named), 8)
         self.assertLessEqual(named, metrics)
 
     def test_flags_exist(self):
-        text = read("service/server/flags.cc")
+        text = read("service/server/cli/flags.cc")
         flags = set(re.findall(r"(?:DEFINE_\w+|QUORUM_NUMBER_FLAG)\(\s*(\w+),", text))
         flags.add("flagfile")
         flags |= {f"no{flag}" for flag in re.findall(r"DEFINE_bool\(\s*(\w+),", text)}
@@ -130,12 +131,12 @@ class OperationsTest(unittest.TestCase):
 class BadInputTest(unittest.TestCase):
     def test_every_token_of_the_daemon_is_listed(self):
         tokens = set()
-        for header in ("storage/layout/store_error.h", "service/server/exit.h"):
+        for header in ("storage/layout/store_error.h", "service/server/process/exit.h"):
             found = re.findall(r'constexpr char k\w+\[\] = "([A-Z_]+)";', read(header))
             self.assertGreater(len(found), 5, header)
             tokens |= set(found)
         # The line about a failed CHECK is a literal, because it must not need memory.
-        literals = re.findall(r'FATAL reason=([A-Z_]+) ', read("service/server/exit.cc"))
+        literals = re.findall(r'FATAL reason=([A-Z_]+) ', read("service/server/process/exit.cc"))
         self.assertTrue(literals)
         tokens |= set(literals)
         listed = set(re.findall(r"\b[A-Z]+(?:_[A-Z]+)*\b", read("docs/bad-input.md")))

@@ -1,6 +1,6 @@
 // Applicants: data directories that were formatted without a node id, and ask the controller for
-// one (service/server/node_id.h). Their requests and answers meet the faults of the network, and
-// they may crash before they have stored an answer.
+// one (service/server/node/node_id.h). Their requests and answers meet the faults of the network,
+// and they may crash before they have stored an answer.
 //
 // First there is one applicant for each node that joins the cluster. It becomes the node whose id
 // it gets. Later applicants get their id and never start, because the number of nodes is fixed.
@@ -19,7 +19,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/prng.h"
-#include "service/controller/catalog_api.h"
+#include "service/controller/api/catalog_api.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/world.h"
 

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "service/base/ids.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "tests/sim/replica_log.h"
 
 namespace quorum::sim {

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/controller/catalog.h"
+#include "service/controller/catalog/catalog.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace quorum::sim {

@@ -13,7 +13,7 @@
 #include "service/base/generation.h"
 #include "service/base/record_codec.h"
 #include "service/base/recovery_plan.h"
-#include "service/controller/catalog.h"
+#include "service/controller/catalog/catalog.h"
 #include "storage/layout/read_batches.h"
 #include "tests/sim/offline_recovery.h"
 #include "tests/sim/sim_cluster.h"

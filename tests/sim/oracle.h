@@ -47,7 +47,7 @@
 #include "service/base/recovery_plan.h"
 #include "service/raft/replica.h"
 #include "service/raft/trace.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "storage/api/write_set.h"
 #include "storage/memory/memory_image.h"
 #include "tests/sim/event_queue.h"

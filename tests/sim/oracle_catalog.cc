@@ -8,7 +8,7 @@
 #include "service/base/format_level.h"
 #include "service/base/overloaded.h"
 #include "service/base/record_codec.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog_records.h"
 #include "storage/layout/key_codec.h"
 
 namespace quorum::sim {

@@ -36,7 +36,7 @@
 #include "service/base/cleanup_policy.h"
 #include "service/base/ids.h"
 #include "service/base/voter_set.h"
-#include "service/controller/catalog.h"
+#include "service/controller/catalog/catalog.h"
 #include "storage/api/write_set.h"
 #include "storage/memory/memory_image.h"
 #include "tests/sim/failure.h"

@@ -31,7 +31,7 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/record_batch.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "tests/sim/conditions.h"
 #include "tests/sim/failure.h"
 #include "tests/sim/oracle.h"

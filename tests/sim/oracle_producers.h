@@ -4,8 +4,8 @@
 // true, although leaders change and crash in between.
 //
 // The oracle replays each committed log with rules of its own. They lead to the same result as
-// service/shard/producer_states.h, but are simpler, because they see committed records only. It
-// checks:
+// service/shard/state/producer_states.h, but are simpler, because they see committed records only.
+// It checks:
 //
 //   * Each batch of a producer follows its previous one, in its newest epoch. So each batch is in
 //     the log once and in order, and no batch comes after a fence: the binding of its producer's
@@ -38,7 +38,7 @@
 #include "service/base/producer.h"
 #include "service/base/record_batch.h"
 #include "service/base/time.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "tests/sim/conditions.h"
 #include "tests/sim/failure.h"
 #include "tests/sim/oracle.h"

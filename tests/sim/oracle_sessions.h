@@ -13,9 +13,9 @@
 // replica has no fetch open at two leaders at once (I15), and installs only a snapshot that the
 // leader of its present epoch has offered. It also counts the sessions that end.
 //
-// The requests of sessions also prove that a leader still leads (service/shard/read_rounds.h). A
-// wrong proof gives a stale answer only if the leader was replaced at that moment, which is rare.
-// So the oracle checks the proof itself.
+// The requests of sessions also prove that a leader still leads
+// (service/shard/peers/read_rounds.h). A wrong proof gives a stale answer only if the leader was
+// replaced at that moment, which is rare. So the oracle checks the proof itself.
 //
 // Thread: the simulator's only one.
 
@@ -31,8 +31,8 @@
 
 #include "service/base/ids.h"
 #include "service/raft/replica.h"
-#include "service/shard/client_calls.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/client_calls.h"
+#include "service/shard/api/peer_messages.h"
 #include "tests/sim/failure.h"
 #include "tests/sim/oracle.h"
 #include "tests/sim/sim_network.h"

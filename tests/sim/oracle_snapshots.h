@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "service/base/cleanup_policy.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "storage/api/write_set.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/failure.h"

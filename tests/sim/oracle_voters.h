@@ -26,7 +26,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/voter_set.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "storage/api/write_set.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/failure.h"

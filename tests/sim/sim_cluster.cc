@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/controller/move_reason.h"
-#include "service/controller/topic_config.h"
+#include "service/controller/api/move_reason.h"
+#include "service/controller/api/topic_config.h"
 
 namespace quorum::sim {
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/controller/controller_config.h"
+#include "service/controller/api/controller_config.h"
 #include "tests/sim/sim_node.h"
 
 namespace quorum::sim {
@@ -174,10 +174,10 @@ void SimNode::OnFenced(const std::string& reason, bool for_good) {
 void SimNode::LookForLeader() {
   const raft::Replica* metadata = Find(kMetadataPartition);
   if (metadata == nullptr) return;
-  // Does the same as service/server/discovery.h. A replica that has read no voters yet knows only
-  // one leader, and a quarantined replica does not hear of a new leader; both must look for the
-  // cluster. In a run without addresses, a known leader can be reached unless its disk is lost, so
-  // there is no need to look.
+  // Does the same as service/transport/peers/discovery.h. A replica that has read no voters yet
+  // knows only one leader, and a quarantined replica does not hear of a new leader; both must look
+  // for the cluster. In a run without addresses, a known leader can be reached unless its disk is
+  // lost, so there is no need to look.
   const std::optional<ReplicaKey>& leader = metadata->election().leader;
   const bool finds_leader = world_.options.network.addresses
                                 ? metadata->HearsLeader()

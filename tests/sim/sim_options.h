@@ -18,7 +18,7 @@
 
 #include "service/base/time.h"
 #include "service/raft/config.h"
-#include "service/shard/shard_config.h"
+#include "service/shard/api/shard_config.h"
 
 namespace quorum::sim {
 

@@ -6,12 +6,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/controller/topic_config.h"
+#include "service/controller/api/topic_config.h"
 
 namespace quorum::sim {
 
 using controller::ControllerError;
 using controller::ControllerResult;
+using Kind = CleanupPolicy::Kind;
 
 controller::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const SimOptions& options,
                                         Prng& prng) {
@@ -193,7 +194,6 @@ void Topics::Send(uint64_t id, SimNode& node) {
 }
 
 void Topics::DrawCleanup(controller::TopicCreation* creation) {
-  using Kind = CleanupPolicy::Kind;
   constexpr Kind kKinds[] = {Kind::kNone,    Kind::kDelete,   Kind::kDelete,
                              Kind::kDelete,  Kind::kCompact,  Kind::kCompact,
                              Kind::kCompact, Kind::kSnapshot, Kind::kSnapshot};

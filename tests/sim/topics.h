@@ -22,8 +22,8 @@
 #include "service/base/cleanup_policy.h"
 #include "service/base/ids.h"
 #include "service/base/prng.h"
-#include "service/controller/catalog.h"
-#include "service/controller/catalog_api.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/controller/catalog/catalog.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/world.h"
 

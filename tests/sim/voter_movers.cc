@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/controller/catalog.h"
+#include "service/controller/catalog/catalog.h"
 
 namespace quorum::sim {
 

@@ -18,7 +18,7 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
-#include "service/controller/catalog_api.h"
+#include "service/controller/api/catalog_api.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/open_calls.h"
 #include "tests/sim/sim_node.h"

@@ -16,7 +16,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/prng.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "tests/sim/routed_appends.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/world.h"

@@ -16,7 +16,7 @@
 namespace quorum::storage {
 namespace {
 
-void Write(const std::string& path, const std::string& text) { std::ofstream(path) << text; }
+void WriteText(const std::string& path, const std::string& text) { std::ofstream(path) << text; }
 
 }  // namespace
 
@@ -25,9 +25,9 @@ bool EnterMountNamespace() {
   const gid_t group = getgid();
   if (unshare(CLONE_NEWNS) != 0) {
     if (unshare(CLONE_NEWUSER | CLONE_NEWNS) != 0) return false;
-    Write("/proc/self/setgroups", "deny");
-    Write("/proc/self/uid_map", absl::StrCat(user, " ", user, " 1"));
-    Write("/proc/self/gid_map", absl::StrCat(group, " ", group, " 1"));
+    WriteText("/proc/self/setgroups", "deny");
+    WriteText("/proc/self/uid_map", absl::StrCat(user, " ", user, " 1"));
+    WriteText("/proc/self/gid_map", absl::StrCat(group, " ", group, " 1"));
   }
   return mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0;
 }

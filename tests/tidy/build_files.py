@@ -5,6 +5,7 @@ headers too, and refuses what Debian 12 has built.
 """
 
 import builtins
+import fnmatch
 import os
 import re
 
@@ -17,10 +18,18 @@ _TEST_MAIN = "//tests/main:main"
 class _Names(dict):
     """What a BUILD file may call: each call with a name is a target."""
 
-    def __init__(self, package):
-        super().__init__()
+    def __init__(self, package, paths):
+        super().__init__(glob=self._glob)
         self.package = package
+        self.files = [os.path.basename(path) for path in paths if os.path.dirname(path) == package]
         self.targets = []
+
+    def _glob(self, include, exclude=()):
+        def matches(name, patterns):
+            return any(fnmatch.fnmatch(name, pattern) for pattern in patterns)
+
+        included = [name for name in self.files if matches(name, include)]
+        return [name for name in included if not matches(name, exclude)]
 
     def __missing__(self, rule):
         if hasattr(builtins, rule):
@@ -37,7 +46,7 @@ class _Names(dict):
 def _targets(paths, read):
     for path in paths:
         if os.path.basename(path) == "BUILD.bazel" and _MACROS in read(path):
-            names = _Names(os.path.dirname(path))
+            names = _Names(os.path.dirname(path), paths)
             # Starlark is Python as far as these files go.
             exec(compile(read(path), path, "exec"), names)  # pylint: disable=exec-used
             yield from names.targets
@@ -63,6 +72,15 @@ def _headers(package, rule, arguments):
         yield os.path.join(package, header)
 
 
+def listed(paths, read):
+    """The files that some target names, by their name or by a glob."""
+    return {
+        os.path.join(package, name)
+        for package, _, arguments in _targets(paths, read)
+        for name in arguments.get("srcs", []) + arguments.get("hdrs", [])
+    }
+
+
 def undeclared(paths, read):
     """Yields (path, line, message) for each such include."""
     known, targets = set(paths), list(_targets(paths, read))
@@ -70,9 +88,15 @@ def undeclared(paths, read):
     for package, rule, arguments in targets:
         for header in _headers(package, rule, arguments):
             owners.setdefault(header, set()).add(_label(package, arguments["name"]))
+    aliases = {
+        _label(package, arguments["name"]): _label(package, arguments["actual"])
+        for package, rule, arguments in targets
+        if rule == "alias"
+    }
     for package, _, arguments in targets:
         deps = arguments.get("deps", []) + arguments.get("planted_deps", []) + [_TEST_MAIN]
         visible = {_label(package, name) for name in deps + [arguments["name"]]}
+        visible |= {aliases[label] for label in visible if label in aliases}
         for name in arguments.get("srcs", []) + arguments.get("hdrs", []):
             path = os.path.join(package, name)
             if path not in known or not path.endswith((".h", ".cc")):

@@ -1,5 +1,6 @@
 """The house rules that a machine can check: functions from a Source to (line, message) pairs."""
 
+import os
 import re
 
 import cpp_text
@@ -12,11 +13,10 @@ FILE_BYTES_MAX = 256 * 1024
 
 # What each part of service/transport may see beside itself.
 _TRANSPORT = [
-    "service/base/", "service/raft/", "service/shard/", "service/transport/common/", "quorum/v1/",
-    # The interfaces that the two layers share; nothing else of the controller.
-    "service/controller/catalog_api.h", "service/controller/controller_link.h",
-    "service/controller/topic_config.h", "service/controller/move_reason.h",
+    "service/base/", "service/raft/", "service/shard/api/", "service/controller/api/",
+    "service/transport/common/", "quorum/v1/",
 ]
+_ROUTING = _TRANSPORT + ["service/transport/routing/"]
 
 # Layer -> prefixes of the includes of ours that it may see (docs/architecture.md, section 2).
 LAYERS = {
@@ -38,14 +38,32 @@ LAYERS = {
     ],
     "service/shard/": ["service/base/", "service/raft/", "storage/api/", "service/shard/"],
     "service/controller/": [
-        "service/base/", "service/raft/", "service/shard/", "service/controller/", "quorum/",
+        "service/base/", "service/raft/", "service/shard/api/", "service/controller/", "quorum/",
     ],
     "service/transport/common/": _TRANSPORT,
-    "service/transport/clients/": _TRANSPORT + ["service/transport/clients/"],
+    "service/transport/routing/": _ROUTING,
+    "service/transport/log/": _ROUTING + ["service/transport/log/"],
+    "service/transport/admin/": _ROUTING + ["service/transport/log/", "service/transport/admin/"],
     "service/transport/peers/": _TRANSPORT + ["service/transport/peers/"],
     "service/transport/listener/": _TRANSPORT + ["service/transport/listener/"],
     "service/server/": ["service/", "storage/", "quorum/"],
     "client/": ["service/base/", "client/", "quorum/v1/"],
+}
+
+# Inside a layer, a folder may use only the folders before it. The layer's own folder comes last.
+FOLDERS = {
+    "service/shard/": ["api", "state", "peers", "calls", "snapshots", ""],
+    "service/controller/": ["api", "catalog", ""],
+    "service/server/": ["process", "health", "node", "cli", ""],
+}
+
+# The parts of the shard never use one another, so that none of them is entered again in the middle
+# of its own work (service/shard/state/steps.h). Each is listed with its further sources.
+SHARD_PARTS = {
+    "appends": [], "cleaner": [], "downloads": [], "fetches": ["loose_fetches", "session_fetches"],
+    "log_keeper": [], "peer_answers": [], "peer_links": [], "proofs": [], "reads": [],
+    "refills": [], "scrubber": [], "snapshot_pieces": [], "start_calls": [], "trimmer": [],
+    "voter_plans": [], "witnesses": [],
 }
 _OURS = re.compile(r"^(service|storage|client|tests|quorum|proto)/")
 
@@ -186,6 +204,32 @@ def layer_includes(source):
                 yield number, f"{layer[:-1]} may not see the library behind {path}"
 
 
+def folder_order(source):
+    layer = next((prefix for prefix in FOLDERS if source.below(prefix)), None)
+    if layer is None or not source.is_cpp:
+        return
+    order = FOLDERS[layer]
+    own = os.path.dirname(source.path[len(layer):])
+    if own not in order:
+        yield 1, f"the folder {own} has no place in the order of {layer[:-1]}"
+        return
+    later = order[order.index(own) + 1:]
+    for number, path in cpp_text.includes(source.text):
+        if path.startswith(layer) and os.path.dirname(path[len(layer):]) in later:
+            yield number, f"{layer}{own} comes before {path}, so it may not use it"
+
+
+def shard_parts(source):
+    stem = os.path.splitext(os.path.basename(source.path))[0]
+    if not source.below("service/shard/") or stem == "router":
+        return
+    for number, path in cpp_text.includes(source.text):
+        part = os.path.splitext(os.path.basename(path))[0]
+        is_foreign = part in SHARD_PARTS and stem not in [part] + SHARD_PARTS[part]
+        if path.startswith("service/shard/") and is_foreign:
+            yield number, f"{part} is a part of the shard, and only the router knows the parts"
+
+
 def lock_free(source):
     if not source.below("service/raft/", "service/shard/"):
         return
@@ -263,6 +307,8 @@ RULES = {
     "leftover": leftover,
     "pragma_once": pragma_once,
     "layer_includes": layer_includes,
+    "folder_order": folder_order,
+    "shard_parts": shard_parts,
     "lock_free": lock_free,
     "pure_core": pure_core,
     "switch_default": switch_default,

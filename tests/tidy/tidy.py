@@ -15,6 +15,7 @@ from xml.sax.saxutils import quoteattr
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import build_files  # noqa: E402 (the path above comes first)
+import local_names  # noqa: E402
 import rules  # noqa: E402
 
 ALLOW_FILE = "tests/tidy/allow.txt"
@@ -46,7 +47,7 @@ def parse_allow(text):
 
 
 def all_rules():
-    return list(rules.RULES) + ["unlisted", "undeclared"]
+    return list(rules.RULES) + ["unlisted", "undeclared", "local_name"]
 
 
 def check_source(source):
@@ -61,16 +62,15 @@ def check_source(source):
 def unlisted(paths, read):
     """Yields each C++ file that no BUILD.bazel of its package names: dead, or without a target."""
     builds = {os.path.dirname(path): read(path) for path in paths if "BUILD.bazel" in path}
+    listed = build_files.listed(paths, read)
     for path in paths:
-        if not path.endswith((".h", ".cc")):
+        if not path.endswith((".h", ".cc")) or path in listed:
             continue
         folder = os.path.dirname(path)
         while folder and folder not in builds:
             folder = os.path.dirname(folder)
         name = os.path.relpath(path, folder or ".")
-        # A test may stand in a list of names that a comprehension turns into targets.
-        names = [name, name[: -len(".cc")]] if name.endswith("_test.cc") else [name]
-        if not any(f'"{name}"' in builds.get(folder, "") for name in names):
+        if f'"{name}"' not in builds.get(folder, ""):
             yield path
 
 
@@ -90,6 +90,10 @@ def check_tree(paths, read):
     findings += [
         (path, line, "undeclared", message)
         for path, line, message in build_files.undeclared(paths, read)
+    ]
+    findings += [
+        (path, line, "local_name", message)
+        for path, line, message in local_names.repeated(paths, read)
     ]
     entries, problems = parse_allow(read(ALLOW_FILE) if ALLOW_FILE in known else "")
     kept, used = [], set()

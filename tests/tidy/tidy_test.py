@@ -69,6 +69,18 @@ class RulesTest(unittest.TestCase):
         bad = ["int x;", "#ifndef A\n#pragma once"]
         self.check("pragma_once", "a.h", bad, ["// A.\n#pragma once"])
 
+    def test_folder_order(self):
+        bad = ['#include "service/shard/calls/b.h"\n', '#include "service/shard/b.h"\n']
+        good = ['#include "service/shard/state/b.h"\n', '#include "service/shard/peers/b.h"\n']
+        self.check("folder_order", "service/shard/peers/a.cc", bad, good)
+        self.assertIn("folder_order", found("service/shard/unknown/a.cc", ""))
+
+    def test_shard_parts(self):
+        reads, steps = (f'#include "service/shard/{name}.h"\n' for name in ("calls/reads", "steps"))
+        self.check("shard_parts", "service/shard/calls/appends.cc", [reads], [steps])
+        self.check("shard_parts", "service/shard/calls/reads.cc", [], [reads])
+        self.check("shard_parts", "service/shard/router.h", [], [reads])
+
     def test_layer_includes(self):
         for path, bad, good in [
             ("service/base/a.h", "service/raft/b.h", "service/base/b.h"),
@@ -83,8 +95,9 @@ class RulesTest(unittest.TestCase):
             ("service/shard/a.cc", "storage/rocksdb/b.h", "storage/api/b.h"),
             ("service/controller/a.cc", "grpcpp/grpcpp.h", "quorum/v1/record.pb.h"),
             ("service/transport/peers/a.cc", "storage/api/b.h", "grpcpp/grpcpp.h"),
-            ("service/transport/peers/a.cc", "service/transport/clients/b.h", "service/shard/b.h"),
-            ("service/transport/clients/a.cc", "service/transport/peers/b.h", "absl/b.h"),
+            ("service/transport/peers/a.cc", "service/shard/b.h", "service/shard/api/b.h"),
+            ("service/transport/peers/a.cc", "service/transport/routing/b.h", "absl/b.h"),
+            ("service/transport/log/a.cc", "service/transport/peers/b.h", "absl/b.h"),
             ("service/transport/common/a.cc", "service/transport/peers/b.h", "service/base/b.h"),
             ("service/server/a.cc", "tests/sim/b.h", "storage/rocksdb/b.h"),
             ("client/a.cc", "service/raft/b.h", "quorum/v1/log.grpc.pb.h"),
@@ -191,9 +204,20 @@ class TreeTest(unittest.TestCase):
         files["a/d.cc"] = ""
         self.assertEqual(self.run_tree(files), {("a/d.cc", "unlisted")})
 
-    def test_test_in_a_list_of_names_is_listed(self):
-        files = {"a/BUILD.bazel": 'for name in ["b_test", "c"]', "a/b_test.cc": "", "a/c.cc": ""}
+    def test_glob_lists_the_files_that_it_matches(self):
+        build = 'load("//third_party:defs.bzl", "quorum_cc_library")\n'
+        build += 'quorum_cc_library(name = "a", srcs = glob(["*.cc"], exclude = ["c*"]))'
+        files = {"a/BUILD.bazel": build, "a/b.cc": "", "a/c.cc": ""}
         self.assertEqual(self.run_tree(files), {("a/c.cc", "unlisted")})
+
+    def test_local_name_is_unique_in_its_folder(self):
+        source = "namespace {{\n{}\n}}  // namespace\n"
+        files = {"a/BUILD.bazel": '"b.cc" "c.cc"', "a/b.cc": source.format("int Name(int a) {}")}
+        for text in ("std::map<int, int> Name(char a) {}", "struct Name {};", "int Name = 1;"):
+            files["a/c.cc"] = source.format(text)
+            self.assertEqual(self.run_tree(files), {("a/c.cc", "local_name")}, text)
+        files["a/c.cc"] = source.format("int Other() {\n  return Name(1);\n}") + "int Name();\n"
+        self.assertEqual(self.run_tree(files), set())
 
     def test_included_library_without_a_dependency_is_undeclared(self):
         library = 'quorum_cc_library(name = "{0}", hdrs = ["{0}.h"], deps = [{1}])\n'

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "quorum/v1/common.pb.h"
-#include "service/controller/catalog_api.h"
+#include "service/controller/api/catalog_api.h"
 
 namespace quorum::transport {
 

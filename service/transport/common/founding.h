@@ -11,7 +11,7 @@
 // A node that was formatted to join a cluster does not know the founding voters at first. It reads
 // them from the beginning of the log of `__metadata`, or asks the leader that it follows if that
 // beginning is gone. Until then it accepts all requests, and other nodes accept its requests. The
-// present voters may be others, so each node stores the founders (server/peers_file.h).
+// present voters may be others, so each node stores the founders (server/node/peers_file.h).
 //
 // Thread: any.
 

@@ -12,7 +12,7 @@
 #include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 
 namespace quorum::transport {
 

@@ -38,7 +38,7 @@ grpc::ChannelArguments Arguments() {
 
 // True for the first failure, the second, the fourth and so on, because a node that is down for a
 // day fails millions of calls.
-bool IsWorthALine(uint64_t failures) { return (failures & (failures - 1)) == 0; }
+bool IsFailureWorthALine(uint64_t failures) { return (failures & (failures - 1)) == 0; }
 
 bool WasUnreachable(const grpc::Status& status) {
   return status.error_code() == grpc::StatusCode::UNAVAILABLE ||
@@ -103,7 +103,7 @@ void PeerChannels::OnDone(NodeId node, PeerRoute& route, const grpc::Status& sta
     return;
   }
   const uint64_t failures = ++route.failures;
-  LOG_IF(WARNING, IsWorthALine(failures))
+  LOG_IF(WARNING, IsFailureWorthALine(failures))
       << "node " << node << " cannot be reached at " << route.address << ", " << failures
       << " calls in a row: " << status.error_message();
   addresses_.Failed(node, route.address, answers_before);

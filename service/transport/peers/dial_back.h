@@ -26,7 +26,7 @@
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/peer_channels.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/error_code.h"
 

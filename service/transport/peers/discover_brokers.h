@@ -18,8 +18,8 @@
 #include "quorum/v1/voter.pb.h"
 #include "service/base/known_address.h"
 #include "service/base/voter_set.h"
-#include "service/shard/peer_messages.h"
-#include "service/shard/shard_api.h"
+#include "service/shard/api/peer_messages.h"
+#include "service/shard/api/shard_api.h"
 #include "service/transport/common/address_book.h"
 
 namespace quorum::transport {

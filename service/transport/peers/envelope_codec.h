@@ -17,7 +17,7 @@
 #include "quorum/v1/common.pb.h"
 #include "service/base/ids.h"
 #include "service/base/known_address.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "service/transport/common/receiver.h"
 
 namespace quorum::transport {

@@ -7,7 +7,7 @@
 
 #include "quorum/v1/error.pb.h"
 #include "service/raft/errors.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 
 namespace quorum::transport {
 

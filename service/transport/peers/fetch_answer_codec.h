@@ -17,7 +17,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 
 namespace quorum::transport {
 

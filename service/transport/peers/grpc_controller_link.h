@@ -1,5 +1,5 @@
 // GrpcControllerLink registers this node with the active controller of the cluster, and stores the
-// addresses that the catalog names (controller/controller_link.h).
+// addresses that the catalog names (controller/api/controller_link.h).
 //
 // Thread: called on the controller's thread; completions run on gRPC's.
 
@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "service/base/check.h"
-#include "service/controller/controller_link.h"
+#include "service/controller/api/controller_link.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/peer_channels.h"

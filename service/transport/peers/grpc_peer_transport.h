@@ -1,4 +1,4 @@
-// GrpcPeerTransport sends the requests of the shards to other nodes (shard/peer_transport.h).
+// GrpcPeerTransport sends the requests of the shards to other nodes (shard/api/peer_transport.h).
 //
 // Each call ends at its deadline at the latest. A call to a node that is down fails quickly, and
 // the shard decides when to try again.
@@ -26,8 +26,8 @@
 #include "service/base/known_address.h"
 #include "service/base/known_starts.h"
 #include "service/base/mutex.h"
-#include "service/shard/peer_messages.h"
-#include "service/shard/peer_transport.h"
+#include "service/shard/api/peer_messages.h"
+#include "service/shard/api/peer_transport.h"
 #include "service/transport/common/founding.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/peer_channels.h"

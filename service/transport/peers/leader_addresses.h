@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "service/base/known_address.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "service/transport/common/address_book.h"
 
 namespace quorum::transport {

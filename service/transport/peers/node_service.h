@@ -10,7 +10,7 @@
 
 #include "quorum/v1/node.grpc.pb.h"
 #include "service/base/ids.h"
-#include "service/controller/catalog_api.h"
+#include "service/controller/api/catalog_api.h"
 #include "service/transport/peers/voter_margin.h"
 
 namespace quorum::transport {

@@ -72,8 +72,8 @@ void EncodeAskedTopic(const controller::CatalogView& catalog, const LeaderHints&
 }
 
 // Returns false if there are more topics or partitions than one answer may hold.
-bool EncodeTopics(const controller::CatalogView& catalog, const LeaderHints& hints,
-                  const v1::MetadataRequest& request, v1::MetadataResponse* response) {
+bool EncodeMetadataTopics(const controller::CatalogView& catalog, const LeaderHints& hints,
+                          const v1::MetadataRequest& request, v1::MetadataResponse* response) {
   size_t partitions = 0;
   if (request.all_topics()) {
     for (const auto& topic : catalog.ListTopics("", kMetadataTopicsMax + 1)) {
@@ -193,7 +193,7 @@ grpc::ServerUnaryReactor* ObserverService::Metadata(grpc::CallbackServerContext*
   if (hint.leader.has_value()) response->set_controller_id(hint.leader->id.value());
   if (hint.epoch > Epoch(0)) response->set_controller_epoch(hint.epoch.value());
   EncodeBrokers(parts_.catalog, response);
-  const bool complete = EncodeTopics(parts_.catalog, parts_.hints, *request, response);
+  const bool complete = EncodeMetadataTopics(parts_.catalog, parts_.hints, *request, response);
   if (!complete) {
     return Finish(reactor, InvalidField("topics", "too many for one answer: name fewer").ToGrpc());
   }

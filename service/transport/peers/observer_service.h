@@ -12,8 +12,8 @@
 
 #include "quorum/v1/observer.grpc.pb.h"
 #include "service/base/time.h"
-#include "service/controller/catalog_api.h"
-#include "service/shard/shard_api.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/shard/api/shard_api.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/leader_hints.h"
 #include "service/transport/common/workers.h"

@@ -7,7 +7,7 @@
 #include <grpcpp/support/status.h>
 
 #include "absl/status/status.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/receiver.h"
 

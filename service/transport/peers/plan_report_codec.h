@@ -8,7 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "quorum/v1/node.pb.h"
-#include "service/controller/catalog_api.h"
+#include "service/controller/api/catalog_api.h"
 
 namespace quorum::transport {
 

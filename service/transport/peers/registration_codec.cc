@@ -24,7 +24,7 @@ constexpr std::pair<ControllerError, v1::ErrorCode> kCodes[] = {
     {ControllerError::kUnsupportedLevel, v1::ERROR_CODE_UNSUPPORTED_VERSION},
 };
 
-void Fill(const ReplicaKey& key, v1::ReplicaKey* message) {
+void FillRegistration(const ReplicaKey& key, v1::ReplicaKey* message) {
   message->set_node_id(key.id.value());
   message->set_directory_id(key.directory.ToBytes());
 }
@@ -35,14 +35,14 @@ ReplicaKey Read(const v1::ReplicaKey& message) {
                     DirectoryId::FromBytes(message.directory_id()).value_or(DirectoryId())};
 }
 
-void Fill(const RecoveryReport& report, v1::RecoveryReport* message) {
-  for (const ReplicaKey& lost : report.lost) Fill(lost, message->add_lost());
+void FillRegistration(const RecoveryReport& report, v1::RecoveryReport* message) {
+  for (const ReplicaKey& lost : report.lost) FillRegistration(lost, message->add_lost());
   for (const ReportedPartition& reported : report.partitions) {
     v1::RecoveryReport::Partition* entry = message->add_partitions();
     entry->set_topic_id(reported.partition.topic.value());
     entry->set_index(reported.partition.index);
     entry->set_recovered_epoch(reported.recovered_in.value());
-    for (const ReplicaKey& voter : reported.voters) Fill(voter, entry->add_voters());
+    for (const ReplicaKey& voter : reported.voters) FillRegistration(voter, entry->add_voters());
   }
 }
 
@@ -83,7 +83,8 @@ v1::RegisterBrokerRequest EncodeRegistration(const controller::BrokerRegistratio
   message.set_software_version(registration.software_version);
   message.set_rack(registration.rack);
   message.set_format_level_max(registration.format_level);
-  if (!registration.recovery.empty()) Fill(registration.recovery, message.mutable_recovery());
+  if (!registration.recovery.empty())
+    FillRegistration(registration.recovery, message.mutable_recovery());
   if (registration.wants_node_id) {
     message.set_unnamed_directory_id(registration.key.directory.ToBytes());
   }

@@ -7,8 +7,8 @@
 
 #include "quorum/v1/error.pb.h"
 #include "quorum/v1/observer.pb.h"
-#include "service/controller/catalog_api.h"
-#include "service/shard/peer_messages.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/shard/api/peer_messages.h"
 
 namespace quorum::transport {
 

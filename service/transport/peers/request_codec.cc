@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/shard/shard_api.h"
+#include "service/shard/api/shard_api.h"
 #include "service/transport/common/image_id_codec.h"
 #include "service/transport/peers/point_codec.h"
 
@@ -54,7 +54,7 @@ absl::Status Malformed(const char* field) {
   return absl::InvalidArgumentError(absl::StrCat(field, " is incomplete or out of range"));
 }
 
-absl::Status DecodeStartFields(const WireEntry& partition, shard::FetchEntry* entry) {
+absl::Status DecodeRequestedStart(const WireEntry& partition, shard::FetchEntry* entry) {
   // An unknown step must not count as "none", because the entry would then acknowledge records.
   if (!WireEntry::Refill_IsValid(partition.refill())) {
     return absl::InvalidArgumentError("refill has a value that this node does not know");
@@ -158,7 +158,7 @@ absl::StatusOr<shard::FetchEntry> DecodeFetchEntry(PartitionId id,
   entry.current_leader_epoch = Epoch(partition.current_leader_epoch());
   entry.fetch_offset = Offset(partition.fetch_offset());
   entry.last_fetched_epoch = Epoch(partition.last_fetched_epoch());
-  absl::Status status = DecodeStartFields(partition, &entry);
+  absl::Status status = DecodeRequestedStart(partition, &entry);
   if (status.ok()) status = DecodeVoterFields(partition, &entry.report);
   if (!status.ok()) return status;
   if (partition.has_high_watermark()) {

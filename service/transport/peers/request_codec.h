@@ -20,7 +20,7 @@
 #include "absl/status/statusor.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "service/transport/peers/envelope_codec.h"
 
 namespace quorum::transport {

@@ -17,7 +17,8 @@
 namespace quorum::transport {
 namespace {
 
-grpc::ServerUnaryReactor* Finish(grpc::ServerUnaryReactor* reactor, const grpc::Status& status) {
+grpc::ServerUnaryReactor* FinishWith(grpc::ServerUnaryReactor* reactor,
+                                     const grpc::Status& status) {
   reactor->Finish(status);
   return reactor;
 }
@@ -29,7 +30,7 @@ grpc::ServerUnaryReactor* VoterService::Serve(grpc::CallbackServerContext* conte
                                               const Request& request, Response* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
   absl::StatusOr<shard::LaneRequest> decoded = Decode(request, self_);
-  if (!decoded.ok()) return Finish(reactor, RefusalOf(decoded.status(), self_));
+  if (!decoded.ok()) return FinishWith(reactor, RefusalOf(decoded.status(), self_));
   const shard::PeerIdentity& from = decoded->envelope.from;
   addresses_.Learn({from.key, from.incarnation.value_or(Incarnation(0)), decoded->sender_address});
   shard::ShardApi& owner = shards_.ForLane(decoded->envelope.lane);
@@ -47,7 +48,7 @@ grpc::ServerUnaryReactor* VoterService::Serve(grpc::CallbackServerContext* conte
       reactor->Finish(grpc::Status::OK);
     });
   });
-  if (!taken) return Finish(reactor, RefusalOf(shard::EnvelopeError::kThrottled, self_));
+  if (!taken) return FinishWith(reactor, RefusalOf(shard::EnvelopeError::kThrottled, self_));
   return reactor;
 }
 
@@ -75,11 +76,11 @@ grpc::ServerUnaryReactor* VoterService::UpdateVoter(grpc::CallbackServerContext*
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
   const absl::StatusOr<shard::Envelope> envelope =
       DecodeLanelessEnvelope(request->envelope(), self_);
-  if (!envelope.ok()) return Finish(reactor, RefusalOf(envelope.status(), self_));
+  if (!envelope.ok()) return FinishWith(reactor, RefusalOf(envelope.status(), self_));
   const std::string address = PeerAddressOf(request->endpoints());
   if (address.empty()) {
-    return Finish(reactor,
-                  InvalidField("endpoints", "needs an address of 1 to 255 bytes").ToGrpc());
+    return FinishWith(reactor,
+                      InvalidField("endpoints", "needs an address of 1 to 255 bytes").ToGrpc());
   }
   int entries = 0;
   const absl::Status named = DecodeEntries(*request, [&entries](PartitionId, const auto&) {
@@ -87,7 +88,7 @@ grpc::ServerUnaryReactor* VoterService::UpdateVoter(grpc::CallbackServerContext*
     return absl::InvalidArgumentError(
         absl::StrCat("a request has at most ", kUpdatedPartitionsMax, " entries"));
   });
-  if (!named.ok()) return Finish(reactor, RefusalOf(named, self_));
+  if (!named.ok()) return FinishWith(reactor, RefusalOf(named, self_));
   const shard::PeerIdentity& from = envelope->from;
   const bool meant = envelope->to.key == self_.self;
   if (meant) addresses_.Learn({from.key, *from.incarnation, address, request->version()});

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "quorum/v1/voter.grpc.pb.h"
-#include "service/shard/shard_api.h"
+#include "service/shard/api/shard_api.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/workers.h"
 #include "service/transport/peers/envelope_codec.h"

@@ -1,7 +1,7 @@
 // The assignments that the controller changes by itself, as a function of the catalog and of the
 // nodes that are alive.
 
-#include "service/controller/arrangement.h"
+#include "service/controller/catalog/arrangement.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "service/base/prng.h"
-#include "service/controller/catalog_records.h"
-#include "service/controller/placement.h"
-#include "service/controller/plans.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/placement.h"
+#include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {
 namespace {

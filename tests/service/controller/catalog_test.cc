@@ -1,14 +1,14 @@
-#include "service/controller/catalog.h"
+#include "service/controller/catalog/catalog.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/prng.h"
-#include "service/controller/catalog_records.h"
-#include "service/controller/placement.h"
-#include "service/controller/topic_config.h"
-#include "service/controller/topic_name.h"
+#include "service/controller/api/topic_config.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/placement.h"
+#include "service/controller/catalog/topic_name.h"
 
 namespace quorum::controller {
 namespace {

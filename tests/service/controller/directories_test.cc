@@ -9,8 +9,8 @@
 
 #include "service/base/format_level.h"
 #include "service/base/ids.h"
-#include "service/controller/catalog.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog.h"
+#include "service/controller/catalog/catalog_records.h"
 #include "tests/service/controller/mini_cluster.h"
 
 namespace quorum::controller {

@@ -18,7 +18,7 @@
 #include "service/base/check.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
-#include "service/controller/catalog.h"
+#include "service/controller/catalog/catalog.h"
 #include "service/controller/node_controller.h"
 #include "service/shard/shard.h"
 #include "storage/memory/memory_disk.h"

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "service/base/check.h"
-#include "service/controller/plans.h"
+#include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {
 

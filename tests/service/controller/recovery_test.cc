@@ -13,7 +13,7 @@
 #include "service/base/control_record.h"
 #include "service/base/generation.h"
 #include "service/base/recovery_files.h"
-#include "service/controller/catalog_views.h"
+#include "service/controller/catalog/catalog_views.h"
 #include "storage/layout/lost_majority.h"
 #include "storage/layout/read_batches.h"
 #include "tests/service/controller/moving_cluster.h"

@@ -1,4 +1,4 @@
-#include "service/server/address.h"
+#include "service/server/process/address.h"
 
 #include <gtest/gtest.h>
 

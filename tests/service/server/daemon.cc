@@ -18,7 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
-#include "service/server/loop_thread.h"
+#include "service/server/process/loop_thread.h"
 
 namespace quorum::server {
 namespace {

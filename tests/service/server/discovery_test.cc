@@ -1,4 +1,4 @@
-#include "service/server/discovery.h"
+#include "service/transport/peers/discovery.h"
 
 #include <gmock/gmock.h>
 #include <grpcpp/grpcpp.h>
@@ -18,7 +18,7 @@
 #include "service/base/ids.h"
 #include "service/base/known_address.h"
 #include "service/base/voter_set.h"
-#include "service/server/peers_file.h"
+#include "service/server/node/peers_file.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/peers/discover_brokers.h"
@@ -58,7 +58,7 @@ TEST(ReadDiscoveredTest, TheLeaderIsAskedFirstThenTheResponder) {
   AddBroker(2, kSecond, 8, "h:2", &response);
   response.mutable_responder()->set_node_id(3);
   response.mutable_responder()->set_directory_id(kThird.ToBytes());
-  EXPECT_THAT(ReadDiscovered(response, "h:3").peers,
+  EXPECT_THAT(transport::ReadDiscovered(response, "h:3").peers,
               ElementsAre(ReplicaKey{NodeId(2), kSecond}, ReplicaKey{NodeId(3), kThird},
                           ReplicaKey{NodeId(1), kFirst}));
 }
@@ -70,7 +70,7 @@ TEST(ReadDiscoveredTest, TheRespondersOwnAddressIsPreferredToTheOneThatWasAsked)
   response.mutable_responder()->set_directory_id(kFirst.ToBytes());
   AddBroker(1, kFirst, 7, "pod-1:7101", &response);
   transport::AddressBook addresses;
-  for (const KnownAddress& known : ReadDiscovered(response, "service:7101").addresses) {
+  for (const KnownAddress& known : transport::ReadDiscovered(response, "service:7101").addresses) {
     addresses.Learn(known);
   }
   EXPECT_EQ(addresses.Find(NodeId(1)), "pod-1:7101");
@@ -88,7 +88,7 @@ TEST(ReadDiscoveredTest, MalformedEntriesAreSkipped) {
   AddBroker(1, kFirst, uint64_t{1} << 62, "h:1", &response);
   AddBroker(1, kFirst, 1, "", &response);
   AddBroker(1, kFirst, 1, std::string(256, 'h'), &response);
-  const Discovered found = ReadDiscovered(response, "h:1");
+  const transport::Discovered found = transport::ReadDiscovered(response, "h:1");
   EXPECT_THAT(found.peers, IsEmpty());
   EXPECT_THAT(found.addresses, IsEmpty());
 }
@@ -99,11 +99,11 @@ TEST(ReadDiscoveredTest, MalformedEntriesAreSkipped) {
 TEST(FindsItsWayTest, ItNeedsALeaderThatAnswersAndKnownVoters) {
   shard::PartitionDescription metadata;
   metadata.hears_leader = true;
-  EXPECT_FALSE(FindsItsWay(metadata));
+  EXPECT_FALSE(transport::FindsItsWay(metadata));
   metadata.voters = VoterSet({Voter{ReplicaKey{NodeId(2), kSecond}, ""}});
-  EXPECT_TRUE(FindsItsWay(metadata));
+  EXPECT_TRUE(transport::FindsItsWay(metadata));
   metadata.hears_leader = false;
-  EXPECT_FALSE(FindsItsWay(metadata));
+  EXPECT_FALSE(transport::FindsItsWay(metadata));
 }
 
 constexpr ReplicaKey kSelf{NodeId(1), kFirst};
@@ -113,9 +113,9 @@ constexpr ReplicaKey kOther{NodeId(3), kThird};
 VoterSet Only(const ReplicaKey& key) { return VoterSet({Voter{key, ""}}); }
 
 TEST(FoundersInTest, OnlyTheFirstSetOfAWholeLogNamesThem) {
-  EXPECT_EQ(FoundersIn(Only(kPeer), Offset(0)), Only(kPeer));
-  EXPECT_TRUE(FoundersIn(Only(kPeer), Offset(9)).empty());
-  EXPECT_TRUE(FoundersIn(Only(kPeer).WithPlanVersion(Offset(5)), Offset(0)).empty());
+  EXPECT_EQ(transport::FoundersIn(Only(kPeer), Offset(0)), Only(kPeer));
+  EXPECT_TRUE(transport::FoundersIn(Only(kPeer), Offset(9)).empty());
+  EXPECT_TRUE(transport::FoundersIn(Only(kPeer).WithPlanVersion(Offset(5)), Offset(0)).empty());
 }
 
 // Node 2. It names node 3 as the founder.
@@ -156,7 +156,7 @@ class DiscoveryTest : public testing::Test {
   // Lets the pause end, runs a round that must ask, and waits for the answer. Returns the next
   // pause.
   Duration AskOnce() {
-    clock_.Advance(Discovery::kPauseMax);
+    clock_.Advance(transport::Discovery::kPauseMax);
     const int before = wakes_;
     discovery_.Round();
     while (wakes_ == before) std::this_thread::yield();
@@ -165,7 +165,7 @@ class DiscoveryTest : public testing::Test {
 
   // Runs a round that must not ask. Shutdown would wait for the end of a question.
   void ExpectNoQuestion() {
-    clock_.Advance(Discovery::kPauseMax);
+    clock_.Advance(transport::Discovery::kPauseMax);
     const int before = wakes_;
     discovery_.Round();
     discovery_.Shutdown();
@@ -180,7 +180,7 @@ class DiscoveryTest : public testing::Test {
   std::atomic<int> wakes_{0};
   std::atomic<int> introductions_{0};
   std::vector<ReplicaKey> registered_ = {kSelf};
-  Discovery discovery_{
+  transport::Discovery discovery_{
       "c",
       {kSelf, Incarnation(1), "self:1"},
       {},
@@ -191,11 +191,11 @@ class DiscoveryTest : public testing::Test {
 
 TEST_F(DiscoveryTest, AsksKnownAddressesWithRisingPausesWhileNoLeaderIsHeard) {
   Follow(std::nullopt);
-  EXPECT_LT(AskOnce(), 2 * Discovery::kPauseMin);
+  EXPECT_LT(AskOnce(), 2 * transport::Discovery::kPauseMin);
   for (int i = 0; i < 6; ++i) AskOnce();
   const Duration longest = AskOnce();
-  EXPECT_GE(longest, Discovery::kPauseMax / 2);
-  EXPECT_LT(longest, Discovery::kPauseMax);
+  EXPECT_GE(longest, transport::Discovery::kPauseMax / 2);
+  EXPECT_LT(longest, transport::Discovery::kPauseMax);
   EXPECT_EQ(peer_.asked, 8);
   EXPECT_EQ(introductions_, 8);
   EXPECT_EQ(founding_.id(), 0u) << "only its leader may name the founders";
@@ -203,7 +203,7 @@ TEST_F(DiscoveryTest, AsksKnownAddressesWithRisingPausesWhileNoLeaderIsHeard) {
   founding_.Learn(Only(kPeer));
   Follow(kPeer);
   Follow(std::nullopt);
-  EXPECT_LT(AskOnce(), 2 * Discovery::kPauseMin) << "a new search begins quickly";
+  EXPECT_LT(AskOnce(), 2 * transport::Discovery::kPauseMin) << "a new search begins quickly";
   Follow(kPeer);
   ExpectNoQuestion();
 }

@@ -1,4 +1,4 @@
-#include "service/server/disk_watchdog.h"
+#include "service/server/health/disk_watchdog.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "service/server/exit.h"
+#include "service/server/process/exit.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 #include <string>
 
 #include "service/base/check.h"
-#include "service/server/entropy.h"
+#include "service/server/process/entropy.h"
 
 namespace quorum::server {
 namespace {

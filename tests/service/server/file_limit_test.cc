@@ -1,4 +1,4 @@
-#include "service/server/file_limit.h"
+#include "service/server/process/file_limit.h"
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>

@@ -1,7 +1,7 @@
 // All flags: which values they accept and refuse, and which combinations. The parser and gflags are
 // the real ones; each test restores the flags.
 
-#include "service/server/flags.h"
+#include "service/server/cli/flags.h"
 
 #include <gflags/gflags.h>
 #include <gtest/gtest.h>
@@ -13,8 +13,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/server/command_line.h"
-#include "service/server/exit.h"
+#include "service/server/cli/command_line.h"
+#include "service/server/process/exit.h"
 #include "service/transport/common/wire_limits.h"
 
 namespace quorum::server {
@@ -286,7 +286,8 @@ TEST_F(FlagsTest, EachNumberIsCheckedAgainstTheRangeInItsHelp) {
   gflags::GetAllFlags(&flags);
   int checked = 0;
   for (const auto& flag : flags) {
-    if (!absl::EndsWith(flag.filename, "service/server/flags.cc") || flag.type != "int64") continue;
+    if (!absl::EndsWith(flag.filename, "service/server/cli/flags.cc") || flag.type != "int64")
+      continue;
     long long low = 0;
     long long high = 0;
     const size_t range = flag.description.find("Range [");

@@ -1,6 +1,6 @@
 // The pages are read over a real socket. A few lines of HTTP need less code than a client library.
 
-#include "service/server/http_pages.h"
+#include "service/server/health/http_pages.h"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
@@ -14,7 +14,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/server/exit.h"
+#include "service/server/process/exit.h"
 
 namespace quorum::server {
 namespace {

@@ -1,6 +1,6 @@
 // A log that nobody reads must not block the process. Later it must say how many lines are missing.
 
-#include "service/server/log_output.h"
+#include "service/server/process/log_output.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
-#include "service/server/exit.h"
+#include "service/server/process/exit.h"
 
 namespace quorum::server {
 namespace {

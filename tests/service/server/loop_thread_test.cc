@@ -1,4 +1,4 @@
-#include "service/server/loop_thread.h"
+#include "service/server/process/loop_thread.h"
 
 #include <gtest/gtest.h>
 

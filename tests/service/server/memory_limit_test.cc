@@ -1,4 +1,4 @@
-#include "service/server/memory_limit.h"
+#include "service/server/process/memory_limit.h"
 
 #include <gtest/gtest.h>
 

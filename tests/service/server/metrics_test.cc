@@ -1,4 +1,4 @@
-#include "service/server/metrics.h"
+#include "service/server/health/metrics.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "service/server/node_health.h"
+#include "service/server/health/node_health.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "service/server/node_observer.h"
+#include "service/server/health/node_observer.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
-#include "service/server/exit.h"
+#include "service/server/process/exit.h"
 #include "tests/service/server/fake_clock.h"
 
 namespace quorum::server {

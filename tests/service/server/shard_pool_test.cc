@@ -1,6 +1,6 @@
 // The threads of the shards. Here the shards have no replicas; other tests check their work.
 
-#include "service/server/shard_pool.h"
+#include "service/server/health/shard_pool.h"
 
 #include <gtest/gtest.h>
 
@@ -12,7 +12,7 @@
 
 #include "service/base/known_starts.h"
 #include "service/base/system_clock.h"
-#include "service/server/loop_thread.h"
+#include "service/server/process/loop_thread.h"
 #include "storage/memory/memory_disk.h"
 
 namespace quorum::server {

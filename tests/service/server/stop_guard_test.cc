@@ -1,4 +1,4 @@
-#include "service/server/stop_guard.h"
+#include "service/server/process/stop_guard.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "service/server/topic_names.h"
+#include "service/server/node/topic_names.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include "service/base/record_codec.h"
 #include "service/base/record_image.h"
 #include "service/base/system_clock.h"
-#include "service/controller/catalog_records.h"
+#include "service/controller/catalog/catalog_records.h"
 
 namespace quorum::server {
 namespace {

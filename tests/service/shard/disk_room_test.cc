@@ -1,6 +1,6 @@
 // Three nodes whose disks fill up and get free space again.
 
-#include "service/shard/disk_room.h"
+#include "service/shard/api/disk_room.h"
 
 #include <gtest/gtest.h>
 

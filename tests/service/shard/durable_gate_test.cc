@@ -1,4 +1,4 @@
-#include "service/shard/durable_gate.h"
+#include "service/shard/state/durable_gate.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -22,8 +22,8 @@
 #include <vector>
 
 #include "service/base/prng.h"
-#include "service/shard/follower_session.h"
-#include "service/shard/leader_session.h"
+#include "service/shard/peers/follower_session.h"
+#include "service/shard/peers/leader_session.h"
 #include "tests/service/shard/shard_fixtures.h"
 
 namespace quorum::shard {

@@ -1,4 +1,4 @@
-#include "service/shard/fetch_sizes.h"
+#include "service/shard/peers/fetch_sizes.h"
 
 #include <gtest/gtest.h>
 

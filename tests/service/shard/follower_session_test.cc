@@ -1,4 +1,4 @@
-#include "service/shard/follower_session.h"
+#include "service/shard/peers/follower_session.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "service/shard/leader_session.h"
+#include "service/shard/peers/leader_session.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

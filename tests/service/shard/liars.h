@@ -17,7 +17,7 @@
 
 #include "service/base/log_point.h"
 #include "service/base/prng.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "tests/service/shard/shard_harness.h"
 
 namespace quorum::shard {

@@ -1,4 +1,4 @@
-#include "service/shard/log_cache.h"
+#include "service/shard/state/log_cache.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "service/shard/peer_outbox.h"
+#include "service/shard/peers/peer_outbox.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

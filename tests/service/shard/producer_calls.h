@@ -12,7 +12,7 @@
 #include "service/base/ids.h"
 #include "service/base/record_batch.h"
 #include "service/base/time.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "service/base/prng.h"
-#include "service/shard/producer_states.h"
+#include "service/shard/state/producer_states.h"
 
 namespace quorum::shard {
 namespace {

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "service/base/plant.h"
-#include "service/shard/producer_states.h"
+#include "service/shard/state/producer_states.h"
 
 namespace quorum::shard {
 namespace {

@@ -1,7 +1,7 @@
 // The rules of ProducerStates, one by one: the verdict about each kind of append, and the state
 // after each kind of batch.
 
-#include "service/shard/producer_states.h"
+#include "service/shard/state/producer_states.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

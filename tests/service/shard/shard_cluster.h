@@ -24,11 +24,11 @@
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
-#include "service/shard/client_calls.h"
-#include "service/shard/disk_room.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/client_calls.h"
+#include "service/shard/api/disk_room.h"
+#include "service/shard/api/peer_messages.h"
+#include "service/shard/api/shard_config.h"
 #include "service/shard/shard.h"
-#include "service/shard/shard_config.h"
 #include "storage/memory/memory_disk.h"
 #include "tests/service/shard/shard_fixtures.h"
 

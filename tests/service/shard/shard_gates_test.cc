@@ -10,7 +10,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/shard/shard_api.h"
+#include "service/shard/api/shard_api.h"
 #include "tests/service/shard/shard_harness.h"
 
 namespace quorum::shard {

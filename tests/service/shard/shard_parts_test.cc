@@ -9,14 +9,14 @@
 #include <variant>
 #include <vector>
 
-#include "service/shard/appends.h"
-#include "service/shard/deadline_set.h"
-#include "service/shard/fetch_entries.h"
-#include "service/shard/fetches.h"
-#include "service/shard/peer_answers.h"
-#include "service/shard/peer_links.h"
-#include "service/shard/reads.h"
-#include "service/shard/steps.h"
+#include "service/shard/calls/appends.h"
+#include "service/shard/calls/reads.h"
+#include "service/shard/peers/fetch_entries.h"
+#include "service/shard/peers/fetches.h"
+#include "service/shard/peers/peer_answers.h"
+#include "service/shard/peers/peer_links.h"
+#include "service/shard/state/deadline_set.h"
+#include "service/shard/state/steps.h"
 #include "tests/service/shard/part_world.h"
 #include "tests/service/shard/shard_fixtures.h"
 

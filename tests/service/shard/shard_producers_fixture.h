@@ -7,7 +7,7 @@
 #include <cstdint>
 
 #include "service/base/ids.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "tests/service/shard/producer_calls.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"

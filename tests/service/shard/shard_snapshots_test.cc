@@ -12,7 +12,7 @@
 #include "service/base/digest.h"
 #include "service/base/log_start.h"
 #include "service/base/snapshot_codec.h"
-#include "service/shard/client_calls.h"
+#include "service/shard/api/client_calls.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"
 

@@ -22,7 +22,7 @@
 #include "service/base/overloaded.h"
 #include "service/base/record_batch.h"
 #include "service/base/record_codec.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/peers/envelope_codec.h"

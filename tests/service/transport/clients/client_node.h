@@ -13,14 +13,14 @@
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/record_batch.h"
 #include "service/base/time.h"
-#include "service/transport/clients/admin_service.h"
-#include "service/transport/clients/client_parts.h"
-#include "service/transport/clients/log_service.h"
+#include "service/transport/admin/admin_service.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/leader_hints.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/peer_channels.h"
 #include "service/transport/listener/grpc_server.h"
+#include "service/transport/log/log_service.h"
+#include "service/transport/routing/client_parts.h"
 #include "tests/service/transport/common/fakes.h"
 
 namespace quorum::transport {

@@ -17,9 +17,9 @@
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/record_codec.h"
 #include "service/base/record_image.h"
-#include "service/transport/clients/image_cursor.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/run_after.h"
+#include "service/transport/log/image_cursor.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

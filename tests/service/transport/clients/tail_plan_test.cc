@@ -1,6 +1,6 @@
 // TailPlan: which records a Tail sends, how it cuts batches, and when it sends progress.
 
-#include "service/transport/clients/tail_plan.h"
+#include "service/transport/log/tail_plan.h"
 
 #include <gtest/gtest.h>
 

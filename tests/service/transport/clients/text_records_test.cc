@@ -1,7 +1,7 @@
 // Records as text over a real connection: the records that the log and a reader get, and the error
 // for a tool that sends text where base64 is expected.
 
-#include "service/transport/clients/text_records.h"
+#include "service/transport/log/text_records.h"
 
 #include <grpcpp/create_channel.h>
 #include <gtest/gtest.h>

@@ -19,8 +19,8 @@
 #include "service/base/known_address.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
-#include "service/controller/catalog_api.h"
-#include "service/shard/shard_api.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/shard/api/shard_api.h"
 
 namespace quorum::transport {
 

@@ -8,7 +8,7 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/record_batch.h"
-#include "service/shard/peer_messages.h"
+#include "service/shard/api/peer_messages.h"
 #include "service/transport/common/receiver.h"
 
 namespace quorum::transport {

@@ -17,7 +17,7 @@
 #include "service/base/digest.h"
 #include "service/base/overloaded.h"
 #include "service/base/prng.h"
-#include "service/shard/shard_api.h"
+#include "service/shard/api/shard_api.h"
 #include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/error_code.h"
 #include "service/transport/peers/fetch_answer_codec.h"

@@ -1,0 +1,422 @@
+// CatalogView and ControllerApi: the two interfaces of the catalog for the transport. CatalogView
+// reads this node's own copy of the catalog, which may be behind. ControllerApi changes the
+// catalog; only the node that leads `__metadata` can do that.
+//
+// Thread: any, for every method. None blocks or calls gRPC. Completions run exactly once, on any
+// thread, perhaps before the method returns, and must return at once.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/base/cleanup_policy.h"
+#include "service/base/generation.h"
+#include "service/base/ids.h"
+#include "service/base/process_start.h"
+#include "service/base/time.h"
+#include "service/controller/api/move_reason.h"
+#include "service/controller/api/topic_config.h"
+#include "service/shard/api/client_calls.h"
+
+namespace quorum::controller {
+
+// --- This node's copy of the catalog
+
+struct PartitionView {
+  // The intended voters, the preferred leader first. Never empty.
+  std::vector<ReplicaKey> assignment;
+  // False while the first voter set is not committed in the partition's own log.
+  bool created = false;
+  // 0 for the first assignment. Rises with each change of the assignment.
+  Offset plan_version;
+  // Only for a restored partition: the start that its replicas are born with.
+  std::optional<OffsetAndEpoch> origin = std::nullopt;
+  // Replicas of earlier assignments that may still be voters. Empty unless the partition moves.
+  std::vector<ReplicaKey> leaving = {};
+  // kNone once the leader has reported that the committed voters equal the assignment.
+  MoveReason reason = MoveReason::kNone;
+
+  bool moving() const { return reason != MoveReason::kNone; }
+};
+
+// Immutable once handed out.
+struct TopicView {
+  TopicId id;
+  std::string name;
+  // The number of replicas that each partition was created with.
+  uint32_t replica_count = 0;
+  // True for a topic of the system. The only one is `__metadata`, which every view contains even
+  // before it has read anything.
+  bool internal = false;
+  // By index.
+  std::vector<PartitionView> partitions;
+  CleanupPolicy policy = {};
+};
+
+struct NodeEndpoint {
+  std::string listener;
+  std::string address;
+};
+
+// The process that registered last under a node id.
+struct NodeView {
+  ReplicaKey key;
+  Incarnation incarnation;
+  // Best first.
+  std::vector<NodeEndpoint> endpoints;
+  std::string software_version;
+  // Whether the node is alive. Only the controller knows that, so it is absent on every other node.
+  std::optional<bool> live;
+  // The highest format level that the process supports.
+  uint32_t format_level = 0;
+  // The failure domain; empty if the node names none.
+  std::string rack = {};
+  // The node gets no new replicas, and its replicas move away.
+  bool draining = false;
+  // The partitions that are assigned to the node, and those that it is leaving and may still vote
+  // in. Both count `__metadata`, and all directories of the node.
+  uint32_t replicas = 0;
+  uint32_t leaving_replicas = 0;
+  // For people: why replicas stay on this node although it is draining or silent. Only the
+  // controller knows that, so it is empty on every other node.
+  std::string hold = {};
+
+  // The node votes nowhere and may stop permanently.
+  bool drained() const { return draining && replicas == 0 && leaving_replicas == 0; }
+};
+
+struct CatalogCounts {
+  // Without the topics of the system.
+  uint32_t topics = 0;
+  uint32_t partitions = 0;
+  // The partitions that move, with `__metadata`.
+  uint32_t moving = 0;
+};
+
+class CatalogView {
+ public:
+  virtual ~CatalogView() = default;
+
+  // Null when this copy has no such topic.
+  virtual std::shared_ptr<const TopicView> FindTopic(const std::string& name) const = 0;
+  virtual std::shared_ptr<const TopicView> FindTopic(TopicId id) const = 0;
+
+  // Up to `count` topics whose names are above `after`, in alphabetical order, with the topics of
+  // the system.
+  virtual std::vector<std::shared_ptr<const TopicView>> ListTopics(const std::string& after,
+                                                                   size_t count) const = 0;
+
+  // By node id.
+  virtual std::vector<NodeView> Nodes() const = 0;
+
+  virtual CatalogCounts Counts() const = 0;
+  // This copy shows all records of `__metadata` below this offset. Control records count.
+  virtual Offset Position() const = 0;
+
+  // False until this copy holds everything that was committed when this process started. Until then
+  // it may lack topics that exist, so nobody may be told that there is no such topic. False
+  // again while the node loads an image of the catalog.
+  virtual bool CaughtUp() const = 0;
+
+  // The committed format level of the cluster (service/base/format_level.h). It never falls.
+  virtual uint32_t FormatLevel() const = 0;
+};
+
+// --- Changes, which only the controller makes
+
+enum class ControllerError {
+  kNone,
+  // This node does not lead `__metadata`. Nothing was done. The hint names the leader, if it is
+  // known.
+  kNotController,
+  // A field is out of range; `message` says which. Nothing was done.
+  kInvalidRequest,
+  // `topic` in the result is the existing one.
+  kTopicAlreadyExists,
+  kUnknownTopic,
+  // The topic belongs to the system.
+  kInternalTopic,
+  // `live_nodes` says how many there are.
+  kNotEnoughNodes,
+  // A limit is reached. Nothing was done.
+  kThrottled,
+  kShuttingDown,
+  // The change may be committed: after it was appended, the deadline passed or this node lost the
+  // leadership.
+  kOutcomeUnknown,
+  // Registration only. The process must end, because a newer start of its directory has registered.
+  // With `directory_refused`, the directory itself has forgotten something or is retired, and must
+  // never be started again.
+  kFencedIncarnation,
+  // Registration only. Another directory of this node id was heard recently, or earlier starts of
+  // this directory are known that the request does not name. Either may change, so the node asks
+  // again.
+  kDuplicateRegistration,
+  kInconsistentLaneCount,
+  // The change needs a higher format level than the cluster has. Nothing was done.
+  kLevelTooLow,
+  // UpgradeCluster: `blocking_nodes` are not known to support the level. Nothing was done.
+  kUpgradeBlocked,
+  // Registration only. The process must end, because it does not support the level of the cluster.
+  kUnsupportedLevel,
+  // AlterQuorum: the first voters of the partition are not committed yet. Ask again soon.
+  kPartitionCreating,
+  // AlterQuorum: the plan has another version than the expected one.
+  kPlanChanged,
+  // AlterQuorum: the node to add is assigned already, or the node to remove is not.
+  kDuplicateVoter,
+  kVoterNotFound,
+  kUnknownNode,
+  // AlterQuorum: the node is draining, or the directory is not its current one.
+  kNodeUnfit,
+  // RemoveNode: the node is alive and was called lost, or it still has replicas.
+  kNodeInUse,
+};
+
+// The plan of a partition after AlterQuorum.
+struct AlteredPlan {
+  PartitionId partition;
+  std::vector<ReplicaKey> assignment;
+  // With `validate_only`, the present version.
+  Offset version;
+  // False if the partition had this assignment already.
+  bool changed = false;
+};
+
+struct ControllerResult {
+  ControllerError error = ControllerError::kNone;
+  // For people. Empty if the error alone is clear.
+  std::string message;
+  // kInvalidRequest: the wrong field, by its name in the client's request.
+  std::string field;
+  // The leader of `__metadata`, as far as this node knows.
+  shard::LeaderHint hint;
+  // CreateTopic: the new topic, or the existing topic of that name. AlterTopic: the changed topic.
+  std::shared_ptr<const TopicView> topic;
+  // DeleteTopic: the topic that was deleted.
+  TopicId deleted;
+  // AllocateProducerIds: the first id of the block.
+  int64_t first_producer_id = 0;
+  // kNotEnoughNodes.
+  uint32_t live_nodes = 0;
+  // kFencedIncarnation.
+  bool directory_refused = false;
+  // The offset of the committed record.
+  Offset catalog_offset;
+  // UpgradeCluster: the level of the cluster before and after the call.
+  uint32_t previous_format_level = 0;
+  uint32_t format_level = 0;
+  // kUpgradeBlocked, rising.
+  std::vector<NodeId> blocking_nodes = {};
+  // RegisterBroker with `wants_node_id`: the node id of the directory.
+  NodeId node = {};
+  // AlterQuorum: one for each entry, in their order. Empty after an error.
+  std::vector<AlteredPlan> plans = {};
+  // AlterQuorum: the index of the entry that the error is about.
+  std::optional<size_t> refused_entry = std::nullopt;
+  // DrainNode, RemoveNode: the partitions in which the node is assigned or may still vote.
+  uint32_t replicas_left = 0;
+};
+
+using ControllerDone = std::function<void(ControllerResult)>;
+
+struct TopicCreation {
+  // Checked by the controller: 1 to 249 of [a-zA-Z0-9._-], not "." or "..", not beginning with
+  // "__".
+  std::string name;
+  // Range [1, 10000].
+  uint32_t partitions = 1;
+  // At least 1. Absent: 3, or the number of live nodes where that is smaller.
+  std::optional<uint32_t> replicas;
+  MonoTime deadline = kNever;
+  // Checked by the controller. Any value other than its default needs kLevelOfPoints.
+  TopicConfig config = {};
+  // For a restore, one entry for each partition; otherwise empty. An entry is the end of the
+  // backup, and an epoch that is at least every epoch in it. The offset is in [1, kOffsetLimit /
+  // 2], and the epoch in [1, kEpochLimit / 2]. A partition without an origin begins empty at 0.
+  std::vector<std::optional<OffsetAndEpoch>> origins = {};
+  // The id of the topic that has the name now. One batch deletes it and creates the new one. A
+  // repeated call succeeds with the topic of the first one. kUnknownTopic if no topic has the name,
+  // kTopicAlreadyExists if another one has it.
+  std::optional<TopicId> replaces = std::nullopt;
+};
+
+struct TopicAlteration {
+  std::string name;
+  // Only the topic of this id.
+  std::optional<TopicId> id;
+  // At least one setting. The others stay. The policy cannot change from or to `compact`.
+  TopicConfig config;
+  MonoTime deadline = kNever;
+};
+
+// Raises the format level by one step. Every registered node and every voter of `__metadata` must
+// support the new level. If the cluster has the level already, the call succeeds without a change.
+struct ClusterUpgrade {
+  // Absent: the next level, if the controller's program has one.
+  std::optional<uint32_t> level;
+  // Nodes that are lost, and so need not support the level. None of them may be alive. They can
+  // return only with a program that supports it.
+  std::vector<NodeId> without;
+  MonoTime deadline = kNever;
+};
+
+struct TopicRemoval {
+  std::string name;
+  // Only the topic of this id.
+  std::optional<TopicId> id;
+  MonoTime deadline = kNever;
+};
+
+// Limits of a registration. The catalog keeps registrations permanently, and every node sends them
+// to each client that asks for metadata.
+inline constexpr size_t kEndpointsMax = 16;
+inline constexpr size_t kEndpointTextMax = 255;
+inline constexpr size_t kSoftwareVersionMax = 255;
+inline constexpr size_t kRackMax = 255;
+
+// Why the controller refuses a directory whose starts do not continue those that it knows.
+inline constexpr char kForgetfulDirectory[] =
+    "this data directory has forgotten votes or records that it had acknowledged, because it was "
+    "copied, restored from an older image, or founded a second time";
+
+struct BrokerRegistration {
+  ReplicaKey key;
+  // Range [1, shard::kIncarnationLimit).
+  Incarnation incarnation;
+  // The nonce of that start, and the starts of the directory before it.
+  uint64_t nonce = 0;
+  std::vector<PastStart> past = {};
+  // 1 to kEndpointsMax; listener and address are at most kEndpointTextMax bytes each.
+  std::vector<NodeEndpoint> endpoints;
+  uint32_t lane_count = 0;
+  // At most kSoftwareVersionMax bytes.
+  std::string software_version;
+  MonoTime deadline = kNever;
+  // The highest format level that the process supports.
+  uint32_t format_level = 0;
+  // True: the directory was formatted without a node id, and asks for one. Nothing is registered,
+  // and only `key.directory`, `lane_count`, `format_level` and `deadline` count. The same directory
+  // always gets the same id.
+  bool wants_node_id = false;
+  // At most kRackMax bytes.
+  std::string rack = {};
+  // If it is not empty, the process must have registered already, and only the report is written.
+  // Each of its lists has at most kReportedMax entries.
+  RecoveryReport recovery = {};
+};
+
+inline constexpr size_t kReportedMax = 1'000;
+
+// A request for a block of producer ids. If the process that gets the block ends, the unused ids
+// are lost.
+struct ProducerIdAllocation {
+  // Range [1, kProducerIdsMax].
+  uint32_t count = 0;
+  MonoTime deadline = kNever;
+};
+
+inline constexpr uint32_t kProducerIdsMax = 1'000'000;
+
+// A new assignment for one partition, which may be `__metadata`.
+struct PlanChange {
+  enum class Kind {
+    // `replicas` is the whole assignment, the preferred leader first.
+    kAssign,
+    // `replicas` has one entry, which is added to the end of the assignment, or removed from it.
+    kAdd,
+    kRemove,
+  };
+  PartitionId partition;
+  Kind kind = Kind::kAssign;
+  // A zero directory stands for the node's current directory, or with kRemove for the assigned one.
+  std::vector<ReplicaKey> replicas;
+  // If present, the plan must have this version.
+  std::optional<Offset> expected_version = std::nullopt;
+};
+
+inline constexpr size_t kPlanChangesMax = 10'000;
+// The most replicas that AlterQuorum gives a partition.
+inline constexpr size_t kAssignedMax = 15;
+
+// Changes all the assignments, or none. A new plan replaces a running one; a plan that names the
+// present voters cancels it. The call is answered when the plans are committed, before any voter
+// has changed.
+struct QuorumAlteration {
+  // 1 to kPlanChangesMax; no partition twice.
+  std::vector<PlanChange> entries;
+  bool validate_only = false;
+  MonoTime deadline = kNever;
+};
+
+// Marks a node as draining, or takes the mark away. A repeated call succeeds. kNotEnoughNodes if
+// the other nodes cannot hold the replicas of this one.
+struct DrainRequest {
+  enum class Kind {
+    kMove,
+    // A voter set shrinks if no other node can take the replica.
+    kMoveOrReduce,
+    // Moves that have begun go on.
+    kCancel,
+  };
+  NodeId node;
+  Kind kind = Kind::kMove;
+  MonoTime deadline = kNever;
+};
+
+// Forgets a node and retires its directory, which can never be started again.
+struct RemovalRequest {
+  NodeId node;
+  // The disk is gone, so the node may still have replicas. They are replaced like those of any lost
+  // disk. The node must not be alive.
+  bool lost = false;
+  MonoTime deadline = kNever;
+};
+
+// The committed voters of `partition` equal its plan of this version.
+struct FinishedPlan {
+  PartitionId partition;
+  Offset version;
+};
+
+inline constexpr size_t kFinishedPlansMax = 1'000;
+
+// A message between the controllers of two nodes. It has no answer, because the sender repeats it
+// until it sees the effect.
+struct PlanReport {
+  ReplicaKey from;
+  // From a leader of partitions to the leader of `__metadata`. At most kFinishedPlansMax.
+  std::vector<FinishedPlan> finished = {};
+  // To the leader of this partition: the sender is its preferred leader, and is ready to lead.
+  std::optional<PartitionId> wanted_lead = std::nullopt;
+};
+
+class ControllerApi {
+ public:
+  virtual ~ControllerApi() = default;
+
+  // Each calls `done` once its record is committed, at its deadline, or with the reason why nothing
+  // was done. A reason that depends on the catalog is given only after a read round has proved
+  // that this node still leads.
+  virtual void CreateTopic(TopicCreation creation, ControllerDone done) = 0;
+  virtual void DeleteTopic(TopicRemoval removal, ControllerDone done) = 0;
+  virtual void RegisterBroker(BrokerRegistration registration, ControllerDone done) = 0;
+  virtual void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) = 0;
+  virtual void AlterTopic(TopicAlteration alteration, ControllerDone done) = 0;
+  virtual void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) = 0;
+  // These three need kLevelOfVoterChanges.
+  virtual void AlterQuorum(QuorumAlteration alteration, ControllerDone done) = 0;
+  virtual void DrainNode(DrainRequest request, ControllerDone done) = 0;
+  virtual void RemoveNode(RemovalRequest request, ControllerDone done) = 0;
+
+  // Any node takes a report. Parts that do not fit its catalog or its role are ignored.
+  virtual void TakeReport(PlanReport report) = 0;
+};
+
+}  // namespace quorum::controller

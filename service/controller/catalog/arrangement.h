@@ -1,0 +1,56 @@
+// Arrangement: the assignments that the controller changes by itself (docs/voters.md). In the order
+// of their urgency, it
+//
+//   1. replaces replicas that are lost, on a draining node, or on a node that is silent too long;
+//   2. gives `__metadata` more voters while it has too few;
+//   3. moves replicas to racks and nodes that have too few, if nothing else is to do.
+//
+// The result depends only on the arguments. So a new controller goes on where the last one stopped,
+// and nobody needs to ask again before an argument has changed.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/voter_set.h"
+#include "service/controller/api/controller_config.h"
+#include "service/controller/catalog/catalog.h"
+
+namespace quorum::controller {
+
+// The facts that the controller knows in addition to the catalog.
+struct Survey {
+  std::set<NodeId> live;
+  // Nodes that have been alive for ControllerConfig::balance_after.
+  std::set<NodeId> steady;
+  // Nodes that have been silent for ControllerConfig::move_after.
+  std::set<NodeId> overdue;
+  VoterSet metadata_voters;
+  // The moves that count against the limits.
+  size_t moves = 0;
+
+  friend bool operator==(const Survey& a, const Survey& b) {
+    return a.live == b.live && a.steady == b.steady && a.overdue == b.overdue &&
+           a.metadata_voters == b.metadata_voters && a.moves == b.moves;
+  }
+};
+
+struct Arrangement {
+  // The records to write, the most urgent one first.
+  std::vector<PartitionPlan> plans;
+  // See NodeView::hold.
+  std::map<NodeId, std::string> holds;
+  // The nodes that have replicas and are not alive. Two of them stop the moves from silent nodes.
+  std::set<NodeId> silent;
+};
+
+Arrangement Arrange(const Catalog& catalog, const Survey& survey, const ControllerConfig& config);
+
+}  // namespace quorum::controller

@@ -1,0 +1,80 @@
+// CatalogViews: a copy of the catalog that other threads can read. Each topic is an immutable
+// object behind a shared pointer, and is replaced under a lock when the catalog changes.
+//
+// Thread: Update on the controller's thread; everything else on any.
+
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/ids.h"
+#include "service/base/mutex.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/controller/catalog/catalog.h"
+
+namespace quorum::controller {
+
+class CatalogViews : public CatalogView {
+ public:
+  // Contains `__metadata` from the beginning.
+  CatalogViews();
+
+  // Update copies the topics `changed` and all nodes from the catalog. SetMetadataReplicas sets the
+  // voters of `__metadata`, which are shown until the catalog has a plan for it. SetLive sets the
+  // nodes that are alive, or null if this node does not lead `__metadata`.
+  void Update(const Catalog& catalog, const std::set<TopicId>& changed);
+  void SetMetadataReplicas(const std::vector<ReplicaKey>& voters);
+  void SetLive(const std::set<NodeId>* live);
+  // See NodeView::hold.
+  void SetHolds(std::map<NodeId, std::string> holds);
+  void SetMetadataPolicy(const CleanupPolicy& policy);
+  void SetCaughtUp(bool caught_up) { caught_up_.store(caught_up); }
+
+  std::shared_ptr<const TopicView> FindTopic(const std::string& name) const override;
+  std::shared_ptr<const TopicView> FindTopic(TopicId id) const override;
+  std::vector<std::shared_ptr<const TopicView>> ListTopics(const std::string& after,
+                                                           size_t count) const override;
+  std::vector<NodeView> Nodes() const override;
+  CatalogCounts Counts() const override;
+  bool CaughtUp() const override { return caught_up_.load(); }
+  uint32_t FormatLevel() const override { return format_level_.load(); }
+  Offset Position() const override;
+
+ private:
+  void Remove(TopicId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Add(std::shared_ptr<const TopicView> view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ShowMetadata(PartitionView partition) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // `step` is 1 for a topic that is added, and -1 for one that is removed.
+  void CountReplicas(const TopicView& topic, int step) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  struct Replicas {
+    int64_t assigned = 0;
+    int64_t leaving = 0;
+  };
+
+  std::atomic<bool> caught_up_{false};
+  std::atomic<uint32_t> format_level_{0};
+  mutable Mutex mutex_;
+  std::map<TopicId, std::shared_ptr<const TopicView>> topics_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, TopicId> names_ ABSL_GUARDED_BY(mutex_);
+  std::map<NodeId, NodeView> nodes_ ABSL_GUARDED_BY(mutex_);
+  std::map<NodeId, Replicas> replicas_ ABSL_GUARDED_BY(mutex_);
+  std::map<NodeId, std::string> holds_ ABSL_GUARDED_BY(mutex_);
+  bool has_metadata_plan_ ABSL_GUARDED_BY(mutex_) = false;
+  CatalogCounts counts_ ABSL_GUARDED_BY(mutex_);
+  Offset position_ ABSL_GUARDED_BY(mutex_);
+};
+
+// Makes the view of one topic.
+std::shared_ptr<const TopicView> MakeTopicView(const Catalog& catalog, const Topic& topic);
+
+}  // namespace quorum::controller

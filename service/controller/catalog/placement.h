@@ -1,0 +1,45 @@
+// Placement: chooses the nodes for the replicas of new partitions. The same inputs always give the
+// same assignment.
+//
+// Thread: any.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/controller/catalog/catalog.h"
+
+namespace quorum::controller {
+
+// The load of a node.
+struct NodeLoad {
+  // Replicas that are assigned to it.
+  size_t replicas = 0;
+  // Partitions whose preferred leader it is.
+  size_t leaders = 0;
+};
+
+std::map<NodeId, NodeLoad> CountLoad(const Catalog& catalog);
+
+// The racks of the nodes that name one.
+using Racks = std::map<NodeId, std::string>;
+Racks ListRacks(const Catalog& catalog);
+// The number of `replicas` that are on other nodes in the rack of `node`.
+int64_t CountRackMates(const Racks& racks, const std::vector<ReplicaKey>& replicas, NodeId node);
+
+// One assignment for each partition, the preferred leader first. The replicas of a partition are on
+// different nodes, and spread over as many racks as possible. They go to the nodes that have the
+// fewest replicas, and among these the node that is the preferred leader of the fewest partitions
+// comes first. The order of equal nodes rotates with the partition's index, so that they take
+// turns. `live` must hold at least `replica_count` nodes.
+std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
+                                           uint32_t partition_count, uint32_t replica_count,
+                                           std::map<NodeId, NodeLoad> load,
+                                           const Racks& racks = {});
+
+}  // namespace quorum::controller

@@ -1,0 +1,546 @@
+#include "service/server/cli/flags.h"
+
+#include <gflags/gflags.h>
+#include <glog/logging.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "service/server/cli/initial_voters.h"
+#include "service/server/process/address.h"
+#include "service/server/process/exit.h"
+#include "service/server/process/memory_limit.h"
+#include "service/server/process/version.h"
+
+namespace quorum::server {
+namespace {
+
+template <int64_t kLow, int64_t kHigh>
+bool InRange(const char*, int64_t value) {
+  return value >= kLow && value <= kHigh;
+}
+
+bool IsAddress(const char*, const std::string& text) { return ParseAddress(text).has_value(); }
+
+bool IsAddressOrEmpty(const char*, const std::string& text) {
+  return text.empty() || ParseAddress(text).has_value();
+}
+
+bool IsAddressList(const char*, const std::string& text) {
+  return ParseAddresses(text).has_value();
+}
+
+bool IsDirectoryIdOrEmpty(const char*, const std::string& text) {
+  return text.empty() || DirectoryId::Parse(text).has_value();
+}
+
+bool IsPartitionOrEmpty(const char*, const std::string& text) {
+  return text.empty() || ParsePartition(text).has_value();
+}
+
+bool IsDumpFormat(const char*, const std::string& text) { return text == "text" || text == "json"; }
+
+bool IsRackOrEmpty(const char*, const std::string& text) {
+  return text.size() <= 255 &&
+         std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c <= '~'; });
+}
+
+bool IsClusterIdOrEmpty(const char*, const std::string& text) { return text.size() <= 255; }
+
+}  // namespace
+}  // namespace quorum::server
+
+// Defines a flag with a number. The help states the range that the validator checks.
+#define QUORUM_NUMBER_FLAG(name, value, low, high, text)           \
+  DEFINE_int64(name, value, text " Range [" #low ", " #high "]."); \
+  DEFINE_validator(name, (&::quorum::server::InRange<int64_t{low}, int64_t{high}>))
+
+// --- Identity of the node: every verb ---
+DEFINE_string(data_dir, "", "[stable] The data directory. Only format creates it.");
+DEFINE_string(cluster_id, "",
+              "[stable] Name of the cluster, 1 to 255 characters, the same on all its nodes. A "
+              "node refuses a data directory that belongs to another cluster.");
+DEFINE_validator(cluster_id, &quorum::server::IsClusterIdOrEmpty);
+QUORUM_NUMBER_FLAG(node_id, 0, 0, 2147483647,
+                   "[stable] Number of the node in its cluster, 1 or above. 0 means that it is "
+                   "not set: format --join then leaves it to the cluster, which generates it at "
+                   "the first start, and serve takes it from the data directory.");
+
+// --- format ---
+DEFINE_string(directory_id, "",
+              "[stable] format: identity of the data directory, 8-4-4-4-12 hexadecimal digits. "
+              "Default: drawn at random, because an empty disk must never look like the one that "
+              "it replaces.");
+DEFINE_validator(directory_id, &quorum::server::IsDirectoryIdOrEmpty);
+DEFINE_string(initial_voters, "",
+              "[stable] format: founds a new cluster with these voters, ID@HOST:PORT:DIRECTORY "
+              "separated by commas. Use it only for the first start of a cluster. A node with a "
+              "new disk in a running cluster must use --join.");
+DEFINE_bool(join, false, "[stable] format: the node joins a running cluster, with an empty log.");
+QUORUM_NUMBER_FLAG(lanes, 16, 1, 1024,
+                   "[advanced] format: number of lanes of the cluster. It must be the same on "
+                   "all nodes, and can never change. 16 leaves room for 16 shards per node; each "
+                   "lane costs an idle connection with long polls between two nodes.");
+
+// --- dump, verify ---
+DEFINE_string(partition, "",
+              "[stable] dump: the partition as TOPICID:INDEX; required for dump log. The catalog "
+              "is 1:0.");
+DEFINE_validator(partition, &quorum::server::IsPartitionOrEmpty);
+QUORUM_NUMBER_FLAG(from_offset, 0, 0, 4611686018427387904,
+                   "[stable] dump log: start with the batch that contains this offset.");
+QUORUM_NUMBER_FLAG(max_batches, 1000, 1, 1000000000,
+                   "[stable] dump log: the largest number of batches to print. The default keeps "
+                   "a large log from flooding a terminal.");
+DEFINE_bool(records, false, "[stable] dump log: also print the key and the value of each record.");
+DEFINE_string(format, "text",
+              "[stable] dump, verify: text (key=value) or json (one object per line).");
+DEFINE_validator(format, &quorum::server::IsDumpFormat);
+
+// --- recover ---
+QUORUM_NUMBER_FLAG(accept_loss, 0, 0, 1000000000,
+                   "[unsafe] recover apply: the number that quorumctl recover plan has printed. "
+                   "It confirms that so many partitions may lose acknowledged records.");
+
+// --- serve: addresses ---
+DEFINE_string(listen_address, "127.0.0.1:7101",
+              "[stable] HOST:PORT to which the gRPC server binds. By default only this machine "
+              "can reach it, because connections are not encrypted yet.");
+DEFINE_validator(listen_address, &quorum::server::IsAddress);
+DEFINE_string(advertised_address, "",
+              "[stable] HOST:PORT at which clients and other nodes reach this node. Default: the "
+              "listen address. Required if that is 0.0.0.0 or [::].");
+DEFINE_validator(advertised_address, &quorum::server::IsAddressOrEmpty);
+DEFINE_string(bootstrap, "",
+              "[stable] Addresses of other nodes, separated by commas. A node that joins finds "
+              "its cluster through them. A founder knows the other founders already, and a "
+              "node that restarts knows the addresses that the others had.");
+DEFINE_validator(bootstrap, &quorum::server::IsAddressList);
+DEFINE_string(http_address, "",
+              "[stable] HOST:PORT of the pages /metrics, /livez, /readyz and /stoppable. "
+              "Default: off, because everybody who can reach the port can read the pages.");
+DEFINE_validator(http_address, &quorum::server::IsAddressOrEmpty);
+
+QUORUM_NUMBER_FLAG(metrics_partitions_max, 100, 0, 10000,
+                   "[stable] /metrics has rows for single partitions only if the node has no "
+                   "more replicas than this. 100 replicas make 800 rows, which any Prometheus "
+                   "can handle.");
+
+// --- serve: size of the node ---
+QUORUM_NUMBER_FLAG(shards, 0, 0, 1024,
+                   "[stable] Number of event loops, each with its own thread. 0: half the cores, "
+                   "at least 1, because gRPC and compaction need the rest.");
+QUORUM_NUMBER_FLAG(reader_threads, 2, 1, 256,
+                   "[advanced] Number of threads that read data which is no longer in the cache. "
+                   "With 2, one slow read does not stop all others.");
+QUORUM_NUMBER_FLAG(cache_bytes, 67108864, 1048576, 1099511627776,
+                   "[stable] Memory for recent batches, for all shards together. With 64 MiB, "
+                   "followers that keep up cause no reads from the disk.");
+QUORUM_NUMBER_FLAG(unsynced_bytes_max, 67108864, 1048576, 1099511627776,
+                   "[stable] Largest number of appended bytes that are not synced yet, for all "
+                   "shards together. Above it, appends are refused. The same limit applies "
+                   "separately to records that followers fetch, and four times the limit to "
+                   "records that wait for their commit. A disk syncs 64 MiB in less than the "
+                   "fetch timeout.");
+QUORUM_NUMBER_FLAG(disk_free_min_bytes, 536870912, 268435456, 1125899906842624,
+                   "[stable] If the disk has fewer free bytes than this, the node hands over its "
+                   "leaderships, and a partition refuses records if most of its nodes are in "
+                   "this state. Half of the value is reserved for votes, the catalog and "
+                   "deletions, and must hold the write-ahead log and the data that is on its "
+                   "way. 512 MiB are twice as much as needed.");
+QUORUM_NUMBER_FLAG(memory_max, 0, 0, 1099511627776,
+                   "[stable] Bytes of memory that all calls of clients may use together, from "
+                   "the first byte of a request to its answer. Above it, calls are answered "
+                   "THROTTLED. At least 67108864. 0: an eighth of the memory of the control "
+                   "group or the machine, because caches, tables and other nodes need the rest, "
+                   "and more appends at a time are not faster.");
+QUORUM_NUMBER_FLAG(fetch_bytes_max, 8388608, 65536, 24117248,
+                   "[advanced] Largest size of the records in one Fetch between nodes. 8 MiB fit "
+                   "into the largest message with room to spare.");
+
+QUORUM_NUMBER_FLAG(record_bytes_max, 1048576, 1024, 8388608,
+                   "[stable] Largest size of one record. 1 MiB as in Kafka. It must not exceed "
+                   "--batch-bytes-max.");
+QUORUM_NUMBER_FLAG(batch_bytes_max, 4194304, 1024, 8388608,
+                   "[stable] Largest size of the records in one batch. 4 MiB fit the receive "
+                   "limit of a gRPC client with default settings.");
+
+// --- serve: snapshots and scrub ---
+
+QUORUM_NUMBER_FLAG(snapshot_rate, 67108864, 65536, 1099511627776,
+                   "[stable] Bytes a second at which this node loads snapshots, in equal parts for "
+                   "its shards. 64 MiB leave half of a gigabit link to live records.");
+QUORUM_NUMBER_FLAG(snapshot_memory, 16777216, 1048576, 1099511627776,
+                   "[advanced] Bytes of memory for the pieces of snapshots that this node loads. "
+                   "Pieces for other nodes may take as much again, and so may those for readers. "
+                   "16 MiB are enough for 16 downloads at a time.");
+QUORUM_NUMBER_FLAG(
+    fold_memory, 67108864, 1048576, 1099511627776,
+    "[advanced] Bytes of memory for the keys of a compaction. If the keys do not fit, the log is "
+    "read several times, with the same result. 64 MiB hold several hundred thousand short keys.");
+QUORUM_NUMBER_FLAG(
+    scrub_period_ms, 86400000, 0, 31536000000,
+    "[stable] The node reads and checks every batch and image once in this time; 0: never. With a "
+    "day, damage is repaired long before a second replica is likely to have some.");
+QUORUM_NUMBER_FLAG(scrub_rate, 16777216, 65536, 1099511627776,
+                   "[stable] The most bytes a second that the scrub reads, in equal parts for the "
+                   "shards. 16 MiB are enough for 1.3 TiB a day.");
+QUORUM_NUMBER_FLAG(
+    metadata_segment_bytes, 4194304, 1024, 1073741824,
+    "[advanced] The catalog is compacted after its log has grown by at least so many bytes. The "
+    "value of the controller counts. A node reads 4 MiB at its start in a fraction of a second.");
+
+// --- serve: placement ---
+DEFINE_string(rack, "",
+              "[stable] The failure domain of this node, such as its rack or zone: at most 255 "
+              "printable ASCII characters, no spaces. The replicas of a partition are spread over "
+              "the racks. Default: the node is a domain of its own.");
+DEFINE_validator(rack, &quorum::server::IsRackOrEmpty);
+QUORUM_NUMBER_FLAG(metadata_voters, 3, 1, 15,
+                   "[stable] The catalog gets more voters while it has fewer than this and nodes "
+                   "are free. The value of the controller counts. With 3, one node may fail.");
+QUORUM_NUMBER_FLAG(move_after_ms, 1800000, 0, 31536000000,
+                   "[stable] The replicas of a node move to other nodes when it has been silent "
+                   "for so long; 0: never. The value of the controller counts. Half an hour is "
+                   "longer than a reboot.");
+QUORUM_NUMBER_FLAG(balance_after_ms, 60000, 0, 31536000000,
+                   "[stable] Replicas move to nodes and racks that have too few when all nodes "
+                   "have been alive for so long; 0: never. The value of the controller counts. "
+                   "In a minute, nodes that are added together have all started.");
+QUORUM_NUMBER_FLAG(leader_return_after_ms, 60000, 0, 31536000000,
+                   "[stable] This node takes back the partitions whose preferred leader it is so "
+                   "long after all its replicas have caught up; 0: never. A minute keeps "
+                   "leaderships away from a node that crashes again and again.");
+QUORUM_NUMBER_FLAG(moves_max, 500, 1, 10000,
+                   "[advanced] The controller begins no move of its own while so many partitions "
+                   "move. The value of the controller counts. 500 keep a network busy, and the "
+                   "most urgent partitions still finish first.");
+
+// --- serve: time ---
+QUORUM_NUMBER_FLAG(election_timeout_ms, 1000, 20, 600000,
+                   "[stable] How long a voter waits before it asks for an election: a random "
+                   "time in [T, 2T). 1000 as in Kafka.");
+QUORUM_NUMBER_FLAG(fetch_timeout_ms, 2000, 40, 600000,
+                   "[stable] How long a follower goes on without hearing from its leader. 2000 "
+                   "as in Kafka. It must be above the election timeout, and more than twice the "
+                   "fetch wait.");
+QUORUM_NUMBER_FLAG(election_backoff_max_ms, 1000, 10, 600000,
+                   "[advanced] Longest wait of a successor after EndQuorumEpoch, before it asks "
+                   "for an election. 1000 as in Kafka.");
+QUORUM_NUMBER_FLAG(request_timeout_ms, 2000, 20, 600000,
+                   "[advanced] How long a request to another node may take. 2000 as in Kafka. It "
+                   "must not exceed the fetch timeout.");
+QUORUM_NUMBER_FLAG(retry_backoff_ms, 50, 1, 60000,
+                   "[advanced] First pause before a node that failed to answer is asked again. "
+                   "50 keeps a restart short and causes no flood of requests.");
+QUORUM_NUMBER_FLAG(fetch_max_wait_ms, 500, 1, 300000,
+                   "[advanced] How long a leader may hold a Fetch for which it has no new "
+                   "records, and how often two idle nodes ask each other for a sign of life. 500 "
+                   "as in Kafka.");
+QUORUM_NUMBER_FLAG(watermark_delay_ms, 5, 0, 1000,
+                   "[advanced] How much later a leader tells a follower that records are "
+                   "committed, if nobody reads them at that node and no new records come. 5 "
+                   "saves a round trip for most appends; 0 tells it at once.");
+QUORUM_NUMBER_FLAG(client_wait_max_ms, 30000, 100, 600000,
+                   "[stable] The longest time that a call of a client can wait, even if it asks "
+                   "for more. 30000 is enough for an election and a retry.");
+QUORUM_NUMBER_FLAG(disk_stuck_exit_after_ms, 60000, 100, 86400000,
+                   "[stable] If one sync of the disk takes longer than this, the process ends "
+                   "with exit code 4. Busy network disks have been seen to take 60000. This is "
+                   "far above the fetch timeout, after which the node hands over its leaderships.");
+QUORUM_NUMBER_FLAG(shutdown_timeout_ms, 10000, 0, 600000,
+                   "[stable] A stop ends after this time, even if it still waits for something. "
+                   "A value below 2000 counts as 2000. Most of the time is for finding new "
+                   "leaders for the partitions that this node leads. 10000 is below the grace "
+                   "period that orchestrators give.");
+QUORUM_NUMBER_FLAG(replace_after_ms, 60000, 0, 31536000000,
+                   "[stable] An empty directory takes over its node id only after the earlier "
+                   "directory of that node has been silent for so long. The earlier one is then "
+                   "refused permanently. The value of the controller counts. With 60000, a wrong "
+                   "--node-id does not replace a node that only restarts.");
+DEFINE_bool(await_voters, true,
+            "[stable] If one more stopped node would cost a partition its majority, a node "
+            "with a voter of this partition is not ready after its start, and its health name "
+            "stoppable says no. Default: on, so that a rolling restart stops in time. "
+            "--noawait-voters switches both off, for example after the loss of a disk that "
+            "cannot be replaced.");
+
+// --- serve: diagnosis ---
+DEFINE_string(trace_file, "",
+              "[stable] Appends protocol events to this file, one JSON object per line. Default: "
+              "off, because every move of a high watermark writes a line.");
+DEFINE_uint64(seed, 0,
+              "[test] Seed of all random choices except identities. 0: a seed is drawn and "
+              "logged, so that no two nodes wait for the same times. Range [0, "
+              "18446744073709551615].");
+DEFINE_bool(check_config, false,
+            "[stable] Only checks the flags: exit code 0 if a node can be started with them, "
+            "else 2.");
+
+namespace quorum::server {
+namespace {
+
+constexpr char kVerbs[] = R"(quorumd: a node of a Quorum cluster; replicated logs over gRPC.
+
+usage: quorumd [serve] --data-dir=DIR --cluster-id=NAME [--node-id=N] [FLAGS]
+       quorumd format --data-dir=DIR --cluster-id=NAME --node-id=N --initial-voters=...
+       quorumd format --data-dir=DIR --cluster-id=NAME [--node-id=N] --join
+       quorumd dump (node | quorum-state | log) --data-dir=DIR [--partition=TOPICID:INDEX]
+       quorumd verify --data-dir=DIR
+       quorumd recover (inspect | apply PLAN --accept-loss=N) --data-dir=DIR
+
+  quorumd format --data-dir=d1 --cluster-id=demo --node-id=1 \
+    --directory-id=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 \
+    --initial-voters=1@127.0.0.1:7101:3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01
+  quorumd --data-dir=d1 --cluster-id=demo --node-id=1
+  quorumd dump log --partition=1:0 --data-dir=d1
+
+exit codes:
+  0  stopped on request, or done
+  2  bad configuration, or a port or the directory is in use
+  3  the directory belongs to another cluster or node, is not formatted, or was fenced
+  4  damaged storage or an I/O error
+  5  an internal assertion failed
+With every code except 0, the last line on standard error is FATAL reason=TOKEN and an explanation.
+
+flags ('-' and '_' are the same in a name; --flagfile=PATH reads flags from a file):
+)";
+
+std::optional<FatalError> Missing(const char* flag) {
+  return ConfigError(kBadFlag, absl::StrCat(flag, " is required."));
+}
+
+std::optional<FatalError> CheckIdentityFlags() {
+  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
+  if (FLAGS_cluster_id.empty()) return Missing("--cluster-id");
+  return std::nullopt;
+}
+
+size_t ShardCount() {
+  if (FLAGS_shards > 0) return static_cast<size_t>(FLAGS_shards);
+  const long cores = sysconf(_SC_NPROCESSORS_ONLN);
+  return cores < 4 ? 1 : static_cast<size_t>(cores) / 2;
+}
+
+// The least memory that is useful: room for a few of the largest messages.
+constexpr size_t kMemoryMaxLeast = size_t{64} << 20;
+
+size_t MemoryMax() {
+  if (FLAGS_memory_max > 0) return static_cast<size_t>(FLAGS_memory_max);
+  return std::max(kMemoryMaxLeast, MemoryLimit() / 8);
+}
+
+raft::Config RaftConfig() {
+  raft::Config config;
+  config.election_timeout = std::chrono::milliseconds(FLAGS_election_timeout_ms);
+  config.fetch_timeout = std::chrono::milliseconds(FLAGS_fetch_timeout_ms);
+  config.election_backoff_max = std::chrono::milliseconds(FLAGS_election_backoff_max_ms);
+  config.request_timeout = std::chrono::milliseconds(FLAGS_request_timeout_ms);
+  config.retry_backoff = std::chrono::milliseconds(FLAGS_retry_backoff_ms);
+  config.fetch_max_wait = std::chrono::milliseconds(FLAGS_fetch_max_wait_ms);
+  config.watermark_delay = std::chrono::milliseconds(FLAGS_watermark_delay_ms);
+  return config;
+}
+
+// All log lines leave the process through standard error (log_output.h), so that neither a stuck
+// disk nor a reader that has stopped can stop the node.
+std::optional<FatalError> CheckLogFlags() {
+  // The default may be a directory that the environment names for other programs, so it is ignored.
+  if (FLAGS_log_dir.empty() || gflags::GetCommandLineFlagInfoOrDie("log_dir").is_default) {
+    return std::nullopt;
+  }
+  return ConfigError(kBadFlag,
+                     "--log-dir is not supported, because serve logs to standard error. Redirect "
+                     "standard error instead.");
+}
+
+// Checks that concern several flags together.
+std::optional<FatalError> CheckServe(const ServeConfig& config) {
+  const std::string broken = raft::Validate(config.raft);
+  if (!broken.empty()) return ConfigError(kBadConfig, broken);
+  const std::optional<Address> advertised = ParseAddress(config.advertised_address);
+  if (!advertised.has_value() || advertised->IsWildcard()) {
+    return ConfigError(kBadConfig,
+                       absl::StrCat("Other nodes cannot reach ", config.advertised_address,
+                                    ". Set --advertised-address to an address of this node."));
+  }
+  if (config.record_bytes_max > config.batch_bytes_max) {
+    return ConfigError(
+        kBadConfig,
+        "--record-bytes-max is above --batch-bytes-max, but a record must fit into a batch.");
+  }
+  if (config.memory_max < kMemoryMaxLeast) {
+    return ConfigError(kBadConfig, absl::StrCat("--memory-max is ", config.memory_max,
+                                                "; at least ", kMemoryMaxLeast, " are needed."));
+  }
+  // Half of the free space is kept for votes, the catalog and deletions. Data that is on its way to
+  // the disk must leave half of that, or it fills the disk after records are refused already.
+  if (config.disk_free_min / 4 < config.unsynced_bytes_max) {
+    return ConfigError(
+        kBadConfig,
+        "--disk-free-min-bytes must be at least four times --unsynced-bytes-max. Otherwise data "
+        "that is on its way could fill the disk.");
+  }
+  if (config.http_address == config.listen_address) {
+    return ConfigError(
+        kBadConfig,
+        "--http-address and --listen-address are the same. Give one of them another port.");
+  }
+  return std::nullopt;
+}
+
+storage::DumpFormat FormatFlag() {
+  return FLAGS_format == "json" ? storage::DumpFormat::kJson : storage::DumpFormat::kText;
+}
+
+std::string ShownFlag(const gflags::CommandLineFlagInfo& flag) {
+  std::string name = flag.name;
+  std::replace(name.begin(), name.end(), '_', '-');
+  const std::string value = flag.default_value.empty() ? "\"\"" : flag.default_value;
+  return absl::StrCat("  --", name, " (", flag.type, ", default ", value, ")\n      ",
+                      flag.description, "\n");
+}
+
+}  // namespace
+
+std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
+  if (auto error = CheckIdentityFlags()) return error;
+  if (auto error = CheckLogFlags()) return error;
+  config->data_dir = FLAGS_data_dir;
+  config->cluster_id = FLAGS_cluster_id;
+  config->node = NodeId(static_cast<int32_t>(FLAGS_node_id));
+  config->listen_address = FLAGS_listen_address;
+  config->advertised_address =
+      FLAGS_advertised_address.empty() ? FLAGS_listen_address : FLAGS_advertised_address;
+  config->bootstrap = ParseAddresses(FLAGS_bootstrap).value_or(std::vector<std::string>());
+  config->http_address = FLAGS_http_address;
+  config->metrics_partitions_max = static_cast<size_t>(FLAGS_metrics_partitions_max);
+  config->shards = ShardCount();
+  config->reader_threads = static_cast<size_t>(FLAGS_reader_threads);
+  config->raft = RaftConfig();
+  config->cache_bytes_max = static_cast<size_t>(FLAGS_cache_bytes);
+  config->unsynced_bytes_max = static_cast<size_t>(FLAGS_unsynced_bytes_max);
+  config->disk_free_min = static_cast<uint64_t>(FLAGS_disk_free_min_bytes);
+  config->memory_max = MemoryMax();
+  config->snapshot_rate = static_cast<uint64_t>(FLAGS_snapshot_rate);
+  config->snapshot_memory = static_cast<size_t>(FLAGS_snapshot_memory);
+  config->fold_memory = static_cast<size_t>(FLAGS_fold_memory);
+  config->metadata_segment_bytes = static_cast<uint64_t>(FLAGS_metadata_segment_bytes);
+  config->rack = FLAGS_rack;
+  config->metadata_voters = static_cast<uint32_t>(FLAGS_metadata_voters);
+  config->move_after = std::chrono::milliseconds(FLAGS_move_after_ms);
+  config->balance_after = std::chrono::milliseconds(FLAGS_balance_after_ms);
+  config->leader_return_after = std::chrono::milliseconds(FLAGS_leader_return_after_ms);
+  config->moves_max = static_cast<size_t>(FLAGS_moves_max);
+  config->scrub_rate = static_cast<uint64_t>(FLAGS_scrub_rate);
+  config->scrub_period = std::chrono::milliseconds(FLAGS_scrub_period_ms);
+  config->fetch_bytes_max = static_cast<size_t>(FLAGS_fetch_bytes_max);
+  config->record_bytes_max = static_cast<size_t>(FLAGS_record_bytes_max);
+  config->batch_bytes_max = static_cast<size_t>(FLAGS_batch_bytes_max);
+  config->client_wait_max = std::chrono::milliseconds(FLAGS_client_wait_max_ms);
+  config->disk_stuck_exit_after = std::chrono::milliseconds(FLAGS_disk_stuck_exit_after_ms);
+  config->shutdown_timeout = std::chrono::milliseconds(FLAGS_shutdown_timeout_ms);
+  config->await_voters = FLAGS_await_voters;
+  config->replace_after = std::chrono::milliseconds(FLAGS_replace_after_ms);
+  config->trace_file = FLAGS_trace_file;
+  config->seed = FLAGS_seed;
+  return CheckServe(*config);
+}
+
+std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
+  if (auto error = CheckIdentityFlags()) return error;
+  if (FLAGS_join == !FLAGS_initial_voters.empty()) {
+    return ConfigError(
+        kBadFlag,
+        "format needs either --initial-voters, which founds a cluster, or --join, which "
+        "joins one.");
+  }
+  config->data_dir = FLAGS_data_dir;
+  storage::FormatRequest& request = config->request;
+  request.cluster_id = FLAGS_cluster_id;
+  request.node = NodeId(static_cast<int32_t>(FLAGS_node_id));
+  request.lanes = static_cast<uint32_t>(FLAGS_lanes);
+  request.directory_given = !FLAGS_directory_id.empty();
+  if (request.directory_given) request.directory = *DirectoryId::Parse(FLAGS_directory_id);
+  if (FLAGS_join) return std::nullopt;
+  if (FLAGS_node_id == 0) return Missing("--node-id");
+  std::string why;
+  request.initial_voters = ParseInitialVoters(FLAGS_initial_voters, &why);
+  if (!request.initial_voters.has_value()) {
+    return ConfigError(kBadFlag, absl::StrCat("--initial-voters does not take \"",
+                                              FLAGS_initial_voters, "\": ", why, "."));
+  }
+  const Voter* own = request.initial_voters->FindNode(request.node);
+  if (own == nullptr) {
+    return ConfigError(
+        kBadConfig,
+        "--initial-voters does not name this node. To join a running cluster, use --join.");
+  }
+  // The list of voters names this node's directory id already, so a script need not repeat it.
+  if (!request.directory_given) request.directory = own->key.directory;
+  request.directory_given = true;
+  return std::nullopt;
+}
+
+std::optional<FatalError> LoadDumpConfig(const std::string& subject, DumpConfig* config) {
+  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
+  config->data_dir = FLAGS_data_dir;
+  config->format = FormatFlag();
+  config->partition = ParsePartition(FLAGS_partition);
+  config->from = Offset(FLAGS_from_offset);
+  config->batches_max = static_cast<uint64_t>(FLAGS_max_batches);
+  config->records = FLAGS_records;
+  if (subject == "node") {
+    config->subject = DumpSubject::kNode;
+  } else if (subject == "quorum-state") {
+    config->subject = DumpSubject::kQuorumState;
+  } else if (subject == "log") {
+    config->subject = DumpSubject::kLog;
+    if (!config->partition.has_value()) return Missing("--partition");
+  } else {
+    return ConfigError(
+        kUsage, absl::StrCat("dump takes node, quorum-state or log, not \"", subject, "\"."));
+  }
+  return std::nullopt;
+}
+
+std::optional<FatalError> LoadVerifyConfig(VerifyConfig* config) {
+  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
+  config->data_dir = FLAGS_data_dir;
+  config->format = FormatFlag();
+  return std::nullopt;
+}
+
+std::optional<FatalError> LoadRecoverConfig(RecoverConfig* config) {
+  if (FLAGS_data_dir.empty()) return Missing("--data-dir");
+  config->data_dir = FLAGS_data_dir;
+  config->accept_loss = static_cast<uint64_t>(FLAGS_accept_loss);
+  return std::nullopt;
+}
+
+bool CheckConfigOnly() { return FLAGS_check_config; }
+
+void LogToStandardError() {
+  gflags::SetCommandLineOptionWithMode("logtostderr", "true", gflags::SET_FLAGS_DEFAULT);
+}
+
+std::string HelpText() {
+  std::string text = kVerbs;
+  std::vector<gflags::CommandLineFlagInfo> flags;
+  gflags::GetAllFlags(&flags);
+  for (const gflags::CommandLineFlagInfo& flag : flags) {
+    if (absl::EndsWith(flag.filename, "service/server/cli/flags.cc")) text += ShownFlag(flag);
+  }
+  return absl::StrCat(text,
+                      "Flags of the log library, such as --v=1, work too. The log is "
+                      "written to standard error, never to files.\n");
+}
+
+}  // namespace quorum::server

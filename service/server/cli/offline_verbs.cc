@@ -1,0 +1,75 @@
+// The verbs that open a data directory but do not serve it.
+
+#include <iostream>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "service/base/fatal_error.h"
+#include "service/server/cli/verbs.h"
+#include "service/server/process/entropy.h"
+#include "service/server/process/exit.h"
+#include "storage/directory/format.h"
+#include "storage/directory/read_only_store.h"
+#include "storage/layout/dump.h"
+#include "storage/rocksdb/rocks_engine.h"
+
+namespace quorum::server {
+namespace {
+
+void PrintLine(const std::string& line) { std::cout << line << "\n"; }
+
+std::optional<FatalError> Dump(const DumpConfig& config) {
+  std::unique_ptr<storage::ReadOnlyStore> store;
+  if (auto error = storage::ReadOnlyStore::Open(config.data_dir, storage::RocksEngine(), &store)) {
+    return error;
+  }
+  switch (config.subject) {
+    case DumpSubject::kNode:
+      return storage::DumpNode(store->database(), config.format, PrintLine);
+    case DumpSubject::kQuorumState:
+      return storage::DumpQuorumState(store->database(), config.partition, config.format,
+                                      PrintLine);
+    case DumpSubject::kLog: {
+      storage::DumpLogRequest request;
+      request.partition = *config.partition;
+      request.from = config.from;
+      request.batches_max = config.batches_max;
+      request.records = config.records;
+      return storage::DumpLog(store->database(), request, config.format, PrintLine);
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+int RunFormat(FormatConfig config) {
+  storage::FormatRequest& request = config.request;
+  if (request.directory.IsZero()) request.directory = DrawDirectoryId();
+  storage::FormatResult result;
+  if (auto error = storage::Format(config.data_dir, request, storage::RocksEngine(), &result)) {
+    return Report(*error);
+  }
+  const storage::NodeIdentity& node = result.node;
+  std::cout << (result.already_formatted ? "already formatted, nothing changed:" : "formatted:")
+            << " cluster_id=" << node.cluster_id << " node_id=" << node.node
+            << " directory_id=" << node.directory << " lanes=" << node.lanes << std::endl;
+  return kExitStopped;
+}
+
+int RunDump(const DumpConfig& config) {
+  const std::optional<FatalError> error = Dump(config);
+  std::cout << std::flush;
+  return error.has_value() ? Report(*error) : kExitStopped;
+}
+
+int RunVerify(const VerifyConfig& config) {
+  const std::optional<FatalError> error =
+      storage::VerifyDirectory(config.data_dir, storage::RocksEngine(), config.format, PrintLine);
+  std::cout << std::flush;
+  return error.has_value() ? Report(*error) : kExitStopped;
+}
+
+}  // namespace quorum::server

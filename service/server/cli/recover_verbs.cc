@@ -1,0 +1,114 @@
+// `quorumd recover inspect` and `quorumd recover apply` (service/base/recovery_plan.h).
+
+#include <fstream>
+#include <iostream>
+#include <memory>
+#include <optional>
+#include <sstream>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/check.h"
+#include "service/base/recovery_files.h"
+#include "service/base/system_clock.h"
+#include "service/server/cli/verbs.h"
+#include "service/server/process/entropy.h"
+#include "service/server/process/exit.h"
+#include "storage/directory/read_only_store.h"
+#include "storage/layout/lost_majority.h"
+#include "storage/rocksdb/rocks_engine.h"
+#include "storage/rocksdb/rocks_store.h"
+
+namespace quorum::server {
+namespace {
+
+// Makes the checks of a server's start, because a directory that cannot start is no survivor.
+std::optional<FatalError> ReadStore(const std::string& directory, storage::RecoveredStore* result) {
+  std::unique_ptr<storage::ReadOnlyStore> store;
+  if (auto error = storage::ReadOnlyStore::Open(directory, storage::RocksEngine(), &store)) {
+    return error;
+  }
+  storage::FoundStore found;
+  if (auto error = store->ReadNode(&found)) return error;
+  const storage::ExpectedIdentity own{found.store.node.cluster_id, found.store.node.node};
+  if (own.node < NodeId(1)) {
+    return ConfigError(storage::kBadRequest,
+                       "The directory has no node id yet, so it holds no replica. Leave it out.");
+  }
+  if (auto error = store->Recover(own, storage::RecoveryBudget(), &found)) return error;
+  *result = std::move(found.store);
+  return std::nullopt;
+}
+
+std::optional<FatalError> ReadPlan(const RecoverConfig& config, RecoveryPlan* plan) {
+  std::ifstream file(config.plan_file, std::ios::binary);
+  std::ostringstream text;
+  if (!(text << file.rdbuf())) {
+    return ConfigError(
+        kUsage, absl::StrCat("The plan file ", config.plan_file, " is empty or cannot be read."));
+  }
+  absl::StatusOr<RecoveryPlan> decoded = DecodeRecoveryPlan(text.str());
+  if (!decoded.ok()) {
+    return ConfigError(kUsage,
+                       absl::StrCat(config.plan_file, " is no plan: ", decoded.status().message(),
+                                    ". Give the file that `quorumctl recover plan` has written."));
+  }
+  if (config.accept_loss != decoded->partitions.size()) {
+    return ConfigError(kLossNotAccepted,
+                       "The plan gives up acknowledged records, and nothing was changed. If you "
+                       "accept that, give --accept-loss with the number that `quorumctl recover "
+                       "plan` has printed for this plan.");
+  }
+  *plan = *std::move(decoded);
+  return std::nullopt;
+}
+
+// The plan is checked before the store is opened for writing, so that a refusal changes nothing. It
+// is checked again afterwards, because the directory was not locked in between.
+std::optional<FatalError> Apply(const RecoverConfig& config, storage::RecoveryWrite* write) {
+  RecoveryPlan plan;
+  if (auto error = ReadPlan(config, &plan)) return error;
+  const SystemClock clock;
+  storage::RecoveredStore found;
+  if (auto error = ReadStore(config.data_dir, &found)) return error;
+  if (auto error = storage::PrepareRecovery(found, plan, clock.WallTimeMs(), write)) return error;
+  // The store is opened even without writes, because an interrupted run may not have synced its
+  // own.
+  storage::StoreOptions options;
+  options.directory = config.data_dir;
+  options.expected = {found.node.cluster_id, found.node.node};
+  options.writer.clock = &clock;
+  options.start_nonce = DrawSeed();
+  bool durable = false;
+  std::unique_ptr<storage::RocksStore> store;
+  if (auto error = storage::RocksStore::Open(options, &store)) return error;
+  if (auto error = storage::PrepareRecovery(store->recovered(), plan, clock.WallTimeMs(), write)) {
+    return error;
+  }
+  if (write->writes.empty()) return std::nullopt;
+  store->writer()->Submit(std::move(write->writes), [&durable] { durable = true; });
+  store.reset();
+  CHECK(durable) << "a store completes its writes when it closes";
+  return std::nullopt;
+}
+
+}  // namespace
+
+int RunInspect(const RecoverConfig& config) {
+  storage::RecoveredStore store;
+  if (auto error = ReadStore(config.data_dir, &store)) return Report(*error);
+  if (std::cout << EncodeInspection(storage::Inspect(store)) << std::flush) return kExitStopped;
+  return Report(DamageError(storage::kIoError, "The inspection could not be written."));
+}
+
+int RunApply(const RecoverConfig& config) {
+  storage::RecoveryWrite write;
+  if (auto error = Apply(config, &write)) return Report(*error);
+  std::cout << "applied: bases=" << write.bases << " followers=" << write.followers
+            << " superseded=" << write.superseded << " done_before=" << write.done_before
+            << std::endl;
+  return kExitStopped;
+}
+
+}  // namespace quorum::server

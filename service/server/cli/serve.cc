@@ -1,0 +1,52 @@
+#include "service/server/cli/serve.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <climits>
+#include <cstdint>
+#include <cstdlib>
+#include <memory>
+
+#include "absl/synchronization/mutex.h"
+#include "service/base/check.h"
+#include "service/server/node/server.h"
+#include "service/server/process/entropy.h"
+#include "service/server/process/exit.h"
+#include "service/server/process/file_limit.h"
+#include "service/server/process/log_output.h"
+#include "service/server/process/signals.h"
+#include "service/transport/listener/accept_guard.h"
+
+namespace quorum::server {
+
+int RunServe(ServeConfig config) {
+  // Debian's Abseil checks each lock of gRPC for deadlocks. That is meant for debugging, and costs
+  // time.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  BlockStopSignals();
+  // Never destroyed, because threads log until the very end.
+  static const LogOutput* const log =
+      new LogOutput(STDERR_FILENO, LogOutput::kQueuedBytesMax, &BoundEndOfAssertion);
+  static_cast<void>(log);
+  if (config.seed == 0) config.seed = DrawSeed();
+  const uint64_t open_files = RaiseOpenFilesLimit();
+  LOG_IF(WARNING, open_files < kOpenFilesMin)
+      << "this process may open " << open_files << " files only; raise the limit above "
+      << kOpenFilesMin;
+  // The other half is for the database, which fails if it cannot open a file.
+  transport::SetConnectionFilesMax(static_cast<int>(std::min<uint64_t>(open_files / 2, INT_MAX)));
+  std::unique_ptr<Server> server;
+  if (auto error = Server::Start(config, &server)) return Report(*error);
+  const int signal = WaitForStopSignal();
+  LOG(INFO) << "stopping on signal " << signal << "; a second one ends the process at once";
+  ExitAtNextStopSignal();
+  server->Stop();
+  server.reset();
+  LOG(INFO) << "stopped";
+  FlushLog();
+  // Threads of gRPC still run (callback_threads.h), so nothing that they use may be destroyed.
+  std::_Exit(kExitStopped);
+}
+
+}  // namespace quorum::server

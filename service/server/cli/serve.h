@@ -1,0 +1,16 @@
+// The verb `serve`: runs a node until it is asked to stop.
+//
+// Thread: main's.
+
+#pragma once
+
+#include "service/server/node/server_config.h"
+
+namespace quorum::server {
+
+// Runs until the process ends. Returns only if the node cannot serve, with the exit code. The first
+// SIGTERM or SIGINT hands over leadership and stops in order; a second one ends the process at
+// once.
+int RunServe(ServeConfig config);
+
+}  // namespace quorum::server

@@ -1,0 +1,28 @@
+// The verbs of the daemon. Each gets its configuration from flags.h, prints its results to standard
+// output, and returns the exit code of the process. If that is not 0, it has printed the FATAL
+// line.
+//
+// Thread: main's.
+
+#pragma once
+
+#include "service/server/node/server_config.h"
+
+namespace quorum::server {
+
+// Formats a data directory. Does nothing if it is formatted already.
+int RunFormat(FormatConfig config);
+
+// Prints the content of a directory, line by line. No server may be using the directory.
+int RunDump(const DumpConfig& config);
+
+// Checks all data in a directory. Changes nothing.
+int RunVerify(const VerifyConfig& config);
+
+// Prints what a recovery from a lost majority must know of a directory. Changes nothing.
+int RunInspect(const RecoverConfig& config);
+
+// Carries out a recovery plan on a directory, in one atomic write. It may be repeated.
+int RunApply(const RecoverConfig& config);
+
+}  // namespace quorum::server

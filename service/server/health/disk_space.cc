@@ -1,0 +1,83 @@
+#include "service/server/health/disk_space.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "service/base/check.h"
+
+namespace quorum::server {
+namespace {
+
+// In this time a fast disk takes 100 MB, which is far less than the difference between two limits.
+constexpr Duration kPeriod = std::chrono::milliseconds(200);
+// With so much more room than the low-water mark, no disk can reach the mark within the longer
+// period. An idle node then wakes less often.
+constexpr uint64_t kAmpleBytes = uint64_t{8} << 30;
+constexpr Duration kAmplePeriod = std::chrono::seconds(1);
+// While room is short, the shards are told this often, so that they look again for successors with
+// room.
+constexpr Duration kTellPeriod = std::chrono::seconds(1);
+
+constexpr uint64_t kMiB = uint64_t{1} << 20;
+
+}  // namespace
+
+shard::DiskRoom RoomAtStart(const std::string& directory, uint64_t free_min) {
+  storage::DiskSpace space;
+  if (storage::ReadDiskSpace(directory, &space).has_value()) return shard::DiskRoom::kPlenty;
+  return shard::JudgeRoom(shard::DiskRoom::kPlenty, space.free, free_min);
+}
+
+DiskSpaceMonitor::DiskSpaceMonitor(const Clock* clock, uint64_t free_min, Actions actions)
+    : clock_(*clock), free_min_(free_min), actions_(std::move(actions)) {}
+
+MonoTime DiskSpaceMonitor::Round() {
+  const std::optional<storage::DiskSpace> space = actions_.measure();
+  const MonoTime now = clock_.Now();
+  if (space.has_value()) {
+    size_ = space->size;
+    free_ = space->free;
+    largest_fold_ = actions_.largest_fold();
+    const uint64_t after_fold = space->free - std::min(space->free, largest_fold_.load());
+    shard::DiskRoom room = shard::JudgeRoom(room_, space->free, free_min_);
+    if (room == shard::DiskRoom::kPlenty &&
+        shard::JudgeRoom(room_, after_fold, free_min_) != room) {
+      room = shard::DiskRoom::kLow;
+    }
+    if (room != room_) {
+      room_ = room;
+      tell_at_ = now;
+      Log(room);
+    }
+  }
+  if (now >= tell_at_ && actions_.tell(room_)) {
+    tell_at_ = room_ == shard::DiskRoom::kPlenty ? kNever : now + kTellPeriod;
+  }
+  const bool ample = free_ > low_water_mark() + kAmpleBytes && tell_at_ == kNever;
+  return now + (ample ? kAmplePeriod : kPeriod);
+}
+
+void DiskSpaceMonitor::Log(shard::DiskRoom room) const {
+  const uint64_t free = free_ / kMiB;
+  const uint64_t size = size_ / kMiB;
+  switch (room) {
+    case shard::DiskRoom::kPlenty:
+      LOG(WARNING) << "the disk has room again: " << free << " of " << size << " MiB are free";
+      return;
+    case shard::DiskRoom::kLow:
+      LOG(WARNING) << "the disk is nearly full: " << free << " of " << size
+                   << " MiB are free, below " << low_water_mark() / kMiB
+                   << " (--disk-free-min-bytes, and " << largest_fold_ / kMiB
+                   << " for a compaction); this node hands over its leaderships to nodes with room";
+      return;
+    case shard::DiskRoom::kNone:
+      LOG(WARNING)
+          << "the disk is full: " << free << " of " << size
+          << " MiB are free; this node takes no records until there is room. Delete topics, "
+          << "or enlarge the disk";
+      return;
+  }
+}
+
+}  // namespace quorum::server

@@ -1,0 +1,76 @@
+// DiskSpaceMonitor: measures the free space of the data directory, and tells the shards how much
+// room there is (service/shard/api/disk_room.h). M is --disk-free-min-bytes.
+//
+//   free space   room
+//   >= M         plenty
+//   <  M         low: leaders move to nodes with room, or refuse records if most voters are low
+//   <  M / 2     none: this node takes no records
+//
+// The upper limit rises by the largest image that the node may have to build, so that a compaction
+// still has room when appends are refused. The lower limit stays, because a compaction ends with a
+// record that the node must take.
+//
+// To return to the better step, the free space must exceed the limit by an eighth of M. Otherwise a
+// node near the limit would hand over, compact a little and take back, again and again.
+//
+// Thread: Round from one thread of its own, because measuring can block if the disk does not
+// answer; space and room from any.
+
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "service/base/time.h"
+#include "service/shard/api/disk_room.h"
+#include "storage/directory/data_directory.h"
+
+namespace quorum::server {
+
+// The room before the monitor runs. If the file system does not say how much is free, the room
+// counts as plenty.
+shard::DiskRoom RoomAtStart(const std::string& directory, uint64_t free_min);
+
+// The free bytes that folds and downloads must leave. With so many, the node still takes records.
+inline uint64_t FloorOfImages(uint64_t free_min) { return free_min / 2 + free_min / 8; }
+
+class DiskSpaceMonitor {
+ public:
+  struct Actions {
+    // Empty if the file system does not say.
+    std::function<std::optional<storage::DiskSpace>()> measure;
+    // Tells all shards. Returns false if one of them could not be told; the monitor then tries
+    // again.
+    std::function<bool(shard::DiskRoom)> tell;
+    // The bytes of the largest image that the node may have to build.
+    std::function<uint64_t()> largest_fold = [] { return uint64_t{0}; };
+  };
+
+  DiskSpaceMonitor(const Clock* clock, uint64_t free_min, Actions actions);
+
+  // Measures once. Returns the time of the next measurement.
+  MonoTime Round();
+
+  storage::DiskSpace space() const { return {size_, free_}; }
+  shard::DiskRoom room() const { return room_; }
+  // With fewer free bytes, the room is low.
+  uint64_t low_water_mark() const { return free_min_ + largest_fold_; }
+
+ private:
+  void Log(shard::DiskRoom room) const;
+
+  const Clock& clock_;
+  const uint64_t free_min_;
+  const Actions actions_;
+  std::atomic<uint64_t> size_{0};
+  std::atomic<uint64_t> free_{0};
+  std::atomic<uint64_t> largest_fold_{0};
+  std::atomic<shard::DiskRoom> room_{shard::DiskRoom::kPlenty};
+  // When to tell the shards next; kNever while there is plenty of room and all shards know it.
+  MonoTime tell_at_ = kNever;
+};
+
+}  // namespace quorum::server

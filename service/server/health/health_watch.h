@@ -1,0 +1,94 @@
+// HealthWatch: collects the facts that NodeHealth judges: the progress of the replicas here,
+// quarantined replicas, lost files, and the other nodes' reports about the voters of their
+// partitions.
+//
+// Thread: Update, NoteLostFiles and Shutdown each from one thread of the owner; the rest from any.
+
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/server/health/http_pages.h"
+#include "service/server/health/node_health.h"
+#include "service/server/health/shard_pool.h"
+#include "service/transport/common/peer_channels.h"
+#include "service/transport/peers/margin_poll.h"
+#include "service/transport/peers/voter_margin.h"
+
+namespace quorum::server {
+
+// The name of a topic; "#17" if this node has not read it in the catalog.
+std::string TopicName(const controller::CatalogView& catalog, TopicId id);
+
+class HealthWatch {
+ public:
+  // All of them outlive the watch.
+  struct Parts {
+    const Clock& clock;
+    const ShardPool& shards;
+    const controller::CatalogView& catalog;
+    transport::PeerChannels& channels;
+    // Shows the other nodes how many voters this node's leaders hear from.
+    transport::VoterMarginBoard& board;
+    NodeHealth& health;
+    // Like TopicName, but may also know names from before the catalog was read.
+    std::function<std::string(TopicId)> topic_name;
+  };
+  struct Self {
+    std::string cluster_id;
+    ReplicaKey key;
+    // False: neither the start nor the stop of this node waits for voters on other nodes.
+    bool await_voters = true;
+  };
+
+  HealthWatch(Self self, const Parts& parts);
+
+  // The caller has filled in the facts that the process itself knows. Adds the others, and passes
+  // all of them to NodeHealth. Returns true if the node has become ready just now.
+  bool Update(HealthInputs inputs);
+
+  // Keeps the list of files that the database has lost. May wait for the disk.
+  void NoteLostFiles(const std::vector<std::string>& files) { lost_files_.Set(files); }
+
+  // The sum over all partitions whose leaders have reported.
+  transport::VoterMargin margin() const { return cluster_margin_.Get(); }
+
+  // Asks no other node afterwards.
+  void Shutdown() { poll_.Shutdown(); }
+
+ private:
+  void AddStanding(HealthInputs* inputs);
+  void AddQuarantined(MonoTime now, HealthInputs* inputs);
+  void AddLostFiles(HealthInputs* inputs);
+  void AddMargin(MonoTime now, HealthInputs* inputs);
+  std::optional<HealthInputs::Margin> JudgeMargin(const transport::MarginPoll::Heard& heard,
+                                                  const ShardPool::Voters& voters) const;
+
+  const Self self_;
+  const Parts parts_;
+  transport::MarginPoll poll_;
+  MonoTime ask_at_;
+  // From this time on, the reports of the other nodes are not older than this process.
+  std::optional<MonoTime> settled_at_;
+  // From this time on, the replicas that take the votes of a replaced disk count themselves.
+  MonoTime opened_at_ = MonoTime::min();
+  Board<transport::VoterMargin> cluster_margin_;
+  Board<std::vector<std::string>> lost_files_;
+  // When each replica was first seen quarantined; kNever once it is logged. Bounded by the replicas
+  // of this node.
+  std::map<PartitionId, MonoTime> quarantined_;
+  size_t told_lost_files_ = 0;
+};
+
+// The HTTP pages for the same health names, with the reasons. `health` outlives them.
+HttpPages::Pages HealthPages(const NodeHealth& health);
+
+}  // namespace quorum::server

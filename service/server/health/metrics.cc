@@ -1,0 +1,459 @@
+#include "service/server/health/metrics.h"
+
+#include <dirent.h>
+#include <prometheus/metric_family.h>
+#include <prometheus/text_serializer.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <fstream>
+#include <functional>
+#include <optional>
+#include <sstream>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
+#include "service/server/process/version.h"
+
+namespace quorum::server {
+namespace {
+
+using prometheus::ClientMetric;
+using prometheus::MetricFamily;
+using prometheus::MetricType;
+using Labels = std::vector<ClientMetric::Label>;
+
+class Page {
+ public:
+  // Starts a metric family. Row adds rows to the newest one.
+  void Counter(const char* name, const char* help) { Open(name, help, MetricType::Counter); }
+  void Gauge(const char* name, const char* help) { Open(name, help, MetricType::Gauge); }
+
+  void Row(double value, Labels labels = {}) {
+    ClientMetric metric;
+    metric.label = std::move(labels);
+    metric.counter.value = value;
+    metric.gauge.value = value;
+    families_.back().metric.push_back(std::move(metric));
+  }
+  void Row(uint64_t value, Labels labels = {}) {
+    Row(static_cast<double>(value), std::move(labels));
+  }
+
+  std::string Text() const {
+    std::ostringstream out;
+    prometheus::TextSerializer().Serialize(out, families_);
+    return out.str();
+  }
+
+ private:
+  void Open(const char* name, const char* help, MetricType type) {
+    MetricFamily family;
+    family.name = name;
+    family.help = help;
+    family.type = type;
+    families_.push_back(std::move(family));
+  }
+
+  std::vector<MetricFamily> families_;
+};
+
+// The sum over all shards.
+template <typename Member>
+uint64_t Sum(const NodeStats& stats, const Member& member) {
+  uint64_t sum = 0;
+  for (const ShardStats* shard : stats.shards) sum += member(*shard).load();
+  return sum;
+}
+
+// Messages of peers that this node did not use.
+void AddDistrust(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_refused_claims_total",
+                "Leaders and epochs that peers named and that replicas of this node ignored.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.refused_claims; }));
+  page->Counter("quorum_refused_answers_total",
+                "Answers of peers that replicas of this node could not use.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.refused_answers; }));
+  page->Counter("quorum_misrouted_answers_total",
+                "Answers dropped because another node gave them than the one that was asked.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.misrouted_answers; }));
+  page->Counter("quorum_damaged_fetches_total",
+                "Answers of leaders whose records arrived damaged at this node.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.damaged_fetches; }));
+}
+
+void AddProtocol(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_elections_total", "Elections begun by replicas of this node.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.elections; }));
+  page->Counter("quorum_elections_won_total", "Elections won by replicas of this node.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.elections_won; }));
+  page->Counter("quorum_votes_total", "Votes and pre-votes answered, by answer.");
+  page->Row(Sum(
+                stats, [](const ShardStats& s) -> auto& { return s.votes_granted; }),
+            {{"answer", "granted"}});
+  page->Row(Sum(
+                stats, [](const ShardStats& s) -> auto& { return s.votes_refused; }),
+            {{"answer", "refused"}});
+  page->Counter("quorum_role_changes_total", "Role changes of replicas of this node.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.role_changes; }));
+  page->Counter("quorum_truncations_total",
+                "Ends of logs cut off because the leader has other records there.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.truncations; }));
+  page->Counter("quorum_refusals_total",
+                "Requests of clients and peers refused by replicas, by reason.");
+  for (size_t i = 0; i < kRefusals.size(); ++i) {
+    page->Row(Sum(
+                  stats, [i](const ShardStats& s) -> auto& { return s.refusals[i]; }),
+              {{"reason", raft::Name(kRefusals[i])}});
+  }
+}
+
+void AddErrors(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_call_errors_total",
+                "Calls answered with an error, by the reason of their ErrorInfo or gRPC code.");
+  for (const auto& [reason, count] : stats.errors) page->Row(count, {{"reason", reason}});
+}
+
+void AddAppends(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_appends_total", "Batches appended by leaders of this node.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.appended_batches; }));
+  page->Counter("quorum_appended_records_total", "Records appended by leaders of this node.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.appended_records; }));
+  page->Counter("quorum_appended_bytes_total",
+                "Bytes of the records appended by leaders of this node.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.appended_bytes; }));
+  page->Counter("quorum_append_duplicates_total",
+                "Retries answered with the offset of the batch that was in the log already.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.duplicates; }));
+  page->Counter("quorum_append_refusals_total",
+                "Batches refused because of their producer or their condition, by reason.");
+  for (size_t i = 0; i < kAppendRefusals.size(); ++i) {
+    page->Row(Sum(
+                  stats, [i](const ShardStats& s) -> auto& { return s.append_refusals[i]; }),
+              {{"reason", shard::Name(kAppendRefusals[i])}});
+  }
+}
+
+// Logs that begin above zero (docs/snapshots.md).
+void AddStarts(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_trims_total",
+                "Times that a replica has moved its start or adopted an image.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::trims)));
+  page->Counter("quorum_snapshot_installs_total", "Logs that were replaced by a snapshot.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::installs)));
+  page->Counter("quorum_snapshot_downloaded_bytes_total",
+                "Bytes of snapshots loaded from other nodes.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::downloaded_bytes)));
+  page->Counter("quorum_folds_total", "Images built by compaction.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::folds)));
+  page->Counter("quorum_folded_bytes_total", "Bytes of the images built by compaction.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::folded_bytes)));
+  page->Counter("quorum_refills_total",
+                "Quarantined replicas that gave up their log to load it again.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::refills)));
+  page->Gauge("quorum_loading_replicas", "Replicas that load a snapshot, or wait for their turn.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::loading)));
+  page->Gauge("quorum_refilling_replicas",
+              "Replicas that still lack records that they had acknowledged.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::refilling)));
+  page->Counter("quorum_scrubbed_bytes_total", "Bytes that the scrub has read and checked.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::scrubbed_bytes)));
+  page->Gauge("quorum_scrub_lag_seconds", "How far the scrub is behind --scrub-period-ms.");
+  uint64_t lag_ms = 0;
+  for (const ShardStats* shard : stats.shards) {
+    lag_ms = std::max(lag_ms, shard->scrub_lag_ms.load());
+  }
+  page->Row(static_cast<double>(lag_ms) / 1000);
+  page->Gauge("quorum_alarms", "Replicas whose start cannot move, by cause.");
+  for (size_t i = 0; i < kAlarms.size(); ++i) {
+    const auto raised = [i](const ShardStats& s) -> auto& { return s.alarms[i]; };
+    page->Row(Sum(stats, raised), {{"alarm", kAlarms[i].second}});
+  }
+  page->Gauge("quorum_format_level", "The format level of the cluster, as far as this node knows.");
+  page->Row(uint64_t{stats.format_level});
+  page->Gauge("quorum_format_level_max", "The highest format level that this program supports.");
+  page->Row(uint64_t{kFormatLevelMax});
+}
+
+// Voters that change (docs/voters.md).
+void AddVoters(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_voter_changes_total",
+                "Voters that leaders of this node have added or removed.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::voters_added)), {{"change", "added"}});
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::voters_removed)), {{"change", "removed"}});
+  page->Gauge("quorum_partitions_moving",
+              "Partitions of the cluster whose voters are not yet those of their assignment.");
+  page->Row(uint64_t{stats.moving_partitions});
+  page->Gauge("quorum_waiting_plans",
+              "Partitions led by this node whose next change of the voters waits, by reason.");
+  for (size_t i = 0; i < kPlanWaits.size(); ++i) {
+    const auto waiting = [i](const ShardStats& s) -> auto& { return s.waiting_plans[i]; };
+    page->Row(Sum(stats, waiting), {{"reason", kPlanWaits[i].second}});
+  }
+  page->Gauge("quorum_joining_replicas", "Replicas that are assigned and do not vote yet.");
+  page->Row(Sum(stats, std::mem_fn(&ShardStats::joining)));
+  page->Gauge("quorum_draining", "1 if the replicas of this node must move to other nodes.");
+  page->Row(stats.draining ? 1.0 : 0.0);
+  page->Gauge("quorum_drained", "1 if this node is draining and has no replica left.");
+  page->Row(stats.drained ? 1.0 : 0.0);
+  page->Gauge("quorum_stoppable", "1 if no partition loses its majority when this node stops.");
+  page->Row(stats.stoppable ? 1.0 : 0.0);
+  page->Gauge("quorum_has_met_cluster",
+              "0 if the data directory was made to join a cluster, and holds nothing of one yet.");
+  page->Row(stats.has_met_cluster ? 1.0 : 0.0);
+}
+
+uint64_t DiskRoomNumber(shard::DiskRoom room) {
+  switch (room) {
+    case shard::DiskRoom::kPlenty:
+      return 2;
+    case shard::DiskRoom::kLow:
+      return 1;
+    case shard::DiskRoom::kNone:
+      return 0;
+  }
+  return 0;
+}
+
+void AddDisk(const NodeStats& stats, Page* page) {
+  page->Counter("quorum_fsyncs_total", "Syncs of this node's files, by file.");
+  page->Row(stats.writer.syncs, {{"file", "log"}});
+  page->Row(stats.writer.floor_syncs, {{"file", "acked_floor"}});
+  page->Counter("quorum_write_sets_total", "Rounds of shards that had something to write.");
+  page->Row(stats.writer.write_sets);
+  page->Counter("quorum_written_bytes_total", "Bytes handed to the write-ahead log.");
+  page->Row(stats.writer.bytes);
+  page->Gauge("quorum_disk_size_bytes", "Size of the file system of the data directory.");
+  page->Row(stats.disk_space.size);
+  page->Gauge("quorum_disk_free_bytes",
+              "Free bytes of this file system, for a user that is not root.");
+  page->Row(stats.disk_space.free);
+  page->Gauge("quorum_disk_low_water_bytes",
+              "--disk-free-min-bytes plus the largest image that this node may have to build.");
+  page->Row(stats.disk_low_water_mark);
+  page->Gauge("quorum_stored_bytes", "Bytes in the data directory, by what holds them.");
+  page->Row(stats.disk_use.wal, {{"holder", "wal"}});
+  page->Row(stats.disk_use.tables, {{"holder", "tables"}});
+  page->Row(stats.disk_use.blobs_live, {{"holder", "log"}});
+  page->Row(stats.disk_use.blobs_garbage, {{"holder", "garbage"}});
+  page->Row(stats.disk_use.images, {{"holder", "images"}});
+  page->Row(stats.disk_use.reserve, {{"holder", "reserve"}});
+  page->Gauge("quorum_disk_room",
+              "2: enough; 1: below the low-water mark; 0: no records are taken.");
+  page->Row(DiskRoomNumber(stats.disk_room));
+  page->Counter("quorum_disk_stalls_total", "Syncs that took longer than the fetch timeout.");
+  page->Row(stats.disk_stalls);
+}
+
+void AddState(const NodeStats& stats, Page* page) {
+  page->Gauge("quorum_replicas", "Replicas open on this node.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.replicas; }));
+  page->Gauge("quorum_replicas_by_role", "Replicas open on this node, by role.");
+  for (size_t i = 0; i < kRoles.size(); ++i) {
+    page->Row(Sum(
+                  stats, [i](const ShardStats& s) -> auto& { return s.roles[i]; }),
+              {{"role", raft::Name(kRoles[i])}});
+  }
+  page->Gauge("quorum_quarantined_replicas", "Replicas that neither vote nor serve.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.quarantined; }));
+  page->Gauge("quorum_partitions_short_of_voters",
+              "Partitions of the cluster with fewer live voters than voters or assigned replicas.");
+  page->Row(uint64_t{stats.margin.short_of_voters});
+  page->Gauge("quorum_partitions_at_last_majority",
+              "Partitions of the cluster that would lose their majority with one more node.");
+  page->Row(uint64_t{stats.margin.at_last_majority});
+  page->Gauge("quorum_catching_up_replicas",
+              "Voters that have not been in step with their leader since the start.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.catching_up; }));
+  page->Gauge("quorum_replica_lag_seconds_max",
+              "How long the worst voter has been behind its leader's high watermark.");
+  uint64_t lag_ms = 0;
+  for (const ShardStats* shard : stats.shards) lag_ms = std::max(lag_ms, shard->lag_ms.load());
+  page->Row(static_cast<double>(lag_ms) / 1000);
+  page->Gauge("quorum_unsynced_bytes", "Bytes of records that are not synced yet.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.unsynced_bytes; }));
+  page->Gauge("quorum_call_memory_bytes", "Memory that calls of clients hold, by use.");
+  for (const NodeStats::Memory& row : stats.memory) page->Row(row.held, {{"use", row.use}});
+  page->Gauge("quorum_call_memory_max_bytes",
+              "Memory that calls of clients may hold (--memory-max), by use; above it, they are "
+              "throttled.");
+  for (const NodeStats::Memory& row : stats.memory) page->Row(row.max, {{"use", row.use}});
+  page->Gauge("quorum_waiting_calls", "Appends and fetches that wait for an answer.");
+  page->Row(Sum(
+      stats, [](const ShardStats& s) -> auto& { return s.waiters; }));
+  page->Gauge("quorum_ready", "1 if the node is ready (/readyz).");
+  page->Row(stats.ready ? 1.0 : 0.0);
+  page->Counter("quorum_bugs_total", "Suspicious states of this program; each was logged.");
+  page->Row(stats.bugs);
+  page->Counter("quorum_dropped_log_lines_total",
+                "Log lines that were dropped because nobody read the log.");
+  page->Row(stats.dropped_log_lines);
+  page->Counter(
+      "quorum_dropped_connections_total",
+      "Connections that were closed at once, because the process had no free file for them.");
+  page->Row(stats.dropped_connections);
+  page->Gauge("quorum_node_info", "Always 1; the labels identify this node.");
+  page->Row(1.0, {{"cluster_id", stats.cluster_id},
+                  {"node_id", absl::StrCat(stats.self.id.value())},
+                  {"directory_id", stats.self.directory.ToString()},
+                  {"incarnation", absl::StrCat(stats.incarnation.value())},
+                  {"version", kSoftwareVersion}});
+}
+
+// A gauge with a row for each partition for which `value` returns a number.
+template <typename Value>
+void AddPartitionGauge(const NodeStats& stats, const char* name, const char* help,
+                       const Value& value, Page* page) {
+  page->Gauge(name, help);
+  for (const auto& [topic, facts] : stats.partitions) {
+    const std::optional<double> known = value(facts);
+    if (!known.has_value()) continue;
+    page->Row(*known, {{"topic", topic}, {"partition", absl::StrCat(facts.partition.index)}});
+  }
+}
+
+void AddPartitions(const NodeStats& stats, Page* page) {
+  using Known = std::optional<double>;
+  AddPartitionGauge(
+      stats, "quorum_partition_leader_id", "The node that leads (current-leader); -1 when unknown.",
+      [](const PartitionFacts& facts) -> Known {
+        return facts.leader.has_value() ? static_cast<double>(facts.leader->value()) : -1.0;
+      },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_leader_epoch", "The epoch of that leader (current-epoch).",
+      [](const PartitionFacts& facts) -> Known { return static_cast<double>(facts.epoch.value()); },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_leading", "1 on the node whose replica leads.",
+      [](const PartitionFacts& facts) -> Known {
+        return facts.role == raft::RoleKind::kLeader ? 1.0 : 0.0;
+      },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_high_watermark",
+      "All records below this offset are committed (high-watermark).",
+      [](const PartitionFacts& facts) -> Known {
+        if (!facts.high_watermark.has_value()) return std::nullopt;
+        return static_cast<double>(facts.high_watermark->value());
+      },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_log_end", "The end of this node's log (log-end-offset).",
+      [](const PartitionFacts& facts) -> Known {
+        return static_cast<double>(facts.log_end.value());
+      },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_log_start", "The start of this node's log (log-start-offset).",
+      [](const PartitionFacts& facts) -> Known {
+        return static_cast<double>(facts.log_start.value());
+      },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_image_bytes", "The size of the image that stands for older records.",
+      [](const PartitionFacts& facts) -> Known { return static_cast<double>(facts.image_bytes); },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_lag_seconds",
+      "How long this replica has been behind its leader's high watermark.",
+      [](const PartitionFacts& facts) -> Known {
+        return static_cast<double>(facts.lag.count()) / 1e9;
+      },
+      page);
+}
+
+void AddPartitionVoters(const NodeStats& stats, Page* page) {
+  using Known = std::optional<double>;
+  AddPartitionGauge(
+      stats, "quorum_partition_voters", "The number of voters, by this replica's log.",
+      [](const PartitionFacts& facts) -> Known {
+        if (facts.voters == 0) return std::nullopt;
+        return static_cast<double>(facts.voters);
+      },
+      page);
+  AddPartitionGauge(
+      stats, "quorum_partition_assigned_replicas", "The number of voters that the catalog wants.",
+      [](const PartitionFacts& facts) -> Known {
+        if (!facts.assigned.has_value()) return std::nullopt;
+        return static_cast<double>(*facts.assigned);
+      },
+      page);
+}
+
+double Seconds(const timeval& time) {
+  return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
+}
+
+// The number of entries in /proc/self/fd, without the one that this function opens.
+uint64_t OpenFiles() {
+  DIR* directory = opendir("/proc/self/fd");
+  if (directory == nullptr) return 0;
+  uint64_t count = 0;
+  for (const dirent* entry = readdir(directory); entry != nullptr; entry = readdir(directory)) {
+    if (entry->d_name[0] != '.') ++count;
+  }
+  closedir(directory);
+  return count > 0 ? count - 1 : 0;
+}
+
+// These names are the same in Prometheus clients of all languages.
+void AddProcess(const NodeStats& stats, Page* page) {
+  rusage usage{};
+  getrusage(RUSAGE_SELF, &usage);
+  page->Counter("process_cpu_seconds_total", "User and system time.");
+  page->Row(Seconds(usage.ru_utime) + Seconds(usage.ru_stime));
+  uint64_t virtual_pages = 0;
+  uint64_t resident_pages = 0;
+  std::ifstream("/proc/self/statm") >> virtual_pages >> resident_pages;
+  const uint64_t page_size = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  page->Gauge("process_resident_memory_bytes", "Resident memory.");
+  page->Row(resident_pages * page_size);
+  page->Gauge("process_virtual_memory_bytes", "Virtual memory.");
+  page->Row(virtual_pages * page_size);
+  page->Gauge("process_open_fds", "Open file descriptors.");
+  page->Row(OpenFiles());
+  page->Gauge("process_start_time_seconds", "Start of the process, since the Unix epoch.");
+  page->Row(stats.started_at);
+}
+
+}  // namespace
+
+std::string MetricsPage(const NodeStats& stats) {
+  Page page;
+  AddProtocol(stats, &page);
+  AddDistrust(stats, &page);
+  AddErrors(stats, &page);
+  AddAppends(stats, &page);
+  AddDisk(stats, &page);
+  AddStarts(stats, &page);
+  AddState(stats, &page);
+  AddVoters(stats, &page);
+  if (!stats.partitions.empty()) {
+    AddPartitions(stats, &page);
+    AddPartitionVoters(stats, &page);
+  }
+  AddProcess(stats, &page);
+  return page.Text();
+}
+
+}  // namespace quorum::server

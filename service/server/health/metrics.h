@@ -1,0 +1,71 @@
+// The Prometheus page of a node, in the text format: the current values of the counters of its
+// shards, its store and the process. Nothing is collected between two requests.
+//
+// Thread: any.
+
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/server/health/partition_facts.h"
+#include "service/server/health/shard_stats.h"
+#include "service/shard/api/disk_room.h"
+#include "service/transport/peers/voter_margin.h"
+#include "storage/directory/data_directory.h"
+#include "storage/directory/log_writer_thread.h"
+
+namespace quorum::server {
+
+struct NodeStats {
+  std::string cluster_id;
+  ReplicaKey self;
+  Incarnation incarnation;
+  // Seconds since the Unix epoch.
+  double started_at = 0;
+  std::vector<const ShardStats*> shards;
+  storage::LogWriterThread::Counts writer;
+  // How often the disk did not answer in time.
+  uint64_t disk_stalls = 0;
+  storage::DiskSpace disk_space;
+  shard::DiskRoom disk_room = shard::DiskRoom::kPlenty;
+  // See DiskSpaceMonitor::low_water_mark.
+  uint64_t disk_low_water_mark = 0;
+  // Some seconds old.
+  storage::DiskUse disk_use;
+  // The committed level in this node's copy of the catalog.
+  uint32_t format_level = 0;
+  // The number of suspicious states that were logged (QUORUM_BUG).
+  uint64_t bugs = 0;
+  bool ready = false;
+  // The sum over all partitions of the cluster whose leaders have reported.
+  transport::VoterMargin margin;
+  // By this node's copy of the catalog: the partitions whose voters change, and this node's state.
+  uint32_t moving_partitions = 0;
+  bool draining = false;
+  bool drained = false;
+  bool stoppable = false;
+  // False only for a directory that was formatted with --join and has read nothing of a cluster.
+  bool has_met_cluster = false;
+  // Log lines and connections that were dropped because there was no room for them.
+  uint64_t dropped_log_lines = 0;
+  uint64_t dropped_connections = 0;
+  // Calls that were answered with an error, by reason.
+  std::vector<std::pair<std::string, uint64_t>> errors;
+  // The memory that calls of clients hold and may hold, for each use.
+  struct Memory {
+    std::string use;
+    uint64_t held = 0;
+    uint64_t max = 0;
+  };
+  std::vector<Memory> memory;
+  // Each with the name of its topic. Empty if the node has too many replicas.
+  std::vector<std::pair<std::string, PartitionFacts>> partitions;
+};
+
+std::string MetricsPage(const NodeStats& stats);
+
+}  // namespace quorum::server

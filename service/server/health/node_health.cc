@@ -1,0 +1,138 @@
+// The rules are in node_health.h. Most of them have a memory, because the same fact means different
+// things over time: a replica that is behind matters during the start, but later only if it stays
+// behind for long. `was_in_step_`, `was_ready_` and `lags_` are that memory.
+
+#include "service/server/health/node_health.h"
+
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+
+namespace quorum::server {
+namespace {
+
+constexpr char kMarginUnknown[] =
+    "a partition of this node has no leader, or its leader has not reported yet which voters are "
+    "live";
+
+std::string Lines(const std::vector<std::string>& why) {
+  return why.empty() ? "" : absl::StrCat(absl::StrJoin(why, "\n"), "\n");
+}
+
+std::string JudgeStop(const HealthInputs& inputs) {
+  if (!inputs.margin.has_value()) return kMarginUnknown;
+  if (inputs.margin->rests_on_this == 0) return "";
+  return absl::StrCat("partitions that lose their majority when this node stops: ",
+                      inputs.margin->rests_on_this, "; `quorumctl status` lists them first");
+}
+
+}  // namespace
+
+NodeHealth::NodeHealth(Publish publish) : publish_(std::move(publish)) {}
+
+// The names are taken from an update, so that this list cannot differ from what is published.
+std::vector<std::string> NodeHealth::Names() {
+  std::map<std::string, bool> said;
+  NodeHealth health([&said](const std::string& service, bool serving) { said[service] = serving; });
+  (void)health.Update(HealthInputs());
+  std::vector<std::string> names;
+  for (const auto& [name, serving] : said) names.push_back(name);
+  return names;
+}
+
+void NodeHealth::JudgeServing(const HealthInputs& inputs, std::vector<std::string>* why) {
+  const bool in_step =
+      inputs.caught_up && inputs.in_step >= inputs.assigned && inputs.catching_up == 0;
+  lags_ = inputs.lag > (lags_ || !was_in_step_ ? kLagOver : kLagMax);
+  was_in_step_ = was_in_step_ || (in_step && !lags_ && !inputs.draining);
+  if (!live_) why->push_back("an event loop of the process hangs");
+  if (inputs.draining) why->push_back("the node is stopping");
+  if (inputs.catalog_failed) why->push_back("this node cannot use the catalog; see the log");
+  if (inputs.fenced) {
+    why->push_back("a peer does not count this start of the data directory; see the log");
+  }
+  if (lags_) why->push_back("a replica is far behind its leader");
+  if (was_in_step_) return;
+  if (!inputs.caught_up) {
+    why->push_back(
+        "this node has not read the catalog yet, or the catalog has not registered this process "
+        "yet");
+  } else if (!in_step) {
+    why->push_back(absl::StrCat(inputs.in_step, " of ", inputs.assigned,
+                                " assigned replicas are open and in step with their leaders since "
+                                "the start; still catching up: ",
+                                inputs.catching_up));
+  }
+}
+
+void NodeHealth::JudgeStart(const HealthInputs& inputs, std::vector<std::string>* why) const {
+  if (was_ready_) return;
+  if (inputs.replacing > 0) {
+    why->push_back(absl::StrCat("replicas that have not taken the vote of the replaced disk yet: ",
+                                inputs.replacing, "; `quorumctl status` says why"));
+  }
+  if (!inputs.margin.has_value()) {
+    why->push_back(kMarginUnknown);
+  } else if (inputs.margin->assigned > 0) {
+    why->push_back(
+        absl::StrCat("partitions of this node that would lose their majority with one more node: ",
+                     inputs.margin->assigned, "; `quorumctl status` lists them first"));
+  }
+}
+
+bool NodeHealth::Update(const HealthInputs& inputs) {
+  live_ = inputs.oldest_round < kStandstill;
+  std::vector<std::string> why;
+  JudgeServing(inputs, &why);
+  const bool serves = why.empty();
+  why.insert(why.end(), inputs.faults.begin(), inputs.faults.end());
+  if (inputs.loading > 0) {
+    why.push_back(absl::StrCat("replicas that are loading a snapshot: ", inputs.loading));
+  }
+  if (inputs.refilling > 0) {
+    why.push_back(absl::StrCat("replicas that are being refilled: ", inputs.refilling));
+  }
+  JudgeStart(inputs, &why);
+  const std::string keeps = JudgeStop(inputs);
+  ready_ = why.empty();
+  stoppable_ = keeps.empty();
+  const bool became_ready = ready_ && !was_ready_;
+  was_ready_ = was_ready_ || ready_;
+  {
+    MutexLock lock(&mutex_);
+    why_not_ready_ = Lines(why);
+    why_not_stoppable_ = keeps.empty() ? "" : absl::StrCat(keeps, "\n");
+  }
+  Say("", live_);
+  Say("liveness", live_);
+  Say("startup", true);
+  Say("readiness", ready_);
+  Say("stoppable", stoppable_);
+  Say("quorum.v1.LogService", serves);
+  Say("quorum.v1.AdminService", serves);
+  Say("quorum.v1.VoterService", live_);
+  Say("quorum.v1.ObserverService", live_);
+  Say("quorum.v1.NodeService", live_);
+  return became_ready;
+}
+
+std::string NodeHealth::WhyNotReady() const {
+  MutexLock lock(&mutex_);
+  return why_not_ready_;
+}
+
+std::string NodeHealth::WhyNotStoppable() const {
+  MutexLock lock(&mutex_);
+  return why_not_stoppable_;
+}
+
+void NodeHealth::Say(const std::string& service, bool serving) {
+  const auto [said, is_new] = said_.try_emplace(service, serving);
+  if (!is_new && said->second == serving) return;
+  said->second = serving;
+  publish_(service, serving);
+}
+
+}  // namespace quorum::server

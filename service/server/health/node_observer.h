@@ -1,0 +1,133 @@
+// NodeObserver: shows the work of a shard to the outside: numbers, log lines and the trace. Each
+// log line about a partition begins with the same prefix:
+//
+//   [p=orders:0 e=5 Leader hw=90 leo=98] was Candidate: majority; leader=1
+//
+// A role change logs one INFO line. A peer can cause some of the lines, so their number per second
+// is limited. The log tells how many were left out.
+//
+// Thread: the shard's. The object is made and destroyed while the shard does not run.
+
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/raft/trace.h"
+#include "service/raft/voter_plan.h"
+#include "service/server/health/partition_facts.h"
+#include "service/server/health/shard_stats.h"
+#include "service/server/process/trace_file.h"
+#include "service/shard/api/shard_config.h"
+#include "service/transport/common/leader_hints.h"
+
+namespace quorum::server {
+
+// Lets a limited number of lines through per second.
+class LineLimit {
+ public:
+  static constexpr size_t kLinesPerSecond = 100;
+
+  // True if the line may be written. `left_out` is set at the first line of a new second: it is the
+  // number of lines that were left out before.
+  bool Allow(MonoTime now, size_t* left_out);
+
+ private:
+  MonoTime second_began_;
+  size_t lines_ = 0;
+  size_t left_out_ = 0;
+};
+
+class NodeObserver : public shard::ShardObserver {
+ public:
+  struct Outputs {
+    // Returns the name of a topic. Called on the shard's thread.
+    std::function<std::string(TopicId)> topic_name;
+    // The place where others look up the leader. May be null, as may the trace.
+    transport::LeaderHints* hints = nullptr;
+    TraceFile* trace = nullptr;
+  };
+
+  // All of them outlive the observer.
+  NodeObserver(ShardStats* stats, const Clock* clock, Outputs outputs);
+
+  void OnTrace(PartitionId partition, const raft::TraceEvent& event) override;
+  void OnQuarantine(PartitionId partition, const std::string& reason) override;
+  void OnReplicas(size_t open) override;
+  void OnAppend(size_t records, size_t bytes) override;
+  void OnRefusal(raft::RaftError error) override;
+  void OnDamagedFetch(PartitionId partition, const ReplicaKey& leader) override;
+  void OnMisroutedAnswer(const ReplicaKey& asked, const ReplicaKey& responder) override;
+  void OnAppendJudged(shard::AppendRefusal refusal) override;
+  void OnStart(PartitionId partition, shard::StartChange change, const LogStart& start) override;
+  void OnFolded(PartitionId partition, const ImageId& image) override;
+  void OnDownloaded(size_t bytes) override;
+  void OnAlarm(PartitionId partition, shard::Alarm alarm, const std::string& text) override;
+  void OnScrubbed(size_t bytes, Duration behind) override;
+
+  // The replicas that are quarantined now. The caller logs them (health_watch.h), because this
+  // class may not know the names of their topics yet when a process starts. Any thread.
+  std::vector<QuarantinedReplica> Quarantined() const { return quarantined_.Get(); }
+
+  // A plan that waits for one reason for this long gets a line in the log.
+  static constexpr Duration kPlanPatience = std::chrono::seconds(10);
+  struct WaitingPlan {
+    PartitionId partition;
+    raft::PlanWait::Kind kind;
+    // For people.
+    std::string text;
+  };
+  // Takes all plans that wait now, of the partitions that the shard leads.
+  void NoteWaitingPlans(const std::vector<WaitingPlan>& plans);
+
+  // True if a refill of the replica has begun since it was opened.
+  bool WasRefilled(PartitionId partition) const { return refilled_.count(partition) > 0; }
+  // For a replica that is below its promised end at the start of the process.
+  void NoteRefill(PartitionId partition) { refilled_.insert(partition); }
+
+  // Forgets the partitions for which `open` is false.
+  void Forget(const std::function<bool(PartitionId)>& open);
+  // True if a replica was opened or closed since the last Forget.
+  bool replicas_changed() const { return replicas_changed_; }
+
+ private:
+  std::string Prefix(PartitionId partition, const raft::TraceEvent& event) const;
+  std::string Prefix(PartitionId partition) const;
+  void EndQuarantine(PartitionId partition);
+  // True if one more line about a partition may be written.
+  bool AllowLine();
+  // The same for lines about ignored messages of peers. Their limit is separate, so that many of
+  // them do not hide a role change.
+  bool AllowRefusalLine();
+  void LogEvent(PartitionId partition, const raft::TraceEvent& event);
+  void LogRefusal(PartitionId partition, const raft::TraceEvent& event);
+  void NoteVoterChange(PartitionId partition, const raft::TraceEvent& event);
+
+  ShardStats& stats_;
+  const Clock& clock_;
+  const Outputs outputs_;
+  LineLimit limit_;
+  LineLimit refusal_limit_;
+  absl::flat_hash_map<PartitionId, Offset> high_watermarks_;
+  Board<std::vector<QuarantinedReplica>> quarantined_;
+  // The alarms that are up, by their index in kAlarms. Bounded by the replicas of the shard.
+  std::set<std::pair<PartitionId, size_t>> alarms_;
+  // Why each plan waits, and since when; kNever once it is logged.
+  std::map<PartitionId, std::pair<raft::PlanWait::Kind, MonoTime>> waiting_plans_;
+  std::set<PartitionId> refilled_;
+  bool replicas_changed_ = false;
+};
+
+// The index of the counter for a refusal. kNone has no counter.
+size_t RefusalIndex(raft::RaftError error);
+
+}  // namespace quorum::server

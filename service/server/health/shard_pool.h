@@ -1,0 +1,128 @@
+// ShardPool: the shards of a node. Each has its own thread, observer and statistics. A lane belongs
+// to the same shard as long as the process runs; callers need not know to which one.
+//
+//   ShardPool pool(config, count, parts);
+//   pool.Open(recovered_replicas);
+//   pool.Start();
+//   ...
+//   pool.HandOver(timeout);
+//   pool.Stop();
+//
+// Thread: the ShardDirectory, PostAll, stats and OldestRound from any; the rest from the owner's.
+// Work may be posted before Start, and then waits. Work that is posted after Stop is never done.
+
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/known_starts.h"
+#include "service/base/peer_pulse.h"
+#include "service/base/time.h"
+#include "service/server/health/node_observer.h"
+#include "service/server/health/partition_facts.h"
+#include "service/server/health/shard_stats.h"
+#include "service/server/process/trace_file.h"
+#include "service/shard/api/peer_transport.h"
+#include "service/shard/api/shard_api.h"
+#include "service/shard/api/shard_config.h"
+#include "service/transport/common/leader_hints.h"
+#include "service/transport/peers/voter_margin.h"
+#include "storage/api/log_reader.h"
+#include "storage/api/log_writer.h"
+#include "storage/api/recovery.h"
+
+namespace quorum::server {
+
+// The part of the budgets of a node that each of `count` shards gets.
+shard::SnapshotConfig ShareOf(const shard::SnapshotConfig& node, size_t count);
+
+class ShardPool : public shard::ShardDirectory {
+ public:
+  // All of them outlive the pool. Only the writer, the reader and the images may be destroyed
+  // earlier, once Stop has returned.
+  struct Parts {
+    const Clock& clock;
+    storage::LogWriter& writer;
+    storage::LogReader& reader;
+    storage::ImageStore& images;
+    shard::PeerTransport& transport;
+    KnownStarts& starts;
+    NodeObserver::Outputs outputs;
+    // With more replicas, facts() is empty. 0: always.
+    size_t facts_max = 0;
+  };
+
+  // `config` holds the limits of the whole node, of which each shard gets its part. Each shard also
+  // gets its own random numbers from the seed.
+  ShardPool(const shard::ShardConfig& config, size_t count, const Parts& parts);
+  // Like Stop.
+  ~ShardPool() override;
+
+  // Opens the replicas that the disk holds. Call it once, before Start.
+  void Open(const std::vector<storage::RecoveredReplica>& replicas);
+  void Start();
+
+  // All shards resign from their leaderships, but go on to vote. Returns true if successors were
+  // found for all partitions within `timeout`.
+  bool HandOver(Duration timeout);
+
+  // Ends the threads. No round runs afterwards.
+  void Stop();
+
+  shard::ShardApi& ForPartition(PartitionId partition) override;
+  shard::ShardApi& ForLane(Lane lane) override;
+
+  // Posts a call to each shard. Returns false if one of them had no room; the others have got
+  // theirs.
+  bool PostAll(const std::function<shard::ShardCall()>& make);
+
+  std::vector<const ShardStats*> stats() const;
+  // The number of replicas that are open in all shards.
+  size_t replica_count() const;
+  // The progress of the replicas compared with their leaders; see ShardStats.
+  struct Standing {
+    size_t in_step = 0;
+    size_t catching_up = 0;
+    Duration lag = Duration::zero();
+    // Without the replicas that join a partition.
+    size_t loading = 0;
+    size_t refilling = 0;
+  };
+  Standing standing() const;
+  // The bytes of the largest image that a fold may have to build. Some seconds old.
+  uint64_t LargestFold() const;
+  // Replicas that are quarantined now.
+  std::vector<QuarantinedReplica> Quarantined() const;
+  // The knowledge of the replicas here about the voters of their partitions. Some seconds old.
+  struct Voters {
+    // For the partitions that are led here.
+    transport::VoterMargin margin;
+    // The other nodes that lead a partition with a voter here.
+    std::set<NodeId> leaders;
+    // The number of voters here that know no leader.
+    size_t leaderless = 0;
+    // The replicas that must take the vote of an earlier disk of this node, and have not yet. Only
+    // those that know a leader count, because the others may wait permanently.
+    size_t replacing = 0;
+  };
+  Voters voters() const;
+  // The facts of every replica, about a second old. Empty if there are too many replicas.
+  std::vector<PartitionFacts> facts() const;
+  // The time since the newest round of the slowest shard began. About a second if the node is idle.
+  Duration OldestRound(MonoTime now) const;
+
+ private:
+  struct Runner;
+
+  const Parts parts_;
+  const uint32_t lane_count_;
+  PeerPulse pulse_;
+  std::vector<std::unique_ptr<Runner>> runners_;
+};
+
+}  // namespace quorum::server

@@ -1,0 +1,136 @@
+#include "service/server/node/front.h"
+
+#include <utility>
+#include <vector>
+
+#include "service/server/health/node_health.h"
+#include "service/server/process/exit.h"
+#include "service/server/process/loop_thread.h"
+#include "service/transport/admin/admin_service.h"
+#include "service/transport/common/outstanding_calls.h"
+#include "service/transport/common/receiver.h"
+#include "service/transport/listener/grpc_server.h"
+#include "service/transport/listener/health_service.h"
+#include "service/transport/listener/reflection_service.h"
+#include "service/transport/log/log_service.h"
+#include "service/transport/peers/node_service.h"
+#include "service/transport/peers/observer_service.h"
+#include "service/transport/peers/voter_service.h"
+#include "service/transport/routing/client_parts.h"
+#include "storage/directory/worker_thread.h"
+
+namespace quorum::server {
+namespace {
+
+// The services that reflection lists: all that are registered below.
+std::vector<std::string> ServiceNames() {
+  return {"grpc.health.v1.Health",
+          "grpc.reflection.v1.ServerReflection",
+          "grpc.reflection.v1alpha.ServerReflection",
+          "quorum.v1.AdminService",
+          "quorum.v1.LogService",
+          "quorum.v1.NodeService",
+          "quorum.v1.ObserverService",
+          "quorum.v1.VoterService"};
+}
+
+transport::Receiver ReceiverOf(const Front::Parts& parts) {
+  return transport::Receiver{parts.node.cluster_id, parts.node.key(), parts.node.lanes,
+                             &parts.founding};
+}
+
+transport::ClientLimits LimitsOf(const ServeConfig& config) {
+  transport::ClientLimits limits;
+  limits.record_bytes_max = config.record_bytes_max;
+  limits.batch_bytes_max = config.batch_bytes_max;
+  limits.wait_max = config.client_wait_max;
+  limits.memory_max = config.memory_max;
+  return limits;
+}
+
+}  // namespace
+
+// The order of the members matters: the services outlive the gRPC server, and the objects that they
+// share outlive the services.
+struct Front::Impl {
+  Impl(const ServeConfig& config, const Parts& parts)
+      : client_parts{ReceiverOf(parts), parts.shards, parts.catalog, parts.controller, parts.hints,
+                     parts.channels,    forwarded,    parts.clock,   LimitsOf(config)},
+        voter_service(ReceiverOf(parts), parts.shards, parts.channels.addresses()),
+        observer_service(ReceiverOf(parts), parts.node.incarnation,
+                         {parts.shards, parts.catalog, parts.controller, parts.hints, parts.clock,
+                          parts.channels.addresses()}),
+        node_service(parts.node.cluster_id, parts.node.node, parts.margins, parts.controller),
+        log_service(client_parts),
+        admin_service(client_parts),
+        health_service(NodeHealth::Names()),
+        reflection_v1(ServiceNames()),
+        reflection_v1alpha(ServiceNames()) {}
+
+  transport::ErrorCounts errors;
+  transport::OutstandingCalls forwarded;
+  transport::ClientParts client_parts;
+  transport::VoterService voter_service;
+  transport::ObserverService observer_service;
+  transport::NodeService node_service;
+  transport::LogService log_service;
+  transport::AdminService admin_service;
+  transport::HealthService health_service;
+  transport::ReflectionV1 reflection_v1;
+  transport::ReflectionV1Alpha reflection_v1alpha;
+  std::unique_ptr<transport::GrpcServer> server;
+};
+
+std::optional<FatalError> Front::Start(const ServeConfig& config, const Parts& parts,
+                                       std::unique_ptr<Front>* front) {
+  auto impl = std::make_unique<Impl>(config, parts);
+  transport::GrpcServerOptions options;
+  options.address = config.listen_address;
+  options.errors = &impl->errors;
+  // gRPC ends any call above this limit, also calls of peers. So it must be far above the budget,
+  // at which new calls of clients are refused.
+  options.memory_max = 2 * config.memory_max + options.memory_max;
+  auto server = transport::GrpcServer::Start(
+      options, {&impl->voter_service, &impl->observer_service, &impl->node_service,
+                &impl->log_service, &impl->admin_service, &impl->health_service,
+                &impl->reflection_v1, &impl->reflection_v1alpha});
+  if (!server.ok()) {
+    return ConfigError(kPortInUse, std::string(server.status().message()));
+  }
+  impl->server = *std::move(server);
+  front->reset(new Front(std::move(impl)));
+  return std::nullopt;
+}
+
+Front::Front(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+
+Front::~Front() { Shutdown(Duration::zero()); }
+
+void Front::SetHealth(const std::string& name, bool serving) {
+  impl_->health_service.Set(name, serving);
+}
+
+const transport::ErrorCounts& Front::errors() const { return impl_->errors; }
+
+const transport::MemoryBudget& Front::memory() const { return impl_->client_parts.memory; }
+
+void Front::Drain() { impl_->client_parts.shutting_down = true; }
+
+void Front::Shutdown(Duration grace) {
+  if (impl_->server == nullptr) return;
+  const Clock& clock = impl_->client_parts.clock;
+  Waker answered;
+  {
+    // A call may wait for the answer of another node. It ends when that node answers or the grace
+    // period is over.
+    const storage::WorkerThread cancel("front-stop", [&] {
+      answered.WaitUntil(clock.Now() + grace, clock);
+      impl_->forwarded.CancelAndWait();
+    });
+    impl_->server->Shutdown(grace);
+    answered.Wake();
+  }
+  impl_->server.reset();
+}
+
+}  // namespace quorum::server

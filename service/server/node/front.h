@@ -1,0 +1,73 @@
+// Front: the part of a node that answers gRPC calls: the listener, our own services, health and
+// reflection.
+//
+// Thread: Start, Drain and Shutdown from the owner's; SetHealth from any.
+
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "service/base/fatal_error.h"
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/server/node/server_config.h"
+#include "service/shard/api/shard_api.h"
+#include "service/transport/common/founding.h"
+#include "service/transport/common/leader_hints.h"
+#include "service/transport/common/peer_channels.h"
+#include "service/transport/listener/error_counts.h"
+#include "service/transport/peers/voter_margin.h"
+#include "service/transport/routing/memory_budget.h"
+#include "storage/api/recovery.h"
+
+namespace quorum::server {
+
+class Front {
+ public:
+  // All of them outlive the front.
+  struct Parts {
+    const storage::NodeIdentity& node;
+    shard::ShardDirectory& shards;
+    const controller::CatalogView& catalog;
+    controller::ControllerApi& controller;
+    transport::LeaderHints& hints;
+    transport::PeerChannels& channels;
+    transport::Founding& founding;
+    const transport::VoterMarginBoard& margins;
+    const Clock& clock;
+  };
+
+  // Starts to answer calls. Returns PORT_IN_USE if the address cannot be bound.
+  static std::optional<FatalError> Start(const ServeConfig& config, const Parts& parts,
+                                         std::unique_ptr<Front>* front);
+  // Like Shutdown without a grace period.
+  ~Front();
+  Front(const Front&) = delete;
+  Front& operator=(const Front&) = delete;
+
+  // Sets the answer of grpc.health.v1 for a name (node_health.h).
+  void SetHealth(const std::string& name, bool serving);
+
+  // The number of calls that were answered with an error.
+  const transport::ErrorCounts& errors() const;
+  // The memory that calls of clients hold.
+  const transport::MemoryBudget& memory() const;
+
+  // From now on, new calls of clients are refused, and calls that wait give up.
+  void Drain();
+
+  // Takes no new calls, and cancels those that run longer than `grace`. Returns when the last call
+  // has been answered, so the shards and the controller must still run.
+  void Shutdown(Duration grace);
+
+ private:
+  struct Impl;
+  explicit Front(std::unique_ptr<Impl> impl);
+
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace quorum::server

@@ -1,0 +1,86 @@
+#include "service/server/node/peers_file.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <fstream>
+#include <optional>
+#include <sstream>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "quorum/storage/v1/storage.pb.h"
+#include "service/base/check.h"
+#include "service/base/crc32c.h"
+#include "service/base/fatal_error.h"
+#include "service/base/known_address.h"
+#include "service/base/little_endian.h"
+#include "service/transport/peers/discover_brokers.h"
+#include "storage/directory/data_directory.h"
+
+namespace quorum::server {
+namespace {
+
+using KnownPeers = ::quorum::storage::v1::KnownPeers;
+
+constexpr char kName[] = "peers";
+constexpr size_t kChecksumBytes = 4;
+
+bool Parse(absl::string_view bytes, KnownPeers* message) {
+  if (bytes.size() < kChecksumBytes) return false;
+  const absl::string_view payload = bytes.substr(0, bytes.size() - kChecksumBytes);
+  return ReadLittleEndian(bytes.substr(payload.size())) == Crc32c(payload) &&
+         message->ParseFromString(std::string(payload));
+}
+
+void Encode(const KnownAddress& known, KnownPeers::Address* message) {
+  message->mutable_key()->set_node_id(known.key.id.value());
+  message->mutable_key()->set_directory_id(known.key.directory.ToBytes());
+  message->set_incarnation(known.incarnation.value());
+  message->set_version(known.version);
+  message->set_address(known.address);
+}
+
+}  // namespace
+
+void PeersFile::Load() {
+  const std::string path = absl::StrCat(data_dir_, "/", kName);
+  if (!storage::FileExists(path)) return;
+  std::ostringstream content;
+  content << std::ifstream(path, std::ios::binary).rdbuf();
+  KnownPeers message;
+  if (!Parse(content.str(), &message) || message.directory_id() != directory_.ToBytes()) {
+    LOG(WARNING) << path << " is damaged or belongs to another data directory, and is ignored; "
+                 << "this node may need --bootstrap to find the others";
+    return;
+  }
+  stored_ = content.str();
+  founding_.Learn(transport::DecodeFounders(message.founders()));
+  for (const KnownPeers::Address& known : message.addresses()) {
+    const std::optional<DirectoryId> directory = DirectoryId::FromBytes(known.key().directory_id());
+    if (!directory.has_value()) continue;
+    addresses_.Learn({ReplicaKey{NodeId(known.key().node_id()), *directory},
+                      Incarnation(known.incarnation()), known.address(), known.version()});
+  }
+}
+
+void PeersFile::Save() {
+  KnownPeers message;
+  message.set_directory_id(directory_.ToBytes());
+  transport::EncodeFounders(founding_.founders(), message.mutable_founders());
+  std::vector<KnownAddress> others = addresses_.ListOthers();
+  // The address book prefers the directory that it has learned last.
+  std::reverse(others.begin(), others.end());
+  for (const KnownAddress& known : others) Encode(known, message.add_addresses());
+  std::string bytes = message.SerializeAsString();
+  AddLittleEndian(Crc32c(bytes), kChecksumBytes, &bytes);
+  if (bytes == stored_) return;
+  const std::optional<FatalError> error = storage::ReplaceFile(data_dir_, kName, bytes);
+  LOG_IF(WARNING, error.has_value() && !failing_)
+      << "the addresses of the other nodes cannot be stored, so the next start may need "
+      << "--bootstrap: " << error->message;
+  failing_ = error.has_value();
+  if (!failing_) stored_ = std::move(bytes);
+}
+
+}  // namespace quorum::server

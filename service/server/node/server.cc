@@ -1,0 +1,564 @@
+// The order in which the parts of a node begin and end.
+//
+// Start opens the store first, because the other parts need the identity and the replicas that are
+// on the disk. It makes and connects all parts, and opens the port, before it starts any thread. So
+// no part ever sees another one half made, and if the port is in use, only the store has to be
+// closed. Calls that arrive early wait in the mailboxes of the shards.
+//
+// Stop goes the other way. It hands over leadership while everything still runs, because the
+// successors may need this node's vote. Then it answers the open calls, which need the shards and
+// the controller. Then it ends those, and it closes the store last, because all others use it. Each
+// step can hang, for example on a disk that does not answer, so a StopGuard ends the process at the
+// deadline.
+
+#include "service/server/node/server.h"
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/base/check.h"
+#include "service/base/system_clock.h"
+#include "service/controller/api/controller_config.h"
+#include "service/controller/node_controller.h"
+#include "service/server/health/disk_space.h"
+#include "service/server/health/disk_watchdog.h"
+#include "service/server/health/health_watch.h"
+#include "service/server/health/http_pages.h"
+#include "service/server/health/metrics.h"
+#include "service/server/health/node_health.h"
+#include "service/server/health/shard_pool.h"
+#include "service/server/health/stop_reasons.h"
+#include "service/server/node/fence.h"
+#include "service/server/node/front.h"
+#include "service/server/node/node_id.h"
+#include "service/server/node/peers_file.h"
+#include "service/server/node/topic_names.h"
+#include "service/server/process/address.h"
+#include "service/server/process/entropy.h"
+#include "service/server/process/exit.h"
+#include "service/server/process/log_output.h"
+#include "service/server/process/loop_thread.h"
+#include "service/server/process/signals.h"
+#include "service/server/process/stop_guard.h"
+#include "service/server/process/trace_file.h"
+#include "service/server/process/version.h"
+#include "service/shard/api/client_calls.h"
+#include "service/transport/common/address_book.h"
+#include "service/transport/common/founding.h"
+#include "service/transport/common/leader_hints.h"
+#include "service/transport/common/peer_channels.h"
+#include "service/transport/common/receiver.h"
+#include "service/transport/listener/accept_guard.h"
+#include "service/transport/peers/discovery.h"
+#include "service/transport/peers/grpc_controller_link.h"
+#include "service/transport/peers/grpc_peer_transport.h"
+#include "service/transport/peers/voter_margin.h"
+#include "storage/directory/worker_thread.h"
+#include "storage/rocksdb/rocks_store.h"
+
+namespace quorum::server {
+namespace {
+
+// How often the node checks its own health, and looks for its cluster while it has no leader.
+constexpr Duration kHousekeepingPeriod = std::chrono::milliseconds(250);
+// After the hand-over, running calls get this long to end.
+constexpr Duration kDrainGrace = std::chrono::milliseconds(1000);
+// The least time for a stop. A hand-over also leaves up to this much of the time-out to the later
+// steps.
+constexpr Duration kStopTimeMin = std::chrono::milliseconds(2000);
+// How often the node checks whether files of the store are lost, and measures their sizes.
+constexpr Duration kFilesPeriod = std::chrono::seconds(10);
+
+}  // namespace
+
+// The members are declared in the order in which they need each other, and so are destroyed in the
+// opposite order. Stop ends those that must end earlier.
+struct Server::Node {
+  explicit Node(const ServeConfig& serve_config)
+      : config(serve_config), health([this](const std::string& name, bool serving) {
+          if (front != nullptr) front->SetHealth(name, serving);
+        }) {}
+
+  std::optional<FatalError> OpenStore();
+  void MakeTransport();
+  void MakeShards();
+  void MakeController();
+  void MakeHealth();
+  std::string NameTopic(TopicId id) const;
+  void OpenReplicas();
+  std::optional<FatalError> Listen();
+  std::optional<FatalError> StartPages();
+  void StartThreads();
+  MonoTime KeepFiles();
+  MonoTime KeepHouse();
+  void UpdateHealth();
+  void LookForLeader();
+  void Introduce(std::vector<ReplicaKey> known);
+  void HandOver(StopGuard* guard);
+  [[noreturn]] void GiveUpStop() const;
+  NodeStats Stats() const;
+
+  const storage::NodeIdentity& identity() const { return store_state.node; }
+  ReplicaKey self() const { return identity().key(); }
+  KnownAddress own_address() const {
+    return KnownAddress{self(), identity().incarnation, config.advertised_address};
+  }
+  transport::Receiver receiver() {
+    return transport::Receiver{identity().cluster_id, self(), identity().lanes, &founding};
+  }
+
+  const ServeConfig config;
+  SystemClock clock;
+  MonoTime started = clock.Now();
+  int64_t started_wall_ms = clock.WallTimeMs();
+
+  std::unique_ptr<TraceFile> trace;
+  // Outlives the store, so that the syncs at its end are watched too.
+  storage::SyncWatchdog syncs;
+  std::unique_ptr<storage::RocksStore> store;
+  storage::RecoveredStore store_state;
+  // Does not change once the shards run.
+  TopicNames early_names;
+  // The data directory held something of a cluster at the start. Constant once the shards run.
+  bool met_cluster_before = false;
+
+  transport::Founding founding;
+  transport::AddressBook addresses;
+  transport::PeerChannels channels{addresses};
+  transport::LeaderHints hints;
+  // Used only by files_thread, once that runs.
+  std::optional<PeersFile> peers_file;
+  std::unique_ptr<transport::GrpcPeerTransport> peers;
+  std::unique_ptr<transport::GrpcControllerLink> link;
+  Waker controller_waker;
+  Waker discovery_waker;
+  // Outlives the shards, which hold callbacks of its calls.
+  std::unique_ptr<controller::NodeController> controller;
+  std::unique_ptr<ShardPool> shards;
+  std::unique_ptr<transport::Discovery> discovery;
+  std::unique_ptr<DiskWatchdog> watchdog;
+  std::unique_ptr<DiskSpaceMonitor> disk_space;
+  transport::VoterMarginBoard margins;
+  Board<storage::DiskUse> disk_use;
+  NodeHealth health;
+  std::unique_ptr<HealthWatch> health_watch;
+
+  std::unique_ptr<Front> front;
+  std::unique_ptr<HttpPages> pages;
+
+  std::atomic<bool> caught_up{false};
+  std::atomic<bool> catalog_failed{false};
+  std::atomic<bool> draining{false};
+  FencedNotice fenced;
+  bool stopped = false;
+  // Used only by files_thread.
+  MonoTime look_at_files_at;
+
+  Waker watchdog_waker;
+  Waker disk_space_waker;
+  Waker housekeeping_waker;
+  Waker files_waker;
+  std::unique_ptr<LoopThread> controller_thread;
+  std::unique_ptr<LoopThread> watchdog_thread;
+  std::unique_ptr<LoopThread> disk_space_thread;
+  std::unique_ptr<LoopThread> housekeeping_thread;
+  std::unique_ptr<LoopThread> discovery_thread;
+  std::unique_ptr<LoopThread> files_thread;
+};
+
+std::optional<FatalError> Server::Node::OpenStore() {
+  if (!config.trace_file.empty()) {
+    if (auto error = TraceFile::Open(config.trace_file, &clock, &trace)) return error;
+  }
+  storage::StoreOptions options;
+  options.directory = config.data_dir;
+  options.expected = {config.cluster_id, config.node};
+  options.writer.clock = &clock;
+  options.writer.watchdog = &syncs;
+  // Not drawn from config.seed, because an operator may give the same seed twice, and two starts
+  // must never have the same nonce.
+  options.start_nonce = DrawSeed();
+  options.reader_threads = static_cast<int>(config.reader_threads);
+  options.images.fold_memory = config.fold_memory;
+  options.obtain_node_id = [this](storage::NodeIdentity* node) {
+    const auto pause = [](Duration time) {
+      if (WaitForStopSignal(time)) EndOfStop();
+    };
+    return ObtainNodeId(config.bootstrap, pause, node);
+  };
+  if (auto error = storage::RocksStore::Open(options, &store)) return error;
+  store_state = store->recovered();
+  store->KeepFreeOfImages(FloorOfImages(config.disk_free_min));
+  if (trace != nullptr) trace->SetProcess(identity().node, identity().incarnation);
+  return std::nullopt;
+}
+
+void Server::Node::MakeTransport() {
+  addresses.SetSelf(own_address());
+  for (const storage::RecoveredReplica& replica : store_state.replicas) {
+    if (replica.partition != kMetadataPartition) continue;
+    founding.Learn(transport::FoundersIn(replica.voters.First(), replica.log_start));
+    for (const Voter& voter : replica.voters.Latest()) {
+      addresses.Learn({voter.key, Incarnation(0), voter.endpoint});
+    }
+  }
+  peers_file.emplace(config.data_dir, identity().directory, founding, addresses);
+  peers_file->Load();
+  peers = std::make_unique<transport::GrpcPeerTransport>(
+      channels, &founding,
+      transport::GrpcPeerTransport::Self{identity().cluster_id, own_address(),
+                                         store_state.starts.get()});
+  link = std::make_unique<transport::GrpcControllerLink>(
+      receiver(), transport::GrpcControllerLink::Parts{
+                      channels, addresses,
+                      [this](const std::string& reason) {
+                        catalog_failed = true;
+                        LOG(ERROR) << "this node no longer acts on the catalog, and hands over "
+                                      "__metadata if it leads it: "
+                                   << reason
+                                   << ". If other nodes run a newer version, install it here too.";
+                      },
+                      [this](const std::string& reason, bool for_good) {
+                        EndOfFenced(config.data_dir, reason, for_good);
+                      }});
+}
+
+void Server::Node::MakeShards() {
+  shard::ShardConfig shard_config;
+  shard_config.raft = config.raft;
+  shard_config.cluster_id = identity().cluster_id;
+  shard_config.self = self();
+  shard_config.incarnation = identity().incarnation;
+  shard_config.lane_count = identity().lanes;
+  shard_config.seed = config.seed;
+  shard_config.cache_bytes_max = config.cache_bytes_max;
+  shard_config.unsynced_bytes_max = config.unsynced_bytes_max;
+  shard_config.fetched_unsynced_bytes_max = config.unsynced_bytes_max;
+  shard_config.fetch_bytes_max = config.fetch_bytes_max;
+  shard_config.disk_room = RoomAtStart(config.data_dir, config.disk_free_min);
+  shard_config.format_level = store_state.format_level;
+  shard_config.snapshots.rate = config.snapshot_rate;
+  shard_config.snapshots.memory = config.snapshot_memory;
+  shard_config.snapshots.scrub_period = config.scrub_period;
+  shard_config.snapshots.scrub_rate = config.scrub_rate;
+  NodeObserver::Outputs outputs;
+  // This uses the controller, which is made later. That is safe, because no shard runs before.
+  outputs.topic_name = [this](TopicId id) { return NameTopic(id); };
+  outputs.hints = &hints;
+  outputs.trace = trace.get();
+  shards = std::make_unique<ShardPool>(
+      shard_config, config.shards,
+      ShardPool::Parts{clock, *store->writer(), *store->reader(), *store->images(), *peers,
+                       *store_state.starts, std::move(outputs), config.metrics_partitions_max});
+  watchdog = std::make_unique<DiskWatchdog>(
+      &clock, &syncs, DiskWatchdog::Limits{config.raft.fetch_timeout, config.disk_stuck_exit_after},
+      DiskWatchdog::Actions{[this] {
+                              return shards->PostAll(
+                                  [] { return shard::ShardCall(shard::ResignAllCall()); });
+                            },
+                            EndOfStuckDisk});
+  disk_space = std::make_unique<DiskSpaceMonitor>(
+      &clock, config.disk_free_min,
+      DiskSpaceMonitor::Actions{[this] { return store->WatchDisk(); },
+                                [this](shard::DiskRoom room) {
+                                  return shards->PostAll([room] {
+                                    return shard::ShardCall(shard::DiskRoomCall{room});
+                                  });
+                                },
+                                [this] { return shards->LargestFold(); }});
+}
+
+void Server::Node::MakeController() {
+  controller::ControllerConfig controller_config;
+  controller_config.cluster_id = identity().cluster_id;
+  controller_config.self = self();
+  controller_config.incarnation = identity().incarnation;
+  controller_config.lane_count = identity().lanes;
+  // This node has one address for all purposes, so the listener has no name.
+  static_assert(kAddressSizeMax <= controller::kEndpointTextMax);
+  controller_config.endpoints = {controller::NodeEndpoint{"", config.advertised_address}};
+  controller_config.software_version = kSoftwareVersion;
+  controller_config.fetch_timeout = config.raft.fetch_timeout;
+  controller_config.request_timeout = config.raft.request_timeout;
+  controller_config.replace_after = config.replace_after;
+  controller_config.metadata_segment_bytes = config.metadata_segment_bytes;
+  controller_config.rack = config.rack;
+  controller_config.metadata_voters = config.metadata_voters;
+  controller_config.move_after = config.move_after;
+  controller_config.balance_after = config.balance_after;
+  controller_config.leader_return_after = config.leader_return_after;
+  controller_config.moves_max = config.moves_max;
+  controller = std::make_unique<controller::NodeController>(
+      controller_config,
+      controller::ControllerSeams{clock, *shards, *peers, *link, *store_state.starts},
+      [this] { controller_waker.Wake(); });
+  discovery = std::make_unique<transport::Discovery>(
+      identity().cluster_id, own_address(), config.bootstrap, config.seed,
+      transport::Discovery::Parts{
+          clock, addresses, founding,
+          [this](std::vector<ReplicaKey> known) { Introduce(std::move(known)); },
+          [this] { discovery_waker.Wake(); },
+          [this] {
+            std::vector<ReplicaKey> keys;
+            for (const auto& node : controller->view().Nodes()) keys.push_back(node.key);
+            return keys;
+          }});
+}
+
+void Server::Node::MakeHealth() {
+  health_watch = std::make_unique<HealthWatch>(
+      HealthWatch::Self{identity().cluster_id, self(), config.await_voters},
+      HealthWatch::Parts{clock, *shards, controller->view(), channels, margins, health,
+                         [this](TopicId id) { return NameTopic(id); }});
+}
+
+// The controller reads the catalog soon after the start. From then on its names count, because they
+// are newer.
+std::string Server::Node::NameTopic(TopicId id) const {
+  const auto early = early_names.find(id);
+  if (early == early_names.end() || controller->view().FindTopic(id) != nullptr) {
+    return TopicName(controller->view(), id);
+  }
+  return early->second;
+}
+
+void Server::Node::OpenReplicas() {
+  for (const storage::RecoveredReplica& replica : store_state.replicas) {
+    if (replica.election.epoch > Epoch(0) || !replica.voters.Latest().empty()) {
+      met_cluster_before = true;
+    }
+    if (replica.partition != kMetadataPartition) continue;
+    early_names = ReadTopicNames(replica, clock, store->reader(), store->images());
+  }
+  shards->Open(store_state.replicas);
+  controller::LocalReplicas local;
+  local.catalog_position = store_state.catalog_position;
+  local.recoveries = store_state.recoveries;
+  for (const storage::RecoveredReplica& replica : store_state.replicas) {
+    if (replica.tombstone) {
+      local.tombstones[replica.partition] = replica.election;
+    } else {
+      local.open.push_back(replica.partition);
+    }
+  }
+  controller->Open(local);
+  store_state.replicas.clear();
+}
+
+std::optional<FatalError> Server::Node::Listen() {
+  return Front::Start(config,
+                      Front::Parts{identity(), *shards, controller->view(), *controller, hints,
+                                   channels, founding, margins, clock},
+                      &front);
+}
+
+std::optional<FatalError> Server::Node::StartPages() {
+  if (config.http_address.empty()) return std::nullopt;
+  HttpPages::Pages made = HealthPages(health);
+  made["/metrics"] = [this] { return HttpAnswer{200, MetricsPage(Stats())}; };
+  return HttpPages::Start(config.http_address, std::move(made), &pages);
+}
+
+void Server::Node::StartThreads() {
+  shards->Start();
+  controller_thread = std::make_unique<LoopThread>("controller", &clock, &controller_waker, [this] {
+    const MonoTime next = controller->RunOnce();
+    caught_up = controller->caught_up() && controller->registered();
+    return next;
+  });
+  watchdog_thread = std::make_unique<LoopThread>("disk-watchdog", &clock, &watchdog_waker,
+                                                 [this] { return watchdog->Round(); });
+  disk_space_thread = std::make_unique<LoopThread>("disk-space", &clock, &disk_space_waker,
+                                                   [this] { return disk_space->Round(); });
+  housekeeping_thread = std::make_unique<LoopThread>("housekeeping", &clock, &housekeeping_waker,
+                                                     [this] { return KeepHouse(); });
+  discovery_thread = std::make_unique<LoopThread>("discovery", &clock, &discovery_waker,
+                                                  [this] { return discovery->Round(); });
+  // This needs a thread of its own, because it blocks if the disk does not answer.
+  files_thread =
+      std::make_unique<LoopThread>("files", &clock, &files_waker, [this] { return KeepFiles(); });
+}
+
+MonoTime Server::Node::KeepFiles() {
+  peers_file->Save();
+  if (clock.Now() >= look_at_files_at) {
+    health_watch->NoteLostFiles(store->LostFiles());
+    disk_use.Set(store->MeasureUse());
+    look_at_files_at = clock.Now() + kFilesPeriod;
+  }
+  return clock.Now() + kHousekeepingPeriod;
+}
+
+MonoTime Server::Node::KeepHouse() {
+  watchdog->Tell();
+  UpdateHealth();
+  LookForLeader();
+  return clock.Now() + kHousekeepingPeriod;
+}
+
+void Server::Node::UpdateHealth() {
+  HealthInputs inputs;
+  const MonoTime now = clock.Now();
+  inputs.oldest_round = shards->OldestRound(now);
+  if (controller_thread != nullptr) {
+    inputs.oldest_round = std::max(inputs.oldest_round, now - controller_thread->last_round());
+  }
+  inputs.caught_up = caught_up;
+  inputs.fenced = fenced.Look(*store_state.starts, now);
+  inputs.catalog_failed = catalog_failed;
+  const std::string stranger = founding.Fault();
+  if (!stranger.empty()) inputs.faults.push_back(stranger);
+  inputs.draining = draining;
+  if (!health_watch->Update(std::move(inputs))) return;
+  const auto after = std::chrono::duration_cast<std::chrono::milliseconds>(now - started);
+  LOG(INFO) << "ready node=" << identity().node << " replicas=" << shards->replica_count()
+            << " after_ms=" << after.count();
+}
+
+void Server::Node::Introduce(std::vector<ReplicaKey> known) {
+  controller->Introduce(known);
+  shard::DiscoveryCall call{kMetadataPartition, std::move(known)};
+  // If the mailbox is full, the call is lost. That does no harm, because the
+  // next round asks again.
+  (void)shards->ForPartition(kMetadataPartition).Post(std::move(call));
+}
+
+void Server::Node::LookForLeader() {
+  const auto done = [this](const shard::PartitionDescription& found) { discovery->Observe(found); };
+  (void)shards->ForPartition(kMetadataPartition)
+      .Post(shard::DescribeCall{kMetadataPartition, done});
+}
+
+void Server::Node::HandOver(StopGuard* guard) {
+  if (controller_thread == nullptr) return;
+  const auto describe = [this] { return DescribeLed(*shards, controller->view()); };
+  guard->WaitFor(describe);
+  const Duration rest = std::min(kStopTimeMin, config.shutdown_timeout / 4);
+  if (shards->HandOver(config.shutdown_timeout - rest)) return;
+  LOG(WARNING) << "some partitions have no new leader; the stop no longer waits for " << describe();
+}
+
+void Server::Node::GiveUpStop() const {
+  const Duration outstanding = syncs.Outstanding(clock.Now());
+  if (outstanding > config.raft.fetch_timeout) EndOfStuckDisk(outstanding);
+  EndOfStop();
+}
+
+NodeStats Server::Node::Stats() const {
+  NodeStats stats;
+  stats.cluster_id = identity().cluster_id;
+  stats.self = self();
+  stats.incarnation = identity().incarnation;
+  stats.started_at = static_cast<double>(started_wall_ms) / 1000;
+  stats.shards = shards->stats();
+  stats.writer = store->writer()->counts();
+  stats.disk_stalls = watchdog->stalls();
+  stats.disk_space = disk_space->space();
+  stats.disk_room = disk_space->room();
+  stats.disk_low_water_mark = disk_space->low_water_mark();
+  stats.disk_use = disk_use.Get();
+  stats.format_level = controller->view().FormatLevel();
+  stats.bugs = BugCount().load();
+  stats.ready = health.ready();
+  if (front != nullptr) {
+    stats.errors = front->errors().Counts();
+    const transport::MemoryBudget& memory = front->memory();
+    for (size_t i = 0; i < transport::kMemoryUses; ++i) {
+      const auto use = static_cast<transport::MemoryUse>(i);
+      stats.memory.push_back({transport::Name(use), memory.Held(use), memory.ShareOf(use)});
+    }
+  }
+  stats.margin = health_watch->margin();
+  stats.stoppable = health.stoppable();
+  stats.has_met_cluster = met_cluster_before || controller->view().Position() > Offset(0);
+  stats.moving_partitions = controller->view().Counts().moving;
+  for (const controller::NodeView& node : controller->view().Nodes()) {
+    if (node.key != self()) continue;
+    stats.draining = node.draining;
+    stats.drained = node.drained();
+  }
+  stats.dropped_log_lines = DroppedLogLines();
+  stats.dropped_connections = transport::DroppedConnections();
+  for (const PartitionFacts& facts : shards->facts()) {
+    stats.partitions.emplace_back(TopicName(controller->view(), facts.partition.topic), facts);
+  }
+  return stats;
+}
+
+std::optional<FatalError> Server::Start(const ServeConfig& config,
+                                        std::unique_ptr<Server>* server) {
+  auto node = std::make_unique<Node>(config);
+  if (auto error = node->OpenStore()) return error;
+  node->MakeTransport();
+  node->MakeShards();
+  node->MakeController();
+  node->MakeHealth();
+  const size_t replicas = node->store_state.replicas.size();
+  node->OpenReplicas();
+  std::unique_ptr<Server> made(new Server(std::move(node)));
+  if (auto error = made->node_->Listen()) return error;
+  if (auto error = made->node_->StartPages()) return error;
+  // After Listen, because the first answers would be lost without the front that publishes them.
+  made->node_->UpdateHealth();
+  made->node_->StartThreads();
+  const storage::NodeIdentity& identity = made->node_->identity();
+  LOG(INFO) << "serving node=" << identity.node << " cluster=" << identity.cluster_id
+            << " directory=" << identity.directory << " incarnation=" << identity.incarnation
+            << " listen=" << config.listen_address << " advertised=" << config.advertised_address
+            << " shards=" << config.shards << " lanes=" << identity.lanes
+            << " replicas=" << replicas << " seed=" << config.seed
+            << " format_level=" << made->node_->store_state.format_level
+            << " version=" << kSoftwareVersion;
+  *server = std::move(made);
+  return std::nullopt;
+}
+
+Server::Server(std::unique_ptr<Node> node) : node_(std::move(node)) {}
+
+Server::~Server() { Stop(); }
+
+void Server::Stop() {
+  Node& node = *node_;
+  if (std::exchange(node.stopped, true)) return;
+  const Duration limit = std::max(node.config.shutdown_timeout, kStopTimeMin);
+  StopGuard guard(node.clock, node.clock.Now() + limit, [&node] { node.GiveUpStop(); });
+  // First, because UpdateHealth below must not run in two threads.
+  node.housekeeping_thread.reset();
+  node.draining = true;
+  node.UpdateHealth();
+  // The page server checks only every two seconds whether it must end, so its end begins early, in
+  // a thread.
+  auto pages_stop =
+      std::make_unique<storage::WorkerThread>("http-stop", [&node] { node.pages.reset(); });
+  node.HandOver(&guard);
+  guard.WaitFor([&node] { return DescribeCalls(*node.shards); });
+  if (node.front != nullptr) {
+    node.front->Drain();
+    node.front->Shutdown(kDrainGrace);
+  }
+  guard.WaitFor([] { return "answers of other nodes"; });
+  node.controller_thread.reset();
+  node.health_watch->Shutdown();
+  node.link->Shutdown();
+  node.discovery_thread.reset();
+  node.discovery->Shutdown();
+  node.shards->Stop();
+  node.peers->Shutdown();
+  pages_stop.reset();
+  guard.WaitFor([] { return "the disk"; });
+  node.disk_space_thread.reset();
+  if (node.files_thread != nullptr) {
+    node.files_thread.reset();
+    node.peers_file->Save();
+  }
+  node.store.reset();
+  node.watchdog_thread.reset();
+}
+
+}  // namespace quorum::server

@@ -1,0 +1,174 @@
+// Two rules keep the process alive and let it end. Signal handlers call WriteBounded and FlushLog,
+// so these two take no lock, allocate no memory and read no clock: they poll in small steps and
+// count the steps. And only the thread that writes the log waits for a reader without a limit;
+// every other wait here ends after a second.
+
+#include "service/server/process/log_output.h"
+
+#include <grpc/support/log.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorum::server {
+namespace {
+
+// A wait is a number of short steps, so that it notices the end soon, and a signal handler needs no
+// clock.
+constexpr int kPieceMs = 10;
+constexpr int kPiecesMax = 100;
+
+// Global variables, because signal handlers read them.
+std::atomic<uint64_t> g_dropped{0};
+// The number of lines that were accepted and are not written yet.
+std::atomic<uint64_t> g_unwritten{0};
+
+// True if a write of up to PIPE_BUF bytes would not block: a pipe that polls as writable has that
+// much room.
+bool AwaitRoom(int file) {
+  pollfd room{file, POLLOUT, 0};
+  return poll(&room, 1, kPieceMs) > 0;
+}
+
+// Writes one piece. Returns false if the file can never be written again.
+bool WritePiece(int file, const char* data, size_t size, size_t* written) {
+  const ssize_t result = write(file, data, std::min<size_t>(size, PIPE_BUF));
+  if (result < 0) return errno == EINTR || errno == EAGAIN;
+  *written += static_cast<size_t>(result);
+  return true;
+}
+
+google::LogSeverity SeverityOf(gpr_log_severity severity) {
+  // gRPC logs an error when a connection fails. It recovers from that by itself, so a warning is
+  // enough.
+  return severity == GPR_LOG_SEVERITY_ERROR ? google::GLOG_WARNING : google::GLOG_INFO;
+}
+
+void LogOfGrpc(gpr_log_func_args* entry) {
+  google::LogMessage(entry->file, entry->line, SeverityOf(entry->severity)).stream()
+      << "grpc: " << entry->message;
+}
+
+// Without this, glog writes to standard error or to files itself, in the thread that logs.
+void SilenceGlog() {
+  FLAGS_logtostderr = false;
+  FLAGS_alsologtostderr = false;
+  FLAGS_stderrthreshold = google::NUM_SEVERITIES;
+  for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) {
+    google::SetLogDestination(severity, "");
+  }
+}
+
+}  // namespace
+
+size_t WriteBounded(int file, const char* data, size_t size) {
+  size_t written = 0;
+  for (int piece = 0; piece < kPiecesMax && written < size;) {
+    if (!AwaitRoom(file)) {
+      ++piece;
+    } else if (!WritePiece(file, data + written, size - written, &written)) {
+      break;
+    }
+  }
+  return written;
+}
+
+uint64_t DroppedLogLines() { return g_dropped; }
+
+void FlushLog() {
+  for (int piece = 0; piece < kPiecesMax && g_unwritten > 0; ++piece) {
+    (void)poll(nullptr, 0, kPieceMs);
+  }
+}
+
+LogOutput::LogOutput(int file, size_t queued_bytes_max, void (*before_end)())
+    : file_(file),
+      queued_bytes_max_(queued_bytes_max),
+      before_end_(before_end),
+      told_dropped_(g_dropped),
+      thread_(std::make_unique<storage::WorkerThread>("log", [this] { Run(); })) {
+  SilenceGlog();
+  google::AddLogSink(this);
+  gpr_set_log_function(&LogOfGrpc);
+}
+
+LogOutput::~LogOutput() {
+  gpr_set_log_function(nullptr);
+  google::RemoveLogSink(this);
+  FlushLog();
+  stopping_ = true;
+  {
+    MutexLock lock(&mutex_);
+    changed_.NotifyAll();
+  }
+  thread_.reset();
+  g_unwritten = 0;
+}
+
+void LogOutput::send(google::LogSeverity severity, const char* /*full_filename*/,
+                     const char* base_filename, int line, const google::LogMessageTime& time,
+                     const char* message, size_t message_size) {
+  std::string text =
+      absl::StrCat(ToString(severity, base_filename, line, time, message, message_size), "\n");
+  const bool fatal = severity == google::GLOG_FATAL;
+  if (fatal) fatal_ = true;
+  MutexLock lock(&mutex_);
+  if (!fatal && queued_bytes_ + text.size() > queued_bytes_max_) {
+    ++g_dropped;
+    return;
+  }
+  if (told_dropped_ < g_dropped) {
+    const std::string lost = absl::StrCat(g_dropped - told_dropped_,
+                                          " log lines were dropped, because nobody read them");
+    told_dropped_ = g_dropped;
+    text = absl::StrCat(
+        ToString(google::GLOG_WARNING, "log_output.cc", __LINE__, time, lost.data(), lost.size()),
+        "\n", text);
+  }
+  queued_bytes_ += text.size();
+  ++g_unwritten;
+  lines_.push_back(std::move(text));
+  changed_.NotifyOne();
+}
+
+void LogOutput::WaitTillSent() {
+  if (!fatal_) return;
+  FlushLog();
+  if (before_end_ != nullptr) before_end_();
+}
+
+void LogOutput::Run() {
+  std::string line;
+  while (Take(&line)) {
+    Write(line);
+    --g_unwritten;
+  }
+}
+
+bool LogOutput::Take(std::string* line) {
+  MutexLock lock(&mutex_);
+  while (lines_.empty() && !stopping_) changed_.Wait(&mutex_);
+  if (stopping_) return false;
+  *line = std::move(lines_.front());
+  lines_.pop_front();
+  queued_bytes_ -= line->size();
+  return true;
+}
+
+void LogOutput::Write(const std::string& line) {
+  size_t written = 0;
+  while (written < line.size() && !stopping_) {
+    if (!AwaitRoom(file_)) continue;
+    // The reader has closed the pipe, and SIGPIPE is ignored. This line is lost, and so are all
+    // later ones.
+    if (!WritePiece(file_, line.data() + written, line.size() - written, &written)) return;
+  }
+}
+
+}  // namespace quorum::server

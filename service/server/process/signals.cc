@@ -1,0 +1,57 @@
+#include "service/server/process/signals.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "service/base/check.h"
+#include "service/server/process/exit.h"
+
+namespace quorum::server {
+namespace {
+
+sigset_t StopSignals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  sigaddset(&signals, SIGINT);
+  return signals;
+}
+
+void ExitNow(int) { _exit(kExitStopped); }
+
+}  // namespace
+
+void BlockStopSignals() {
+  const sigset_t signals = StopSignals();
+  CHECK_EQ(pthread_sigmask(SIG_BLOCK, &signals, nullptr), 0);
+  struct sigaction ignore {};
+  ignore.sa_handler = SIG_IGN;
+  CHECK_EQ(sigaction(SIGPIPE, &ignore, nullptr), 0);
+}
+
+int WaitForStopSignal() {
+  const sigset_t signals = StopSignals();
+  int signal = 0;
+  CHECK_EQ(sigwait(&signals, &signal), 0);
+  return signal;
+}
+
+bool WaitForStopSignal(Duration limit) {
+  constexpr long kNanosPerSecond = 1'000'000'000;
+  const sigset_t signals = StopSignals();
+  const timespec time{limit.count() / kNanosPerSecond, limit.count() % kNanosPerSecond};
+  return sigtimedwait(&signals, nullptr, &time) > 0;
+}
+
+void ExitAtNextStopSignal() {
+  struct sigaction exit_now {};
+  exit_now.sa_handler = &ExitNow;
+  CHECK_EQ(sigaction(SIGTERM, &exit_now, nullptr), 0);
+  CHECK_EQ(sigaction(SIGINT, &exit_now, nullptr), 0);
+  const sigset_t signals = StopSignals();
+  CHECK_EQ(pthread_sigmask(SIG_UNBLOCK, &signals, nullptr), 0);
+}
+
+}  // namespace quorum::server

@@ -1,0 +1,263 @@
+// The peer RPCs as the shard knows them. Each request is a batch with one entry per partition. All
+// its partitions are of one lane, and the fields that are the same for all of them are in one
+// envelope (protocol.md 8.1). The gRPC transport converts these structs to quorum.v1 messages and
+// back. The simulator passes them on as they are.
+//
+// Thread: plain values, moved between threads.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "service/base/digest.h"
+#include "service/base/ids.h"
+#include "service/base/known_address.h"
+#include "service/base/log_point.h"
+#include "service/base/process_start.h"
+#include "service/base/record_batch.h"
+#include "service/base/time.h"
+#include "service/raft/messages.h"
+#include "service/shard/api/disk_room.h"
+
+namespace quorum::shard {
+
+// Incarnations at or above this limit are refused, because no data directory has so many starts. If
+// a peer believed such a number, it would take all real starts of that node for old ones, and
+// refuse them permanently.
+inline constexpr Incarnation kIncarnationLimit{uint64_t{1} << 62};
+
+struct PeerIdentity {
+  ReplicaKey key;
+  // The number of the process's start. Absent if the sender does not know the start of the receiver
+  // yet.
+  std::optional<Incarnation> incarnation;
+  // Set only for the sender or the responder: the nonce of its start, the number of its newest
+  // synced write, and its earlier starts. The earlier starts are left out within a fetch session,
+  // because both ends have exchanged them when it was opened (service/base/process_start.h).
+  uint64_t nonce = 0;
+  uint64_t write = 0;
+  std::vector<PastStart> past = {};
+};
+
+struct Envelope {
+  std::string cluster_id;
+  PeerIdentity from;
+  PeerIdentity to;
+  Lane lane;
+};
+
+struct VoteEntry {
+  PartitionId partition;
+  Epoch epoch;
+  OffsetAndEpoch log_end;
+  bool pre_vote = false;
+};
+struct VoteBatch {
+  std::vector<VoteEntry> entries;
+};
+
+struct BeginEntry {
+  PartitionId partition;
+  Epoch epoch;
+};
+struct BeginBatch {
+  std::vector<BeginEntry> entries;
+};
+
+struct EndEntry {
+  PartitionId partition;
+  Epoch epoch;
+  std::vector<ReplicaKey> preferred_successors;
+};
+struct EndBatch {
+  std::vector<EndEntry> entries;
+};
+
+struct FetchEntry {
+  PartitionId partition;
+  // Withdraws the partition from the session: the sender no longer claims to follow it. The other
+  // fields are ignored.
+  bool withdraw = false;
+  Epoch current_leader_epoch;
+  Offset fetch_offset;
+  Epoch last_fetched_epoch;
+  raft::KnownHighWatermark known_high_watermark = raft::KnownHighWatermark::kNotAsked;
+  Offset high_watermark;
+  // See raft::FetchRequest.
+  bool watermark_may_wait = false;
+  std::optional<OffsetAndEpoch> loading = std::nullopt;
+  raft::Refill refill = raft::Refill::kNone;
+  raft::ReplicaReport report = {};
+};
+
+// The place of a request in its fetch session (follower_session.h).
+struct SessionRequestPlace {
+  // Chosen by the follower. It is higher than the ids of all earlier sessions that the same start
+  // of the follower has opened with this node.
+  uint64_t session_id = 0;
+  // The request that opens the session has number 1, and each later one has the next number.
+  uint64_t request_number = 0;
+  // The number of the newest answer that the follower had received when it sent this request; 0 if
+  // there was none. It proves that this request was sent after that answer (read_rounds.h).
+  uint64_t newest_answer_seen = 0;
+  uint32_t lane_count = 0;
+  // The room on the follower's disk. If there is none, the leader sends hardly any records except
+  // those of the catalog (leader_session.h).
+  DiskRoom disk_room = DiskRoom::kPlenty;
+  // The follower's clock, in milliseconds since the Unix epoch. Retention by time needs a majority
+  // of clocks that agree.
+  std::optional<int64_t> wall_time_ms = std::nullopt;
+};
+
+struct FetchBatch {
+  // Absent for a single Fetch as in KIP-595. Such a Fetch says nothing about the partitions that it
+  // leaves out.
+  std::optional<SessionRequestPlace> session;
+  // True if the reader is not a replica. The envelope does not name it then.
+  bool anonymous = false;
+  Duration max_wait = Duration::zero();
+  size_t max_bytes = 0;
+  std::vector<FetchEntry> entries;
+};
+
+// Asks for a piece of a snapshot (service/base/snapshot_codec.h), or of an image alone. Any replica
+// that holds the bytes answers, because they are equal everywhere.
+struct SnapshotEntry {
+  PartitionId partition;
+  // The start whose snapshot is wanted, or the image.
+  std::variant<OffsetAndEpoch, ImageId> wanted;
+  uint64_t position = 0;
+};
+
+// FetchSnapshot (KIP-630).
+struct SnapshotBatch {
+  // See FetchBatch.
+  bool anonymous = false;
+  // For all entries together. The first entries get their bytes first, and later ones may get none.
+  size_t max_bytes = 0;
+  std::vector<SnapshotEntry> entries;
+};
+
+using LaneRequestBody = std::variant<VoteBatch, BeginBatch, EndBatch, FetchBatch, SnapshotBatch>;
+
+struct LaneRequest {
+  Envelope envelope;
+  LaneRequestBody body;
+  // The address of the sender, only in BeginQuorumEpoch and EndQuorumEpoch. The transport writes
+  // and reads it, and the shard does not use it.
+  std::string sender_address{};
+};
+
+// An answer of Vote, BeginQuorumEpoch or EndQuorumEpoch for one partition.
+struct HeaderEntry {
+  PartitionId partition;
+  raft::ResponseHeader header;
+  // False if the epoch in the header has no meaning, because the answer does not come from a
+  // replica. For example, the partition is not open there.
+  bool has_epoch = true;
+  // Vote only.
+  bool granted = false;
+};
+struct HeaderAnswer {
+  std::vector<HeaderEntry> entries;
+};
+
+struct FetchAnswerEntry {
+  PartitionId partition;
+  raft::ResponseHeader header;
+  // If false, the answer does not tell the epoch of the replica. NOT_LEADER_OR_FOLLOWER then only
+  // withdraws the partition from the session, and the real answer follows. Any other error is the
+  // final answer (ADR 0006).
+  bool has_epoch = true;
+  std::optional<Offset> high_watermark;
+  // See raft::FetchResponse.
+  std::optional<Offset> committed;
+  Offset log_start;
+  std::vector<RecordBatch> batches;
+  // Set by the receiver if more batches have come, and the first of these is damaged.
+  bool damaged = false;
+  std::optional<OffsetAndEpoch> diverging;
+  // See raft::FetchedSnapshot and raft::FetchResponse.
+  std::optional<OffsetAndEpoch> snapshot = std::nullopt;
+  std::optional<OffsetAndEpoch> leader_end = std::nullopt;
+  // Set if the follower has reported another digest than the leader and a majority: their digest.
+  std::optional<raft::PointDigest> majority_digest = std::nullopt;
+};
+
+enum class SessionError {
+  kNone,
+  kSessionIdNotFound,
+  kInvalidSessionEpoch,
+  kInconsistentLaneCount,
+  kInvalidRequest,
+};
+
+struct SessionAnswerPlace {
+  uint64_t session_id = 0;
+  // The answers of a session are numbered from 1, in the order in which they are sent.
+  uint64_t answer_number = 0;
+  uint64_t request_number = 0;
+  SessionError error = SessionError::kNone;
+  // The leader has news that this answer does not carry, so the answer confirms no watermark.
+  bool incomplete = false;
+};
+struct FetchAnswer {
+  std::optional<SessionAnswerPlace> session;
+  std::vector<FetchAnswerEntry> entries;
+};
+
+enum class SnapshotError {
+  kNone,
+  kUnknownTopicOrPartition,
+  // This replica has another start, or does not hold the image.
+  kSnapshotNotFound,
+  kPositionOutOfRange,
+  // The budget for snapshots is used up, or the disk is busy. Ask again later.
+  kThrottled,
+};
+
+struct SnapshotPiece {
+  PartitionId partition;
+  SnapshotError error = SnapshotError::kNone;
+  // Of the whole snapshot or image. A reader must begin again if the digest changes.
+  Digest digest = {};
+  uint64_t size = 0;
+  uint64_t position = 0;
+  // A piece of a snapshot never reaches from the head into the image.
+  std::string bytes = {};
+};
+
+// One piece for each entry, in the order of the request.
+struct SnapshotAnswer {
+  std::vector<SnapshotPiece> entries;
+};
+
+// Why a request was refused as a whole. No replica has seen any part of it.
+enum class EnvelopeError {
+  kInconsistentClusterId,
+  kInvalidRequest,
+  kThrottled,
+  // The data directory of the sender has forgotten writes that the receiver knows of, for example
+  // because it is an old copy (known_starts.h).
+  kFencedStart,
+};
+struct RefusedRequest {
+  EnvelopeError error = EnvelopeError::kInvalidRequest;
+};
+
+using LaneResponseBody = std::variant<HeaderAnswer, FetchAnswer, RefusedRequest, SnapshotAnswer>;
+
+struct LaneResponse {
+  PeerIdentity responder;
+  LaneResponseBody body;
+  // The addresses of the leaders that the entries name. The transport writes and reads them, and
+  // the shard does not use them.
+  std::vector<KnownAddress> addresses{};
+};
+
+}  // namespace quorum::shard

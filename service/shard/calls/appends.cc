@@ -1,0 +1,391 @@
+#include "service/shard/calls/appends.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+#include "service/base/check.h"
+#include "service/base/control_record.h"
+#include "service/base/plant.h"
+#include "service/shard/state/caller.h"
+
+namespace quorum::shard {
+namespace {
+
+// Bytes of appends that may wait for their commit, as a multiple of
+// ShardConfig::unsynced_bytes_max.
+constexpr size_t kUnansweredFactor = 4;
+
+AppendResult Refused(raft::RaftError error) {
+  AppendResult result;
+  result.outcome = AppendResult::Outcome::kRefused;
+  result.error = error;
+  return result;
+}
+
+AppendResult StorageFull() {
+  AppendResult result = Refused(raft::RaftError::kNone);
+  result.refusal = AppendRefusal::kStorageFull;
+  return result;
+}
+
+AppendResult Unknown() {
+  AppendResult result;
+  result.outcome = AppendResult::Outcome::kUnknown;
+  return result;
+}
+
+// ProducerStates::WhyNotExpected, and the planted bugs of it.
+std::optional<Offset> WhyNotExpected(const ProducerStates& producers, Offset expected) {
+  if (Planted(Plant::kConditionIsJudgedAtWatermark)) {
+    const bool holds = producers.committed_data_end() <= expected;
+    if (holds && expected <= producers.end()) return std::nullopt;
+  }
+  // Refuses even if the conflicting record is uncommitted.
+  if (Planted(Plant::kConditionIsJudgedAtLogEnd) && expected < producers.end()) return Offset(0);
+  return producers.WhyNotExpected(expected);
+}
+
+// One batch is always taken, however large it is. Otherwise it would be refused each time.
+bool IsAbove(size_t held, size_t more, size_t max) { return held > 0 && held + more > max; }
+
+BindProducerResult BoundResult(const ProducerBinding& binding, const AppendResult& appended) {
+  BindProducerResult result;
+  result.outcome = appended.outcome;
+  result.error = appended.error;
+  result.refusal = appended.refusal;
+  result.hint = appended.hint;
+  if (appended.outcome == AppendResult::Outcome::kCommitted) {
+    result.producer_id = binding.producer_id;
+    result.producer_epoch = binding.producer_epoch;
+  }
+  return result;
+}
+
+StepWanted AppendStep(PartitionId partition, raft::Token token, BatchDraft draft,
+                      std::optional<Epoch> leader_epoch) {
+  const auto records = static_cast<int64_t>(draft.record_count);
+  return StepWanted{partition, raft::AppendRequested{token, records, leader_epoch},
+                    std::move(draft)};
+}
+
+}  // namespace
+
+void Appends::OnCall(AppendCall call, Steps& steps) {
+  raft::RaftError error = raft::RaftError::kNone;
+  const size_t bytes = call.draft.records.size();
+  if (!Admit(call.partition, bytes, call.deadline, &error)) {
+    call.done(Refused(error));
+    return;
+  }
+  const HostedReplica& hosted = *replicas_.Find(call.partition);
+  const raft::Token token = Await(call.partition, bytes, call.deadline, std::move(call.done));
+  if (Leads(hosted.replica) && IsRestoring(hosted)) {
+    // A new leader may not know yet that the restore is committed.
+    const bool certain = hosted.points().Newest()->adopted.image.IsAwaited();
+    AppendResult result = Refused(certain ? raft::RaftError::kNone : raft::RaftError::kThrottled);
+    if (certain) result.refusal = AppendRefusal::kRestoring;
+    Settle(hosted, token, std::move(result));
+    return;
+  }
+  // The batch is judged before the disk is asked for room, so that the retry of a batch in the log
+  // succeeds even if the disk is full.
+  std::optional<Judged> judged = Judge(hosted, call);
+  if (judged.has_value()) {
+    judged->token = token;
+    Add(hosted, *std::move(judged));
+  } else if (Leads(hosted.replica) && !rooms_.HasRoomForRecords(hosted)) {
+    Settle(hosted, token, StorageFull());
+  } else {
+    steps.Add(AppendStep(call.partition, token, std::move(call.draft), call.leader_epoch));
+  }
+}
+
+void Appends::OnCall(BindProducerCall call, Steps& steps) {
+  raft::RaftError error = raft::RaftError::kNone;
+  if (!Admit(call.partition, call.name.size(), call.deadline, &error)) {
+    call.done(BoundResult({}, Refused(error)));
+    return;
+  }
+  const HostedReplica& hosted = *replicas_.Find(call.partition);
+  if (Leads(hosted.replica) && !rooms_.HasRoomForRecords(hosted)) {
+    context_.seams.observer.OnAppendJudged(AppendRefusal::kStorageFull);
+    call.done(BoundResult({}, StorageFull()));
+    return;
+  }
+  const ProducerBinding binding =
+      hosted.log.derived.producers().NextBinding(call.name, hosted.replica.log().end());
+  const raft::Token token =
+      Await(call.partition, call.name.size(), call.deadline,
+            [binding, done = std::move(call.done)](const AppendResult& appended) {
+              done(BoundResult(binding, appended));
+            });
+  steps.Add(AppendStep(call.partition, token, EncodeControlBatch({binding}, 0), std::nullopt));
+}
+
+// Refusals carry no hint, because what the replica knows of its leader may not be synced yet.
+bool Appends::Admit(PartitionId partition, size_t bytes, MonoTime deadline,
+                    raft::RaftError* error) const {
+  const Caller caller = CallerOf(partition);
+  if (replicas_.Find(partition) == nullptr) {
+    *error = raft::RaftError::kUnknownTopicOrPartition;
+    return false;
+  }
+  if (deadline <= context_.now) {
+    // The caller no longer waits. If the batch were appended now, the caller could only be told
+    // that its outcome is unknown.
+    *error = raft::RaftError::kRequestTimedOut;
+  } else if (writer_.IsBehind(caller) || (caller == Caller::kClient && IsFull(bytes))) {
+    *error = raft::RaftError::kThrottled;
+  } else {
+    return true;
+  }
+  context_.seams.observer.OnRefusal(*error);
+  return false;
+}
+
+// There are two limits: one for the bytes that wait for the disk, and a higher one for the bytes
+// that wait for other nodes, which takes longer.
+bool Appends::IsFull(size_t bytes) const {
+  const size_t max = context_.config.unsynced_bytes_max;
+  return IsAbove(writer_.appended_unsynced(), bytes, max) ||
+         IsAbove(unanswered_bytes_, bytes, kUnansweredFactor * max);
+}
+
+raft::Token Appends::Await(PartitionId partition, size_t bytes, MonoTime deadline,
+                           std::function<void(AppendResult)> done) {
+  const raft::Token token = context_.tokens.Next();
+  Waiting& waiting = waiting_[token];
+  waiting.partition = partition;
+  waiting.bytes = bytes;
+  waiting.done = std::move(done);
+  unanswered_bytes_ += bytes;
+  deadlines_.Move(token, &waiting.deadline, deadline);
+  return token;
+}
+
+void Appends::Settle(const HostedReplica& hosted, raft::Token token, AppendResult result) {
+  writer_.AfterWrite(
+      hosted.election_write,
+      DurableGate::Item{hosted.id, 0, [this, token, result = std::move(result)](bool) {
+                          Answer(token, result);
+                        }});
+}
+
+void Appends::Answer(raft::Token token, AppendResult result) {
+  const auto found = waiting_.find(token);
+  if (found == waiting_.end()) return;
+  Waiting waiting = std::move(found->second);
+  waiting_.erase(found);
+  unanswered_bytes_ -= waiting.bytes;
+  deadlines_.Move(token, &waiting.deadline, kNever);
+  if (result.outcome == AppendResult::Outcome::kRefused) {
+    context_.seams.observer.OnRefusal(result.error);
+  }
+  if (result.duplicate || result.refusal != AppendRefusal::kNone) {
+    context_.seams.observer.OnAppendJudged(result.refusal);
+  }
+  waiting.done(std::move(result));
+}
+
+// Why the batch is not appended. Absent if the core decides: it judges leadership and the epoch
+// that the call asks for, so a replica that does not lead judges nothing here.
+std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted,
+                                              const AppendCall& call) const {
+  if (!Leads(hosted.replica) || call.draft.record_count == 0) return std::nullopt;
+  const ProducerStates& producers = hosted.log.derived.producers();
+  std::optional<ProducerVerdict> verdict;
+  if (call.draft.producer.has_value()) verdict = JudgeProducer(hosted, call.draft);
+  if (Planted(Plant::kConditionIsJudgedBeforeRetry) && call.expected_offset.has_value()) {
+    const std::optional<Offset> rests_on = WhyNotExpected(producers, *call.expected_offset);
+    if (rests_on.has_value()) return Mismatch(hosted, *rests_on);
+  }
+  // Duplicates are looked for before the epoch and the condition are checked. Otherwise the success
+  // of the first attempt would make its retry fail.
+  if (verdict.has_value() && verdict->kind == ProducerVerdict::Kind::kDuplicate) {
+    return Duplicate(hosted, *verdict);
+  }
+  const Epoch epoch = hosted.replica.election().epoch;
+  if (call.leader_epoch.value_or(epoch) != epoch) return std::nullopt;
+  if (verdict.has_value() && verdict->kind != ProducerVerdict::Kind::kNew) {
+    return RefusedBy(hosted, *verdict);
+  }
+  if (!call.expected_offset.has_value()) return std::nullopt;
+  const std::optional<Offset> rests_on = WhyNotExpected(producers, *call.expected_offset);
+  if (!rests_on.has_value()) return std::nullopt;
+  // A mismatch also tells the producer that the batch itself is not in the log.
+  const Offset new_since = verdict.has_value() ? verdict->rests_on : Offset(0);
+  return Mismatch(hosted, std::max(*rests_on, new_since));
+}
+
+ProducerVerdict Appends::JudgeProducer(const HostedReplica& hosted, const BatchDraft& draft) const {
+  const ProducerStates& producers = hosted.log.derived.producers();
+  const ProducerStamp& stamp = *draft.producer;
+  ProducerVerdict verdict = producers.Judge(stamp, draft.record_count);
+  const ProducerState* producer = producers.Find(stamp.id);
+  if (Planted(Plant::kProducersExpireByLocalClock) && producer != nullptr) {
+    const int64_t silent = context_.seams.clock.WallTimeMs() - producer->last_timestamp_ms;
+    if (std::chrono::milliseconds(silent) < context_.config.producers.expiry) return verdict;
+    verdict.kind = stamp.base_sequence == 0 ? ProducerVerdict::Kind::kNew
+                                            : ProducerVerdict::Kind::kUnknownProducer;
+  }
+  return verdict;
+}
+
+Appends::Judged Appends::JudgedAt(const HostedReplica& hosted, Offset rests_on) {
+  Judged judged;
+  judged.epoch = hosted.replica.election().epoch;
+  judged.rests_on = rests_on;
+  judged.if_lost = Refused(raft::RaftError::kNotLeaderOrFollower);
+  return judged;
+}
+
+// The caller gets the outcome of the batch that is in the log.
+Appends::Judged Appends::Duplicate(const HostedReplica& hosted, const ProducerVerdict& verdict) {
+  Judged judged = JudgedAt(hosted, verdict.rests_on);
+  judged.if_committed.outcome = AppendResult::Outcome::kCommitted;
+  judged.if_committed.base_offset = verdict.base_offset;
+  judged.if_committed.epoch =
+      hosted.points().EpochOfBatch(verdict.base_offset, hosted.replica.log().epochs());
+  judged.if_committed.duplicate = true;
+  judged.if_lost.outcome = AppendResult::Outcome::kUnknown;
+  if (Planted(Plant::kDuplicateIsToldBeforeCommit)) judged.rests_on = Offset(0);
+  return judged;
+}
+
+Appends::Judged Appends::RefusedBy(const HostedReplica& hosted, const ProducerVerdict& verdict) {
+  Judged judged = JudgedAt(hosted, verdict.rests_on);
+  AppendResult& told = judged.if_committed;
+  told = Refused(raft::RaftError::kNone);
+  told.producer_epoch = verdict.epoch;
+  told.expected_sequence = verdict.expected_sequence;
+  switch (verdict.kind) {
+    case ProducerVerdict::Kind::kFenced:
+      told.refusal = AppendRefusal::kProducerFenced;
+      break;
+    case ProducerVerdict::Kind::kOutOfOrder:
+      told.refusal = AppendRefusal::kOutOfOrderSequence;
+      break;
+    case ProducerVerdict::Kind::kUnknownProducer:
+      told.refusal = AppendRefusal::kUnknownProducer;
+      break;
+    case ProducerVerdict::Kind::kNew:
+    case ProducerVerdict::Kind::kDuplicate:
+      CHECK(false) << "a batch that may follow the log, or is in it, is not refused";
+  }
+  return judged;
+}
+
+// The answer names the end of the committed log. So it also waits until this leader knows that end.
+Appends::Judged Appends::Mismatch(const HostedReplica& hosted, Offset rests_on) {
+  const bool ready = hosted.replica.is_ready_leader();
+  Judged judged = JudgedAt(hosted, ready ? rests_on : hosted.replica.log().end());
+  judged.if_committed = Refused(raft::RaftError::kNone);
+  judged.if_committed.refusal = AppendRefusal::kOffsetMismatch;
+  return judged;
+}
+
+void Appends::Add(const HostedReplica& hosted, Judged judged) {
+  const bool refusal = judged.if_committed.outcome == AppendResult::Outcome::kRefused;
+  if (refusal) judged.round = BeginReadRound(sessions_, hosted);
+  if (IsCertain(hosted, &judged)) {
+    Tell(hosted, judged, false);
+    return;
+  }
+  std::vector<Judged>& uncertain = judged_[hosted.id];
+  if (uncertain.size() >= context_.config.raft.appends_in_flight_max) {
+    Settle(hosted, judged.token, Refused(raft::RaftError::kThrottled));
+    return;
+  }
+  waiting_.at(judged.token).refused = refusal;
+  if (judged.round.has_value()) open_rounds_[hosted.id] = 0;
+  uncertain.push_back(std::move(judged));
+}
+
+// Whether the judgement can no longer change, and was true when the call came in.
+bool Appends::IsCertain(const HostedReplica& hosted, Judged* judged) const {
+  if (judged->rests_on > hosted.replica.committed()) return false;
+  if (judged->round.has_value()) FollowVoterChange(sessions_, hosted, &*judged->round);
+  if (judged->round.has_value() &&
+      IsProven(sessions_, context_.config.self, hosted, *judged->round)) {
+    judged->round.reset();
+  }
+  return !judged->round.has_value();
+}
+
+void Appends::Tell(const HostedReplica& hosted, const Judged& judged, bool lost) {
+  AppendResult result = lost ? judged.if_lost : judged.if_committed;
+  result.hint = HintOf(hosted.replica);
+  result.committed_end = hosted.replica.committed();
+  Settle(hosted, judged.token, std::move(result));
+}
+
+void Appends::Conclude(const HostedReplica& hosted) {
+  if (judged_.empty()) return;
+  const auto found = judged_.find(hosted.id);
+  if (found == judged_.end()) return;
+  const Epoch epoch = hosted.replica.election().epoch;
+  const bool leads = Leads(hosted.replica);
+  std::vector<Judged> uncertain;
+  for (Judged& judged : std::exchange(found->second, {})) {
+    if (!leads || judged.epoch != epoch) {
+      Tell(hosted, judged, true);
+    } else if (IsCertain(hosted, &judged)) {
+      Tell(hosted, judged, false);
+    } else {
+      uncertain.push_back(std::move(judged));
+    }
+  }
+  if (uncertain.empty()) {
+    judged_.erase(found);
+  } else {
+    found->second = std::move(uncertain);
+  }
+}
+
+void Appends::ConcludeProven() {
+  for (auto it = open_rounds_.begin(); it != open_rounds_.end();) {
+    // Without a new session request, no new proof is possible.
+    if (it->second == sessions_.requests()) {
+      ++it;
+      continue;
+    }
+    it->second = sessions_.requests();
+    const HostedReplica* hosted = replicas_.Find(it->first);
+    if (hosted != nullptr) Conclude(*hosted);
+    const bool open = hosted != nullptr && AskVotersOf(*hosted);
+    it = open ? std::next(it) : open_rounds_.erase(it);
+  }
+}
+
+// False if no judgement of the partition waits for a proof.
+bool Appends::AskVotersOf(const HostedReplica& hosted) {
+  const auto found = judged_.find(hosted.id);
+  if (found == judged_.end()) return false;
+  bool open = false;
+  for (const Judged& judged : found->second) {
+    if (!judged.round.has_value()) continue;
+    AskVoters(&sessions_, hosted, *judged.round);
+    open = true;
+  }
+  return open;
+}
+
+void Appends::Forget(PartitionId partition) {
+  judged_.erase(partition);
+  open_rounds_.erase(partition);
+}
+
+void Appends::Expire() {
+  while (deadlines_.IsDue(context_.now)) (void)Fail(deadlines_.first());
+}
+
+bool Appends::Fail(raft::Token token) {
+  const auto found = waiting_.find(token);
+  if (found == waiting_.end()) return false;
+  Answer(token, found->second.refused ? Refused(raft::RaftError::kNotLeaderOrFollower) : Unknown());
+  return true;
+}
+
+}  // namespace quorum::shard

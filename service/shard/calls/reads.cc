@@ -1,0 +1,229 @@
+#include "service/shard/calls/reads.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "service/base/plant.h"
+#include "service/shard/state/steps.h"
+
+namespace quorum::shard {
+namespace {
+
+// Readers come back at once for more, so one that has just been answered still counts.
+constexpr Duration kReaderKept = std::chrono::seconds(1);
+
+// Whether the reader must begin again with the image.
+bool NeedsImage(const LogStart& start, const ReadCall& call) {
+  const ImageId& image = start.image;
+  if (call.from >= image.end) return false;
+  if (Planted(Plant::kReaderSkipsTheImage) && call.from > Offset(0)) return false;
+  if (call.from < start.data_end()) return true;
+  // The log still holds all records that the reader lacks. But a new reader must not see trimmed
+  // ones, and gets an image instead of the records for which it stands.
+  if (call.continues) return false;
+  return call.from == Offset(0) ||
+         (image.kind != ImageKind::kFold && image.end > start.point().offset);
+}
+
+bool HasNews(const raft::Replica& replica, const ReadCall& call) {
+  if (call.seen_epoch != replica.election().epoch) return true;
+  if (!call.seen_high_watermark.has_value()) return true;
+  return *call.seen_high_watermark < replica.exposed();
+}
+
+// Only records below `exposed` may be shown. A batch that reaches beyond it is left out. That
+// should never happen, because watermarks lie between batches.
+void Finish(const ReadCall& call, ReadResult result, std::vector<RecordBatch> batches) {
+  for (RecordBatch& batch : batches) {
+    if (batch.next_offset() > result.exposed) break;
+    result.next = batch.next_offset();
+    result.batches.push_back(std::move(batch));
+  }
+  call.done(std::move(result));
+}
+
+// This result says nothing about the replica, because its state may not be synced yet, or because
+// it does not exist.
+void RefuseRead(const ReadCall& call, raft::RaftError error) {
+  ReadResult result;
+  result.error = error;
+  result.next = call.from;
+  call.done(std::move(result));
+}
+
+}  // namespace
+
+bool Reads::OnCall(ReadCall call) {
+  const HostedReplica* hosted = replicas_.Find(call.partition);
+  if (hosted == nullptr) {
+    RefuseRead(call, raft::RaftError::kUnknownTopicOrPartition);
+    return false;
+  }
+  Parked& parked = parked_[call.partition];
+  parked.last_read = context_.now;
+  const bool may_show = writer_.IsDurable(hosted->election_write);
+  if (may_show && TryRead(*hosted, call)) return false;
+  if (parked.calls.size() >= context_.config.parked_reads_max) {
+    context_.seams.observer.OnRefusal(raft::RaftError::kThrottled);
+    RefuseRead(call, raft::RaftError::kThrottled);
+    return false;
+  }
+  const MonoTime deadline = call.deadline;
+  parked.calls.push_back(std::move(call));
+  if (may_show) {
+    deadlines_.Move(hosted->id, &parked.due, std::min(parked.due, deadline));
+  } else {
+    WakeAfterWrite(*hosted, &parked);
+  }
+  return true;
+}
+
+ReadResult Reads::StatusOf(const HostedReplica& hosted, Offset next) const {
+  const raft::Replica& replica = hosted.replica;
+  ReadResult result;
+  result.next = next;
+  result.exposed = replica.exposed();
+  result.high_watermark = replica.high_watermark();
+  result.watermark_named = replica.watermark_named();
+  result.log_start = replica.log().start();
+  result.log_end = replica.log().end();
+  result.hint = HintOf(replica);
+  result.image = hosted.points().start().image;
+  result.loading = IsLoading(hosted);
+  result.as_of = sessions_.AsOf(hosted);
+  return result;
+}
+
+// Answers the call if there is anything to say. False if it has to wait.
+bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
+  const raft::Replica& replica = hosted.replica;
+  if (replica.quarantine().has_value()) {
+    ReadResult result = StatusOf(hosted, call.from);
+    result.error = raft::RaftError::kBrokerNotAvailable;
+    call.done(std::move(result));
+    return true;
+  }
+  const LogStart& start = hosted.points().start();
+  const bool needs_image = NeedsImage(start, call);
+  // Between the two offsets there were only control records.
+  const Offset from = std::max(call.from, replica.log().start());
+  if (IsLoading(hosted) && (needs_image || from >= replica.exposed())) {
+    ReadResult result = StatusOf(hosted, call.from);
+    result.error = raft::RaftError::kBrokerNotAvailable;
+    call.done(std::move(result));
+    return true;
+  }
+  if (needs_image) {
+    ReadResult result = StatusOf(hosted, start.image.end);
+    result.below_log_start = true;
+    call.done(std::move(result));
+    return true;
+  }
+  if (from < replica.exposed()) {
+    auto cached = cache_.Read(hosted.id, from, replica.exposed(), call.max_bytes);
+    if (cached.has_value()) {
+      Finish(call, StatusOf(hosted, from), *std::move(cached));
+    } else {
+      ReadFromDisk(hosted, call, from);
+    }
+    return true;
+  }
+  if (!HasNews(replica, call) && context_.now < call.deadline) return false;
+  call.done(StatusOf(hosted, from));
+  return true;
+}
+
+// The result counts only while the replica that was asked is open. Another replica of the same
+// partition has other records, and must not be quarantined for a read that was not its own.
+void Reads::ReadFromDisk(const HostedReplica& hosted, const ReadCall& call, Offset from) {
+  const ReadResult status = StatusOf(hosted, call.from);
+  const storage::ReadRequest request{hosted.id, from, status.exposed, call.max_bytes};
+  ReadLog(context_, request,
+          [this, call, status, from, began = context_.now, life = hosted.life](
+              const storage::ReadResult& read, Steps& steps) {
+            const HostedReplica* asked = replicas_.Find(call.partition);
+            if (asked == nullptr || asked->life != life) {
+              const bool refills = asked != nullptr && IsLoading(*asked);
+              RefuseRead(call, refills ? raft::RaftError::kBrokerNotAvailable
+                                       : raft::RaftError::kUnknownTopicOrPartition);
+              return;
+            }
+            const absl::Status how = StatusOfRead(read);
+            if (!how.ok() && from < asked->replica.log().start()) {
+              // The records were trimmed after the read began.
+              (void)OnCall(call);
+              return;
+            }
+            steps.NoteRead(call.partition, from, how);
+            ReadResult result = status;
+            if (result.as_of.has_value()) *result.as_of += context_.now - began;
+            if (how.ok()) {
+              Finish(call, std::move(result), *read);
+              return;
+            }
+            result.error = absl::IsResourceExhausted(how) ? raft::RaftError::kThrottled
+                                                          : raft::RaftError::kBrokerNotAvailable;
+            call.done(std::move(result));
+          });
+}
+
+void Reads::Wake(const HostedReplica& hosted) {
+  const auto found = parked_.find(hosted.id);
+  if (found == parked_.end() || found->second.calls.empty()) return;
+  const PartitionId id = hosted.id;
+  writer_.AfterWrite(hosted.election_write,
+                     DurableGate::Item{id, 0, [this, id](bool) { WakeParked(id); }});
+}
+
+void Reads::WakeParked(PartitionId partition) {
+  const auto found = parked_.find(partition);
+  const HostedReplica* hosted = replicas_.Find(partition);
+  if (found == parked_.end() || hosted == nullptr) return;
+  Parked& parked = found->second;
+  if (!writer_.IsDurable(hosted->election_write)) {
+    deadlines_.Move(partition, &parked.due, kNever);
+    if (!parked.calls.empty()) WakeAfterWrite(*hosted, &parked);
+    return;
+  }
+  std::vector<ReadCall> calls = std::exchange(parked.calls, {});
+  MonoTime due = kNever;
+  for (ReadCall& call : calls) {
+    if (TryRead(*hosted, call)) continue;
+    due = std::min(due, call.deadline);
+    parked.calls.push_back(std::move(call));
+  }
+  deadlines_.Move(partition, &parked.due, due);
+}
+
+// One item at the gate is enough for all calls that wait for the same write.
+void Reads::WakeAfterWrite(const HostedReplica& hosted, Parked* parked) {
+  if (parked->wake_after == hosted.election_write) return;
+  parked->wake_after = hosted.election_write;
+  const PartitionId id = hosted.id;
+  writer_.AfterWrite(hosted.election_write,
+                     DurableGate::Item{id, 0, [this, id](bool) { WakeParked(id); }});
+}
+
+void Reads::Expire() {
+  while (deadlines_.IsDue(context_.now)) WakeParked(deadlines_.first());
+}
+
+void Reads::Forget(PartitionId partition) {
+  const auto found = parked_.find(partition);
+  if (found == parked_.end()) return;
+  deadlines_.Move(partition, &found->second.due, kNever);
+  const std::vector<ReadCall> calls = std::move(found->second.calls);
+  parked_.erase(found);
+  for (const ReadCall& call : calls) RefuseRead(call, raft::RaftError::kUnknownTopicOrPartition);
+}
+
+bool Reads::HasReaders(PartitionId partition) const {
+  const auto found = parked_.find(partition);
+  if (found == parked_.end()) return false;
+  return !found->second.calls.empty() || context_.now - found->second.last_read <= kReaderKept;
+}
+
+}  // namespace quorum::shard

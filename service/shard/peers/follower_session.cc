@@ -1,0 +1,226 @@
+#include "service/shard/peers/follower_session.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "service/base/check.h"
+
+namespace quorum::shard {
+namespace {
+
+constexpr size_t kRequestsOutMax = 2;
+
+bool IsWithdrawal(const FetchAnswerEntry& answered) {
+  return !answered.has_epoch && answered.header.error == raft::RaftError::kNotLeaderOrFollower;
+}
+
+}  // namespace
+
+FollowerSession::FollowerSession(uint64_t* next_session_id, uint32_t lane_count, size_t entries_max)
+    : next_session_id_(next_session_id), lane_count_(lane_count), entries_max_(entries_max) {}
+
+void FollowerSession::Name(const FetchEntry& position, const raft::Correlation& correlation) {
+  Entry entry;
+  entry.correlation = correlation;
+  entry.position = position;
+  entries_.insert_or_assign(position.partition, std::move(entry));
+  to_name_.insert(position.partition);
+}
+
+void FollowerSession::Withdraw(PartitionId partition) {
+  const auto found = entries_.find(partition);
+  if (found == entries_.end()) return;
+  to_name_.erase(partition);
+  entries_.erase(found);
+  // Even if this entry was never sent, it may have replaced one that was. Only a session that is
+  // not open has made no claim.
+  if (session_id_ != 0) to_withdraw_.insert(partition);
+}
+
+void FollowerSession::HurryWatermark(PartitionId partition) {
+  const auto found = entries_.find(partition);
+  if (found == entries_.end()) return;
+  Entry& entry = found->second;
+  // If the leader has withdrawn the partition, its answer comes soon anyway.
+  if (!entry.waiting || !entry.vouched || !entry.position.watermark_may_wait) return;
+  entry.position.watermark_may_wait = false;
+  to_name_.insert(partition);
+}
+
+void FollowerSession::Report(PartitionId partition, const raft::ReplicaReport& report) {
+  const auto found = entries_.find(partition);
+  // Otherwise the replica sends a new Fetch soon, which has the report.
+  if (found == entries_.end() || !found->second.waiting || !found->second.vouched) return;
+  found->second.position.report = report;
+  to_name_.insert(partition);
+}
+
+bool FollowerSession::HasWork() const {
+  if (in_flight_ >= kRequestsOutMax) return false;
+  if (!to_name_.empty() || !to_withdraw_.empty() || asks_) return true;
+  if (in_flight_ > 0) return false;
+  // The leader can answer only an open request. So one is sent while any Fetch still waits.
+  return std::any_of(entries_.begin(), entries_.end(),
+                     [](const auto& entry) { return entry.second.waiting; });
+}
+
+std::optional<FetchBatch> FollowerSession::NextRequest(MonoTime now) {
+  if (!HasWork()) return std::nullopt;
+  if (session_id_ == 0) {
+    if (to_name_.empty()) return std::nullopt;
+    session_id_ = (*next_session_id_)++;
+  }
+  FetchBatch batch;
+  batch.session = SessionRequestPlace{session_id_, ++last_request_, last_answer_, lane_count_};
+  while (!to_name_.empty() && batch.entries.size() < entries_max_) {
+    Entry& entry = entries_.at(*to_name_.begin());
+    // If the partition is only named again at its old position (HurryWatermark), the answer to the
+    // first naming counts too.
+    if (entry.named_in == 0) {
+      entry.named_in = last_request_;
+      entry.named_at = now;
+    }
+    batch.entries.push_back(entry.position);
+    // The new position replaces the old claim, so no withdrawal is needed.
+    to_withdraw_.erase(*to_name_.begin());
+    to_name_.erase(to_name_.begin());
+  }
+  // All withdrawals go into this request, even if it is full: each request that leaves one out
+  // repeats a false claim.
+  for (const PartitionId& partition : to_withdraw_) {
+    FetchEntry withdrawal;
+    withdrawal.partition = partition;
+    withdrawal.withdraw = true;
+    batch.entries.push_back(withdrawal);
+  }
+  to_withdraw_.clear();
+  asks_ = false;
+  ++in_flight_;
+  sent_at_[last_request_] = now;
+  return batch;
+}
+
+bool FollowerSession::TakesAnswer(const SessionRequestPlace& place, const LaneResponse& response,
+                                  FetchAnswer* answer) const {
+  const FetchAnswer* body = std::get_if<FetchAnswer>(&response.body);
+  if (body == nullptr || !body->session.has_value()) return false;
+  const SessionAnswerPlace& answered = *body->session;
+  if (answered.error != SessionError::kNone || answered.session_id != session_id_) return false;
+  // The request number decides which claims an answer confirms, so a wrong one must not be
+  // believed.
+  if (answered.request_number != place.request_number) return false;
+  if (answered.answer_number <= last_answer_ || early_answers_.count(answered.answer_number) > 0) {
+    return false;
+  }
+  if (!response.responder.incarnation.has_value()) return false;
+  if (leader_incarnation_.has_value() && *leader_incarnation_ != *response.responder.incarnation) {
+    return false;
+  }
+  *answer = *body;
+  return true;
+}
+
+std::vector<FollowerSession::Delivery> FollowerSession::OnAnswer(
+    const SessionRequestPlace& place, const std::optional<LaneResponse>& response, MonoTime now) {
+  // The session of this answer has ended.
+  if (place.session_id != session_id_) return {};
+  CHECK_GT(in_flight_, 0u);
+  --in_flight_;
+  FetchAnswer answer;
+  if (!response.has_value() || !TakesAnswer(place, *response, &answer)) return End();
+  leader_incarnation_ = response->responder.incarnation;
+  const uint64_t number = answer.session->answer_number;
+  early_answers_.emplace(number, std::move(answer));
+  std::vector<Delivery> deliveries;
+  while (!early_answers_.empty() && early_answers_.begin()->first == last_answer_ + 1) {
+    const FetchAnswer next = std::move(early_answers_.begin()->second);
+    early_answers_.erase(early_answers_.begin());
+    ++last_answer_;
+    Deliver(next, now, &deliveries);
+  }
+  // If no request is outstanding, the missing answer will never come.
+  if (in_flight_ == 0 && !early_answers_.empty()) {
+    std::vector<Delivery> failures = End();
+    deliveries.insert(deliveries.end(), failures.begin(), failures.end());
+  }
+  return deliveries;
+}
+
+void FollowerSession::Deliver(const FetchAnswer& answer, MonoTime now,
+                              std::vector<Delivery>* deliveries) {
+  const uint64_t request_number = answer.session->request_number;
+  answered_request_ = std::max(answered_request_, request_number);
+  answered_at_ = now;
+  for (const FetchAnswerEntry& entry : answer.entries) {
+    DeliverEntry(entry, request_number, deliveries);
+  }
+  const auto sent = sent_at_.extract(request_number);
+  if (sent.empty() || answer.session->incomplete || request_number < complete_request_) return;
+  complete_request_ = request_number;
+  complete_at_ = sent.mapped();
+}
+
+void FollowerSession::DeliverEntry(const FetchAnswerEntry& answered, uint64_t request_number,
+                                   std::vector<Delivery>* deliveries) {
+  const auto found = entries_.find(answered.partition);
+  if (found == entries_.end()) return;
+  Entry& entry = found->second;
+  if (!entry.waiting || entry.named_in == 0 || entry.named_in > request_number) return;
+  entry.vouched = false;
+  if (IsWithdrawal(answered)) return;
+  entry.waiting = false;
+  if (answered.has_epoch) {
+    deliveries->push_back(Delivery{answered.partition, entry.correlation, answered,
+                                   std::max(entry.named_at, complete_at_)});
+  } else {
+    deliveries->push_back(Delivery{answered.partition, entry.correlation, std::nullopt});
+  }
+}
+
+std::vector<FollowerSession::Delivery> FollowerSession::End() {
+  std::vector<Delivery> failures;
+  for (const auto& [partition, entry] : entries_) {
+    if (!entry.waiting) continue;
+    failures.push_back(Delivery{partition, entry.correlation, std::nullopt});
+  }
+  entries_.clear();
+  to_name_.clear();
+  to_withdraw_.clear();
+  early_answers_.clear();
+  sent_at_.clear();
+  complete_request_ = 0;
+  session_id_ = 0;
+  last_request_ = 0;
+  last_answer_ = 0;
+  answered_request_ = 0;
+  in_flight_ = 0;
+  asks_ = false;
+  leader_incarnation_.reset();
+  return failures;
+}
+
+std::optional<MonoTime> FollowerSession::LastSeen(PartitionId partition,
+                                                  uint64_t incarnation) const {
+  const auto found = entries_.find(partition);
+  if (found == entries_.end()) return std::nullopt;
+  const Entry& entry = found->second;
+  if (!entry.waiting || !entry.vouched || entry.correlation.incarnation != incarnation) {
+    return std::nullopt;
+  }
+  if (entry.named_in == 0 || entry.named_in > answered_request_) return std::nullopt;
+  return answered_at_;
+}
+
+std::optional<MonoTime> FollowerSession::ConfirmedAt(PartitionId partition,
+                                                     uint64_t incarnation) const {
+  if (!LastSeen(partition, incarnation).has_value()) return std::nullopt;
+  const Entry& entry = entries_.at(partition);
+  const bool asks = entry.position.known_high_watermark == raft::KnownHighWatermark::kKnown;
+  if (!asks || entry.named_in > complete_request_) return std::nullopt;
+  return complete_at_;
+}
+
+}  // namespace quorum::shard

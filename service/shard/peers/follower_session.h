@@ -1,0 +1,153 @@
+// FollowerSession: the follower's end of a fetch session (KIP-227; protocol.md 8.1). There is one
+// for each leader node and lane. leader_session.h explains why sessions exist.
+//
+// The session turns the Fetches of many partitions into few requests. A request names a partition
+// only if its position has changed. To leave out a partition is a claim: "same epoch, same durable
+// offset, still your follower". The leader's answers make such claims too. These rules keep the
+// claims true:
+//   1. when a replica changes its role or epoch, is quarantined or is removed, the very next
+//      request withdraws its partition or names it again, even if that request is full;
+//   2. an answer counts for a partition only if it answers the request that has named the
+//      partition, or a later one. Answers are taken in the order in which the leader has sent them;
+//   3. an answer that leaves out a partition shows that its leader still leads it, but only if
+//      three things hold: the partition still waits for its answer, the leader has not withdrawn
+//      it, and the request that has named it was answered;
+//   4. any error, timeout or gap, and a restart of the leader, ends the session. All Fetches that
+//      wait fail, and the next request opens a new session, which knows no partitions yet.
+//
+// At most two requests are outstanding. When the second one arrives, the leader answers the first
+// one. So a follower with news never has to wait for the end of a long poll.
+//
+// Thread: the shard thread of the lane.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/raft/event.h"
+#include "service/shard/api/peer_messages.h"
+
+namespace quorum::shard {
+
+class FollowerSession {
+ public:
+  // The result of the Fetch of one partition.
+  struct Delivery {
+    PartitionId partition;
+    raft::Correlation correlation;
+    // Absent if the Fetch has failed.
+    std::optional<FetchAnswerEntry> answer;
+    // The leader has made the answer after this time.
+    MonoTime answered_after = {};
+  };
+
+  // All sessions of the shard share `next_session_id`, so that each new session of this process
+  // gets a higher id. A request names at most `entries_max` partitions, and withdrawals in
+  // addition.
+  FollowerSession(uint64_t* next_session_id, uint32_t lane_count, size_t entries_max);
+
+  // Names the Fetch of a replica in the next request that has room. It replaces the earlier claim
+  // about the partition.
+  void Name(const FetchEntry& entry, const raft::Correlation& correlation);
+
+  // Takes back the claim about the partition. Does nothing if there is none.
+  void Withdraw(PartitionId partition);
+
+  // Call this when a reader at this node begins to wait for the watermark of the partition. If the
+  // waiting Fetch allows the leader to tell a new watermark later, the partition is named again at
+  // the same position, without that permission.
+  void HurryWatermark(PartitionId partition);
+  // Names a waiting Fetch again at the same position, with a new report.
+  void Report(PartitionId partition, const raft::ReplicaReport& report);
+
+  // A leader without news may be silent for long. Ask makes the session send one more request, even
+  // if nothing has changed. The leader then answers the one that waits, which shows that it is
+  // alive.
+  bool CanAsk() const { return open() && in_flight_ == 1 && !entries_.empty(); }
+  void Ask() { asks_ = true; }
+
+  // Ends the session as if a request had failed. Returns the Fetches that fail with it.
+  std::vector<Delivery> GiveUp() { return End(); }
+
+  // Returns the next request, if one is due and fewer than two are outstanding. The caller must
+  // send it, and must pass the result to OnAnswer with the request's place in the session.
+  std::optional<FetchBatch> NextRequest(MonoTime now = {});
+
+  // Takes the answer to the request at `place`. `response` is absent if the request has failed.
+  std::vector<Delivery> OnAnswer(const SessionRequestPlace& place,
+                                 const std::optional<LaneResponse>& response, MonoTime now);
+
+  // When the last answer was taken.
+  MonoTime answered_at() const { return answered_at_; }
+  // When the leader has last shown that it leads the partition. Absent if no Fetch of this role
+  // incarnation of the replica waits, or if its request was not answered yet.
+  std::optional<MonoTime> LastSeen(PartitionId partition, uint64_t incarnation) const;
+
+  // When the newest request was sent whose answer has shown that the leader has no news for the
+  // partition. Absent if there is none.
+  std::optional<MonoTime> ConfirmedAt(PartitionId partition, uint64_t incarnation) const;
+  // The incarnation of the leader's process. Absent until an answer has named it.
+  const std::optional<Incarnation>& leader_incarnation() const { return leader_incarnation_; }
+  bool open() const { return session_id_ != 0; }
+  size_t entry_count() const { return entries_.size(); }
+  // True if the session makes no claim, has nothing to send, and waits for no answer. It can be
+  // removed then.
+  bool idle() const { return entries_.empty() && to_withdraw_.empty() && in_flight_ == 0; }
+
+ private:
+  // The last Fetch of a partition.
+  struct Entry {
+    raft::Correlation correlation;
+    FetchEntry position;
+    // The answer has not come yet. After a withdrawal it still follows.
+    bool waiting = true;
+    // False if the leader has withdrawn the partition, or has answered.
+    bool vouched = true;
+    // The number of the request that has named this entry first; 0 if none has yet.
+    uint64_t named_in = 0;
+    MonoTime named_at = {};
+  };
+
+  bool HasWork() const;
+  bool TakesAnswer(const SessionRequestPlace& place, const LaneResponse& response,
+                   FetchAnswer* answer) const;
+  void Deliver(const FetchAnswer& answer, MonoTime now, std::vector<Delivery>* deliveries);
+  void DeliverEntry(const FetchAnswerEntry& answered, uint64_t request_number,
+                    std::vector<Delivery>* deliveries);
+  std::vector<Delivery> End();
+
+  uint64_t* const next_session_id_;
+  const uint32_t lane_count_;
+  const size_t entries_max_;
+
+  uint64_t session_id_ = 0;
+  uint64_t last_request_ = 0;
+  size_t in_flight_ = 0;
+  bool asks_ = false;
+  std::map<PartitionId, Entry> entries_;
+  std::set<PartitionId> to_name_;
+  std::set<PartitionId> to_withdraw_;
+
+  std::optional<Incarnation> leader_incarnation_;
+  uint64_t last_answer_ = 0;
+  // Answers that have arrived before an earlier one. There is at most one, because at most two
+  // requests are outstanding.
+  std::map<uint64_t, FetchAnswer> early_answers_;
+  // The newest request that was answered.
+  uint64_t answered_request_ = 0;
+  MonoTime answered_at_;
+  // When the requests without an answer were sent, by number.
+  std::map<uint64_t, MonoTime> sent_at_;
+  // The newest request whose answer carried all news of the leader, and when it was sent.
+  uint64_t complete_request_ = 0;
+  MonoTime complete_at_ = MonoTime::min();
+};
+
+}  // namespace quorum::shard

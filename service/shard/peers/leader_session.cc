@@ -1,0 +1,261 @@
+#include "service/shard/peers/leader_session.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "service/base/check.h"
+
+namespace quorum::shard {
+namespace {
+
+FetchAnswer EndingAnswer(uint64_t session_id, uint64_t request_number, SessionError error) {
+  FetchAnswer answer;
+  answer.session = SessionAnswerPlace{session_id, 0, request_number, error};
+  return answer;
+}
+
+}  // namespace
+
+FetchAnswerEntry ErrorEntry(PartitionId partition, raft::RaftError error) {
+  FetchAnswerEntry entry;
+  entry.partition = partition;
+  entry.header.error = error;
+  entry.has_epoch = false;
+  return entry;
+}
+
+LeaderSession::LeaderSession(PeerIdentity follower, uint64_t session_id)
+    : follower_(follower), session_id_(session_id) {}
+
+LeaderSession::Admission LeaderSession::Admit(const SessionRequestPlace& place) const {
+  // Nobody can have received an answer that was not sent.
+  if (place.newest_answer_seen > last_answer_) return Admission::kRefuse;
+  if (place.request_number == executed_request_ + 1) return Admission::kExecute;
+  const bool early_by_one = place.request_number == executed_request_ + 2;
+  return early_by_one && !held_.has_value() ? Admission::kHold : Admission::kRefuse;
+}
+
+void LeaderSession::Hold(FetchBatch batch, PeerReply reply, MonoTime deadline) {
+  CHECK(!held_.has_value());
+  held_ = Held{std::move(batch), std::move(reply), deadline};
+}
+
+MonoTime LeaderSession::deadline() const {
+  const MonoTime parked = parked_.has_value() ? parked_->deadline : kNever;
+  return held_.has_value() ? std::min(parked, held_->deadline) : parked;
+}
+
+std::optional<std::pair<FetchBatch, PeerReply>> LeaderSession::TakeHeld() {
+  if (!held_.has_value()) return std::nullopt;
+  if (held_->batch.session->request_number != executed_request_ + 1) return std::nullopt;
+  Held next = *std::exchange(held_, std::nullopt);
+  return std::make_pair(std::move(next.batch), std::move(next.reply));
+}
+
+std::optional<LeaderSession::Released> LeaderSession::Execute(const FetchBatch& batch,
+                                                              PeerReply reply, MonoTime now,
+                                                              MonoTime deadline,
+                                                              const ReadCache& read_cache) {
+  CHECK_EQ(batch.session->request_number, executed_request_ + 1);
+  std::optional<Released> released;
+  if (parked_.has_value()) released = AnswerParked(GatherReady(read_cache));
+  executed_request_ = batch.session->request_number;
+  executed_at_ = now;
+  newest_answer_seen_ = std::max(newest_answer_seen_, batch.session->newest_answer_seen);
+  disk_room_ = batch.session->disk_room;
+  wall_time_ms_ = batch.session->wall_time_ms;
+  if (disk_room_ != DiskRoom::kNone) bytes_without_room_ = 0;
+  parked_ = Parked{executed_request_, batch.max_bytes, deadline, std::move(reply)};
+  return released;
+}
+
+std::optional<raft::Token> LeaderSession::Await(PartitionId partition, Epoch epoch,
+                                                raft::Token token) {
+  std::optional<raft::Token> before = Remove(partition);
+  entries_.insert_or_assign(partition, Entry{epoch, token, true, false});
+  return before;
+}
+
+std::optional<raft::Token> LeaderSession::Remove(PartitionId partition) {
+  ready_.erase(partition);
+  from_disk_.erase(partition);
+  unsynced_.erase(partition);
+  const auto found = entries_.find(partition);
+  if (found == entries_.end()) return std::nullopt;
+  const Entry entry = found->second;
+  entries_.erase(found);
+  if (!entry.waiting) return std::nullopt;
+  return entry.token;
+}
+
+bool LeaderSession::Awaits(PartitionId partition, raft::Token token) const {
+  const auto found = entries_.find(partition);
+  return found != entries_.end() && found->second.waiting && found->second.token == token;
+}
+
+void LeaderSession::NoteUnsynced(PartitionId partition, raft::Token token) {
+  if (Awaits(partition, token)) unsynced_.insert(partition);
+}
+
+void LeaderSession::Answer(PartitionId partition, raft::Token token, Ready ready) {
+  if (!Awaits(partition, token)) return;
+  unsynced_.erase(partition);
+  Entry& entry = entries_.at(partition);
+  entry.waiting = false;
+  // An error ends the claim. The follower names the partition again when it retries.
+  if (ready.entry.header.error != raft::RaftError::kNone) entry.withdrawn = true;
+  ready_.insert_or_assign(partition, std::move(ready));
+}
+
+void LeaderSession::Withdraw(PartitionId partition) {
+  const auto found = entries_.find(partition);
+  if (found == entries_.end() || found->second.withdrawn) return;
+  Entry& entry = found->second;
+  entry.withdrawn = true;
+  const auto ready = ready_.find(partition);
+  if (ready != ready_.end()) {
+    // The ready answer belongs to the earlier role, and no other answer will follow it. So this
+    // error must be a final one: the follower then asks again.
+    ready->second =
+        Ready{ErrorEntry(partition, raft::RaftError::kBrokerNotAvailable), std::nullopt};
+    return;
+  }
+  if (!entry.waiting) return;
+  ready_.insert_or_assign(
+      partition, Ready{ErrorEntry(partition, raft::RaftError::kNotLeaderOrFollower), std::nullopt});
+}
+
+void LeaderSession::NoteTrim(PartitionId partition, Offset start) {
+  const auto ready = ready_.find(partition);
+  if (ready == ready_.end() || !ready->second.range.has_value()) return;
+  if (ready->second.range->from < start) Withdraw(partition);
+}
+
+std::optional<LeaderSession::Released> LeaderSession::Flush(MonoTime now,
+                                                            const ReadCache& read_cache) {
+  if (!parked_.has_value()) return std::nullopt;
+  std::vector<FetchAnswerEntry> entries = GatherReady(read_cache);
+  if (entries.empty() && now < parked_->deadline && !hurried_) return std::nullopt;
+  return AnswerParked(std::move(entries));
+}
+
+LeaderSession::Released LeaderSession::AnswerParked(std::vector<FetchAnswerEntry> entries) {
+  Released released;
+  released.reply = std::move(parked_->reply);
+  released.answer.entries = std::move(entries);
+  released.answer.session =
+      SessionAnswerPlace{session_id_, ++last_answer_, parked_->request_number, SessionError::kNone};
+  released.answer.session->incomplete =
+      !ready_.empty() || !from_disk_.empty() || !unsynced_.empty();
+  parked_.reset();
+  hurried_ = false;
+  return released;
+}
+
+std::vector<FetchAnswerEntry> LeaderSession::GatherReady(const ReadCache& read_cache) {
+  Gathering gathering;
+  gathering.bytes_left = parked_->max_bytes;
+  // All partitions once, beginning with the first one that had no room in the last answer.
+  std::vector<PartitionId> order;
+  order.reserve(ready_.size());
+  const auto middle = ready_.lower_bound(gather_from_);
+  for (auto it = middle; it != ready_.end(); ++it) order.push_back(it->first);
+  for (auto it = ready_.begin(); it != middle; ++it) order.push_back(it->first);
+  bool full = false;
+  for (const PartitionId& partition : order) {
+    if (Gather(partition, &ready_.at(partition), read_cache, &gathering)) {
+      ready_.erase(partition);
+    } else if (!std::exchange(full, true)) {
+      gather_from_ = partition;
+    }
+  }
+  return std::move(gathering.entries);
+}
+
+bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache& read_cache,
+                           Gathering* gathering) {
+  std::vector<RecordBatch>& batches = ready->entry.batches;
+  if (ready->range.has_value()) {
+    if (bytes_without_room_ >= kBytesWithoutRoomMax && partition != kMetadataPartition)
+      return false;
+    if (gathering->has_records && gathering->bytes_left == 0) return false;
+    auto cached = read_cache(partition, *ready->range, gathering->bytes_left);
+    if (!cached.has_value()) return ReadLater(partition, *ready);
+    if (cached->empty()) return false;
+    batches = *std::move(cached);
+  }
+  size_t bytes = 0;
+  for (const RecordBatch& batch : batches) bytes += batch.size();
+  if (disk_room_ == DiskRoom::kNone && partition != kMetadataPartition) {
+    bytes_without_room_ += bytes;
+  }
+  // The cache returns no more than fits, except for a first batch. Records from the disk were read
+  // earlier and may be too large now. They wait for a later answer, unless this one has no records
+  // yet.
+  const bool fits = bytes <= gathering->bytes_left || ready->range.has_value();
+  if (!fits && gathering->has_records) return false;
+  gathering->bytes_left -= std::min(gathering->bytes_left, bytes);
+  gathering->has_records = gathering->has_records || !batches.empty();
+  gathering->entries.push_back(std::move(ready->entry));
+  // If this entry is only a withdrawal, the records are still being read, and the read still
+  // counts.
+  if (!entries_.at(partition).waiting) from_disk_.erase(partition);
+  return true;
+}
+
+bool LeaderSession::ReadLater(PartitionId partition, const Ready& ready) {
+  if (from_disk_.size() >= kDiskReadsMax) return false;
+  from_disk_.insert(partition);
+  Entry& entry = entries_.at(partition);
+  entry.waiting = true;
+  uncached_.push_back(Uncached{partition, entry.token, ready, parked_->max_bytes});
+  return true;
+}
+
+std::vector<LeaderSession::Uncached> LeaderSession::TakeUncached() {
+  return std::exchange(uncached_, {});
+}
+
+const LeaderSession::Entry* LeaderSession::FindClaim(PartitionId partition, Epoch epoch) const {
+  const auto found = entries_.find(partition);
+  if (found == entries_.end()) return nullptr;
+  const Entry& entry = found->second;
+  return entry.withdrawn || entry.epoch != epoch ? nullptr : &entry;
+}
+
+std::optional<MonoTime> LeaderSession::LastSeen(PartitionId partition, Epoch epoch) const {
+  if (FindClaim(partition, epoch) == nullptr) return std::nullopt;
+  return executed_at_;
+}
+
+bool LeaderSession::HasFollowedSince(PartitionId partition, Epoch epoch, uint64_t answer) const {
+  return FindClaim(partition, epoch) != nullptr && newest_answer_seen_ > answer;
+}
+
+LeaderSession::Ending LeaderSession::End(SessionError error) {
+  Ending ending;
+  if (parked_.has_value()) {
+    ending.answers.push_back(Released{std::move(parked_->reply),
+                                      EndingAnswer(session_id_, parked_->request_number, error)});
+    parked_.reset();
+  }
+  if (held_.has_value()) {
+    ending.answers.push_back(
+        Released{std::move(held_->reply),
+                 EndingAnswer(session_id_, held_->batch.session->request_number, error)});
+    held_.reset();
+  }
+  for (const auto& [partition, entry] : entries_) {
+    if (entry.waiting) ending.cancelled.emplace_back(partition, entry.token);
+  }
+  entries_.clear();
+  ready_.clear();
+  uncached_.clear();
+  from_disk_.clear();
+  unsynced_.clear();
+  return ending;
+}
+
+}  // namespace quorum::shard

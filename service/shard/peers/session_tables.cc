@@ -1,0 +1,144 @@
+#include "service/shard/peers/session_tables.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "service/shard/peers/liveness.h"
+
+namespace quorum::shard {
+
+LeaderSession* LeaderSessions::Find(const SessionKey& key) {
+  const auto found = sessions_.find(key);
+  return found == sessions_.end() ? nullptr : &found->second;
+}
+
+const LeaderSession* LeaderSessions::Find(const SessionKey& key) const {
+  const auto found = sessions_.find(key);
+  return found == sessions_.end() ? nullptr : &found->second;
+}
+
+LeaderSession* LeaderSessions::FindFollower(const ReplicaKey& follower, Lane lane) {
+  return Find(SessionKey{follower, lane});
+}
+
+const LeaderSession* LeaderSessions::FindFollower(const ReplicaKey& follower, Lane lane) const {
+  return Find(SessionKey{follower, lane});
+}
+
+LeaderSession& LeaderSessions::Open(const PeerIdentity& follower, Lane lane, uint64_t session_id) {
+  const SessionKey key{follower.key, lane};
+  return sessions_.emplace(key, LeaderSession(follower, session_id)).first->second;
+}
+
+void LeaderSessions::Withdraw(const HostedReplica& hosted) {
+  for (auto& [key, session] : sessions_) {
+    if (key.lane == hosted.lane) session.Withdraw(hosted.id);
+  }
+}
+
+void LeaderSessions::NoteTrim(const HostedReplica& hosted) {
+  for (auto& [key, session] : sessions_) {
+    if (key.lane == hosted.lane) session.NoteTrim(hosted.id, hosted.replica.log().start());
+  }
+}
+
+void LeaderSessions::HurryAll() {
+  for (auto& [key, session] : sessions_) session.Hurry();
+}
+
+std::optional<MonoTime> LeaderSessions::SeenAt(const LeaderSession& session,
+                                               const HostedReplica& hosted) const {
+  const auto seen = session.LastSeen(hosted.id, hosted.replica.election().epoch);
+  if (!seen.has_value()) return std::nullopt;
+  return HeardAt(context_, session);
+}
+
+std::vector<raft::PeerSeen> LeaderSessions::Seen(const HostedReplica& hosted) const {
+  std::vector<raft::PeerSeen> seen;
+  for (const auto& [key, session] : sessions_) {
+    if (key.lane != hosted.lane) continue;
+    const auto at = SeenAt(session, hosted);
+    if (at.has_value()) seen.push_back(raft::PeerSeen{session.follower().key, *at});
+  }
+  return seen;
+}
+
+std::vector<std::pair<NodeId, bool>> LeaderSessions::HeardVoters(
+    const HostedReplica& hosted) const {
+  std::vector<std::pair<NodeId, bool>> heard;
+  if (!Leads(hosted.replica)) return heard;
+  for (const Voter& voter : hosted.replica.voters().Latest()) {
+    bool live = voter.key == context_.config.self;
+    const LeaderSession* session = FindFollower(voter.key, hosted.lane);
+    if (session != nullptr) {
+      const auto seen = SeenAt(*session, hosted);
+      live = seen.has_value() && context_.now - *seen <= context_.config.raft.fetch_timeout;
+    }
+    // A voter that loads or refills cannot take the place of another one yet.
+    const auto& progress = std::get<raft::Leader>(hosted.replica.state().role).progress;
+    const auto known = progress.find(voter.key);
+    if (known != progress.end() && (known->second.refilling || known->second.loading.has_value())) {
+      live = false;
+    }
+    heard.emplace_back(voter.key.id, live);
+  }
+  return heard;
+}
+
+void LeaderSessions::Complete(const HostedReplica& hosted, raft::ReplicaDescription* row) const {
+  const LeaderSession* session = FindFollower(row->key, hosted.lane);
+  if (session == nullptr) return;
+  const auto seen = SeenAt(*session, hosted);
+  if (!seen.has_value() || !row->last_fetch.has_value()) return;
+  row->last_fetch = std::max(*row->last_fetch, *seen);
+  // The leader's log end only rises. So a follower that holds all of it now held all of it then.
+  if (row->refilling || row->log_end != hosted.replica.log().end()) return;
+  row->last_caught_up = std::max(row->last_caught_up.value_or(*seen), *seen);
+}
+
+FollowerSession* FollowerSessions::Find(const LinkKey& link) {
+  const auto found = sessions_.find(link);
+  return found == sessions_.end() ? nullptr : &found->second;
+}
+
+const FollowerSession* FollowerSessions::Find(const LinkKey& link) const {
+  const auto found = sessions_.find(link);
+  return found == sessions_.end() ? nullptr : &found->second;
+}
+
+FollowerSession& FollowerSessions::With(const LinkKey& link) {
+  return sessions_
+      .try_emplace(link, &next_session_id_, context_.config.lane_count,
+                   context_.config.fetch_entries_max)
+      .first->second;
+}
+
+std::vector<raft::PeerSeen> FollowerSessions::Seen(const HostedReplica& hosted) const {
+  const auto& leader = hosted.replica.election().leader;
+  if (!leader.has_value()) return {};
+  const FollowerSession* session = Find(LinkKey{*leader, hosted.lane});
+  if (session == nullptr) return {};
+  if (!session->LastSeen(hosted.id, hosted.replica.incarnation()).has_value()) return {};
+  return {raft::PeerSeen{*leader, HeardAt(context_, *leader, *session)}};
+}
+
+std::optional<Duration> FollowerSessions::AsOf(const HostedReplica& hosted) const {
+  const raft::Replica& replica = hosted.replica;
+  if (replica.is_ready_leader()) return Duration::zero();
+  std::optional<MonoTime> at = hosted.confirmed_at;
+  const auto& leader = replica.election().leader;
+  const FollowerSession* session =
+      leader.has_value() ? Find(LinkKey{*leader, hosted.lane}) : nullptr;
+  // A leader may keep a new watermark back. So its silence confirms only a log that is exposed to
+  // its end. That end must be of the leader's epoch: a leader that has committed nothing yet is
+  // silent towards an observer, although an earlier leader may have committed more than it knows.
+  const bool current = replica.exposed() == replica.log().end() &&
+                       replica.log().EndPoint().epoch == replica.election().epoch;
+  if (session != nullptr && !IsLoading(hosted) && current) {
+    at = std::max(at, session->ConfirmedAt(hosted.id, replica.incarnation()));
+  }
+  if (!at.has_value()) return std::nullopt;
+  return context_.now - *at;
+}
+
+}  // namespace quorum::shard

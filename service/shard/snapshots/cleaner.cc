@@ -1,0 +1,213 @@
+#include "service/shard/snapshots/cleaner.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <cstdlib>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
+
+namespace quorum::shard {
+
+namespace {
+
+using std::chrono::duration_cast;
+using std::chrono::milliseconds;
+
+// A log can begin only at a point, so it exceeds its limits by the distance between two of them.
+constexpr int64_t kPointsInRetentionTime = 16;
+constexpr uint64_t kPointsInRetentionBytes = 4;
+constexpr uint64_t kPointDistanceMin = 64 << 10;
+
+uint64_t PointDistance(const CleanupPolicy& policy) {
+  if (!policy.retention_bytes.has_value()) return policy.segment_bytes;
+  return std::min(policy.segment_bytes,
+                  std::max(kPointDistanceMin, *policy.retention_bytes / kPointsInRetentionBytes));
+}
+
+Offset DataEnd(const HostedReplica& hosted) { return hosted.log.derived.producers().data_end(); }
+
+// Whether the partition holds records of clients below `data_end`. Otherwise each adoption would
+// make the point for the next one, and an idle partition would never rest.
+bool HoldsRecordsBelow(const HostedReplica& hosted, Offset data_end) {
+  const ImageId& image = hosted.points().Newest()->adopted.image;
+  return data_end > image.end || image.kind != ImageKind::kEmpty;
+}
+
+void StandBack(const HostedReplica& hosted, const ReplicaKey& successor, Steps& steps) {
+  steps.Add({hosted.id, raft::ResignRequested{hosted.replica.election().epoch, successor, true}});
+}
+
+// A follower learns in its next answer that its log is the wrong one. An idle one would wait for
+// that answer without an end.
+void WakeOutvoted(const HostedReplica& hosted, Steps& steps) {
+  for (const raft::ParkedFetch& fetch :
+       std::get<raft::Leader>(hosted.replica.state().role).parked) {
+    if (!fetch.replica.has_value() || fetch.loading.has_value()) continue;
+    if (DigestAgainst(hosted, *fetch.replica).has_value()) {
+      steps.Add({hosted.id, raft::FetchWaitOver{fetch.token}});
+    }
+  }
+}
+
+}  // namespace
+
+void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
+  using Kind = CleanupPolicy::Kind;
+  const Kind kind = hosted.policy.kind;
+  const bool leads = hosted.replica.is_ready_leader();
+  if (!leads || kind != Kind::kDelete) agenda_.SetAlarm(hosted.id, Alarm::kClocksDisagree, "");
+  if (!leads) {
+    agenda_.SetAlarm(hosted.id, Alarm::kDigestsDiffer, "");
+    stuck_.erase(hosted.id);
+    return;
+  }
+  const Tally logs = TallyLogs(hosted);
+  if (logs.outvoted_by.has_value()) {
+    StandBack(hosted, *logs.outvoted_by, steps);
+    return;
+  }
+  WakeOutvoted(hosted, steps);
+  if (!points_.MayAppend(hosted) || points_.AdoptOwnStart(hosted, steps)) return;
+  if (IsRestoring(hosted)) return;
+  const PointState* newest = hosted.points().Newest();
+  if (newest == nullptr) {
+    // The digest and the count of bytes begin with the first point.
+    if (kind != Kind::kNone) points_.AppendPlain(hosted, steps);
+    return;
+  }
+
+  std::string dispute;
+  if (!logs.dispute.empty()) {
+    dispute = absl::StrCat("The logs differ below offset ", newest->offset().value(),
+                           ", so nothing is trimmed: ", logs.dispute, ".");
+  }
+  const bool done = kind == Kind::kNone ||
+                    (kind == Kind::kCompact && Compact(hosted, &dispute, steps)) ||
+                    (kind == Kind::kDelete && Retain(hosted, steps));
+  // The followers report a new point a moment later. An alarm must not end in between.
+  if (logs.agreed || !dispute.empty()) agenda_.SetAlarm(hosted.id, Alarm::kDigestsDiffer, dispute);
+  if (!done && DataEnd(hosted) > newest->offset() &&
+      hosted.log.derived.BytesAbove(newest) >= PointDistance(hosted.policy)) {
+    points_.AppendPlain(hosted, steps);
+  }
+}
+
+bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& steps) {
+  const PointState& newest = *hosted.points().Newest();
+  if (newest.offer.has_value()) return ConcludeFold(hosted, dispute, steps);
+  const ImageId& image = newest.adopted.image;
+  if (DataEnd(hosted) <= image.end) return false;
+  // A fold writes the image again. It waits for as many new bytes, so that it at most doubles the
+  // writes.
+  const uint64_t above =
+      hosted.log.derived.BytesAbove(hosted.points().Find(newest.adopted.start).get());
+  if (above < std::max(hosted.policy.segment_bytes, image.size) && image.end >= hosted.fold_below) {
+    return false;
+  }
+  OfferFold(hosted, steps);
+  return true;
+}
+
+void Cleaner::OfferFold(const HostedReplica& hosted, Steps& steps) {
+  stuck_.erase(hosted.id);
+  points_.Offer(hosted,
+                ImageOffer{ImageId{ImageKind::kFold, hosted.replica.log().end() + 1}, kFoldVersion},
+                steps);
+}
+
+bool Cleaner::ConcludeFold(const HostedReplica& hosted, std::string* dispute, Steps& steps) {
+  const PointState* newest = hosted.points().Newest();
+  const std::optional<ImageId> own = shelf_.HeldFor(hosted, newest);
+  const Tally images = TallyImages(hosted, newest->offer->image, own);
+  if (images.agreed) return points_.Adopt(hosted, *own, own->end, steps);
+  if (!images.outvoted_by.has_value()) {
+    if (images.dispute.empty()) return false;
+    *dispute = absl::StrCat("The folds at offset ", newest->offer->image.end.value(),
+                            " differ, so nothing is trimmed: ", images.dispute, ".");
+  }
+  const MonoTime until = stuck_.try_emplace(hosted.id, context_.now).first->second +
+                         context_.config.snapshots.patience;
+  if (images.outvoted_by.has_value() && (own.has_value() || until <= context_.now)) {
+    StandBack(hosted, *images.outvoted_by, steps);
+  } else if (until <= context_.now) {
+    // The cause of the difference may have passed, so the replicas try again.
+    OfferFold(hosted, steps);
+  } else {
+    agenda_.LookAt(hosted.id, until);
+    return false;
+  }
+  return true;
+}
+
+bool Cleaner::Retain(const HostedReplica& hosted, Steps& steps) {
+  const bool by_time =
+      hosted.policy.retention_ms.has_value() && HoldsRecordsBelow(hosted, DataEnd(hosted));
+  const std::optional<AgreedTime> time =
+      by_time ? AgreeOnTime(context_, sessions_, hosted) : std::nullopt;
+  const bool disputed = by_time && !time.has_value();
+  agenda_.SetAlarm(hosted.id, Alarm::kClocksDisagree,
+                   disputed ? "Retention by time has stopped, because no majority of the voters "
+                              "agrees with the leader's clock. Set the clocks of the nodes."
+                            : "");
+  if (disputed) agenda_.LookAfterRetry(hosted.id);
+
+  const PointState* expired = FindExpired(hosted, time);
+  if (expired != nullptr && context_.now >= context_.settings_fresh_until) {
+    // Somebody may have raised the retention since this node has read the catalog.
+    agenda_.LookAfterRetry(hosted.id);
+  } else if (expired != nullptr) {
+    return points_.Adopt(hosted, ImageId{ImageKind::kEmpty, expired->offset()}, expired->offset(),
+                         steps);
+  }
+  if (!time.has_value() || !IsPointDueByTime(hosted, *time)) return false;
+  points_.AppendPlain(hosted, steps);
+  return true;
+}
+
+const PointState* Cleaner::FindExpired(const HostedReplica& hosted,
+                                       const std::optional<AgreedTime>& time) {
+  const CleanupPolicy& policy = hosted.policy;
+  const Offset image_end = hosted.points().Newest()->adopted.image.end;
+  for (const PointState* point : hosted.points().Adoptable()) {
+    if (point->offset() < image_end || !HoldsRecordsBelow(hosted, point->summary.data_end)) break;
+    bool expired = policy.retention_bytes.has_value() &&
+                   hosted.log.derived.BytesAbove(point) >= *policy.retention_bytes;
+    if (!expired && time.has_value() && point->time_ms.has_value()) {
+      const int64_t age = time->earliest - *point->time_ms;
+      expired = age >= *policy.retention_ms;
+      if (!expired)
+        LookInMs(hosted.id, std::max(-age, *policy.retention_ms - std::max<int64_t>(age, 0)));
+    }
+    if (expired && point->offset() <= AgreedPoint(hosted)) return point;
+  }
+  return nullptr;
+}
+
+bool Cleaner::IsPointDueByTime(const HostedReplica& hosted, const AgreedTime& time) {
+  const int64_t interval = std::max<int64_t>(
+      *hosted.policy.retention_ms / kPointsInRetentionTime,
+      duration_cast<milliseconds>(context_.config.snapshots.point_interval_min).count());
+  for (const PointState* point : hosted.points().Adoptable()) {
+    if (!point->time_ms.has_value()) continue;
+    if (DataEnd(hosted) <= point->offset()) return false;
+    // A time far in the future must not delay the next point.
+    const int64_t age = std::abs(time.latest - *point->time_ms);
+    if (age < interval) LookInMs(hosted.id, interval - age);
+    return age >= interval;
+  }
+  return true;
+}
+
+// The wait is limited, because the clocks may be set meanwhile.
+void Cleaner::LookInMs(PartitionId partition, int64_t wait_ms) {
+  const milliseconds most = duration_cast<milliseconds>(context_.config.snapshots.clock_age_max);
+  const milliseconds wait = std::max(milliseconds(1), std::min(milliseconds(wait_ms), most));
+  agenda_.LookAt(partition, RoundUp(context_.now + wait, context_.config.raft.timer_grid));
+}
+
+}  // namespace quorum::shard

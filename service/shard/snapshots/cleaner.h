@@ -1,0 +1,61 @@
+// Cleaner: applies the cleanup policy of each partition that is led here. It decides when the log
+// gets a point, when the replicas fold, and when old records go.
+//
+// The cleaner changes nothing itself. It writes each decision into the log, and every replica
+// follows the committed records (trimmer.h). So all replicas have the same starts, and a new leader
+// goes on where the last one has stopped.
+//
+// Thread: the shard thread.
+
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/shard/peers/agreement.h"
+#include "service/shard/peers/session_tables.h"
+#include "service/shard/snapshots/image_shelf.h"
+#include "service/shard/snapshots/point_writer.h"
+#include "service/shard/state/agenda.h"
+#include "service/shard/state/hosted_replica.h"
+#include "service/shard/state/shard_context.h"
+#include "service/shard/state/steps.h"
+
+namespace quorum::shard {
+
+class Cleaner {
+ public:
+  Cleaner(const ShardContext& context, const LeaderSessions& sessions, const PointWriter& points,
+          const ImageShelf& shelf, Agenda* agenda)
+      : context_(context), sessions_(sessions), points_(points), shelf_(shelf), agenda_(*agenda) {}
+
+  // Asks for at most one record, or for the end of a leadership whose copy is the wrong one.
+  void Look(const HostedReplica& hosted, Steps& steps);
+  void Forget(PartitionId partition) { stuck_.erase(partition); }
+
+ private:
+  // These return true if they have asked for a step. `dispute` gets the text of an alarm.
+  bool Compact(const HostedReplica& hosted, std::string* dispute, Steps& steps);
+  bool ConcludeFold(const HostedReplica& hosted, std::string* dispute, Steps& steps);
+  bool Retain(const HostedReplica& hosted, Steps& steps);
+
+  void OfferFold(const HostedReplica& hosted, Steps& steps);
+  // The highest point below which the policy keeps no record; null if there is none.
+  const PointState* FindExpired(const HostedReplica& hosted, const std::optional<AgreedTime>& time);
+  bool IsPointDueByTime(const HostedReplica& hosted, const AgreedTime& time);
+  void LookInMs(PartitionId partition, int64_t wait_ms);
+
+  const ShardContext& context_;
+  const LeaderSessions& sessions_;
+  const PointWriter& points_;
+  const ImageShelf& shelf_;
+  Agenda& agenda_;
+  // Since when the open fold of a partition has lacked the leader's image, or a majority.
+  std::map<PartitionId, MonoTime> stuck_;
+};
+
+}  // namespace quorum::shard

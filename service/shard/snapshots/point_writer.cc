@@ -1,0 +1,89 @@
+#include "service/shard/snapshots/point_writer.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <variant>
+
+#include "service/base/control_record.h"
+#include "service/base/format_level.h"
+#include "service/shard/peers/agreement.h"
+
+namespace quorum::shard {
+
+namespace {
+
+// The bytes of a log are not stored before its first point. After a restart only the number of its
+// records is known, and each is taken to have this size.
+constexpr uint64_t kRecordBytesGuess = 64;
+
+}  // namespace
+
+bool PointWriter::LevelAllowsPoints() const { return writer_.format_level() >= kLevelOfPoints; }
+
+bool PointWriter::MayAppend(const HostedReplica& hosted) const {
+  const raft::Replica& replica = hosted.replica;
+  if (!LevelAllowsPoints() || !replica.is_ready_leader()) return false;
+  // The core would refuse the record.
+  if (replica.hands_over()) return false;
+  const size_t pending = std::get<raft::Leader>(replica.state().role).pending_appends.size();
+  if (pending >= context_.config.raft.appends_in_flight_max) return false;
+  if (replica.log().end() + 1 >= kOffsetLimit) return false;
+  return hosted.points().Newest() == hosted.points().NewestCommitted();
+}
+
+void PointWriter::AppendPlain(const HostedReplica& hosted, Steps& steps) const {
+  Append(hosted, LogPoint{}, steps);
+}
+
+void PointWriter::Offer(const HostedReplica& hosted, const ImageOffer& offer, Steps& steps) const {
+  LogPoint point;
+  point.offer = offer;
+  Append(hosted, point, steps);
+}
+
+bool PointWriter::Adopt(const HostedReplica& hosted, const ImageId& image, Offset start_max,
+                        Steps& steps) const {
+  Offset start = hosted.points().Newest()->adopted.start;
+  for (const PointState* candidate : hosted.points().Adoptable()) {
+    if (candidate->offset() > start_max || candidate->summary.data_end > image.end) continue;
+    start = candidate->offset();
+    break;
+  }
+  if (AgreedPoint(hosted) < start) return false;
+  LogPoint point;
+  point.adopt = Adoption{start, image};
+  Append(hosted, point, steps);
+  return true;
+}
+
+// Only a recovery from a lost majority can cause that. A survivor may have installed a start, and
+// not yet have fetched the record that adopts it. The replicas would then keep two images, and a
+// restored partition would wait for an upload that it already has.
+bool PointWriter::AdoptOwnStart(const HostedReplica& hosted, Steps& steps) const {
+  const LogStart& own = hosted.points().start();
+  if (own.state == nullptr) return false;
+  const Adoption& logged = hosted.points().Newest()->adopted;
+  LogPoint point;
+  point.adopt = Adoption{std::max(logged.start, own.point().offset),
+                         Replaces(own.image, logged.image) ? own.image : logged.image};
+  if (*point.adopt == logged) return false;
+  Append(hosted, point, steps);
+  return true;
+}
+
+void PointWriter::Append(const HostedReplica& hosted, LogPoint point, Steps& steps) const {
+  const std::optional<AgreedTime> time = AgreeOnTime(context_, sessions_, hosted);
+  if (time.has_value()) point.time_ms = time->latest;
+  const ProducerSummary& log = hosted.log.derived.producers().summary();
+  if (!log.digest.has_value()) {
+    point.bytes_before =
+        std::max(log.bytes, static_cast<uint64_t>(log.data_end.value()) * kRecordBytesGuess);
+  }
+  // Nobody waits under this token. The parts see the commit in the log.
+  steps.Add({hosted.id, raft::AppendRequested{context_.tokens.Next(), 1, std::nullopt},
+             EncodeControlBatch({point}, 0)});
+}
+
+}  // namespace quorum::shard

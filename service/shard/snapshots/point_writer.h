@@ -1,0 +1,48 @@
+// PointWriter: appends the LogPoint records of the partitions that are led here.
+//
+// A leader has at most one uncommitted LogPoint. So each decision rests on committed ones, and a
+// leader without a majority does not fill its log.
+//
+// Thread: the shard thread.
+
+#pragma once
+
+#include "service/base/log_point.h"
+#include "service/shard/peers/session_tables.h"
+#include "service/shard/state/hosted_replica.h"
+#include "service/shard/state/round_writer.h"
+#include "service/shard/state/shard_context.h"
+#include "service/shard/state/steps.h"
+
+namespace quorum::shard {
+
+class PointWriter {
+ public:
+  PointWriter(const ShardContext& context, const LeaderSessions& sessions,
+              const RoundWriter& writer)
+      : context_(context), sessions_(sessions), writer_(writer) {}
+
+  bool LevelAllowsPoints() const;
+  // Whether the replica would take a LogPoint now.
+  bool MayAppend(const HostedReplica& hosted) const;
+
+  // Each of these asks for one record. Only if MayAppend holds.
+  void AppendPlain(const HostedReplica& hosted, Steps& steps) const;
+  void Offer(const HostedReplica& hosted, const ImageOffer& offer, Steps& steps) const;
+  // Adopts the image with the highest start that it allows. Does nothing and returns false until a
+  // majority agrees on the log below that start.
+  bool Adopt(const HostedReplica& hosted, const ImageId& image, Offset start_max,
+             Steps& steps) const;
+  // Adopts the start and the image of this replica, if they are newer than the newest adoption of
+  // its log. Otherwise does nothing and returns false.
+  bool AdoptOwnStart(const HostedReplica& hosted, Steps& steps) const;
+
+ private:
+  void Append(const HostedReplica& hosted, LogPoint point, Steps& steps) const;
+
+  const ShardContext& context_;
+  const LeaderSessions& sessions_;
+  const RoundWriter& writer_;
+};
+
+}  // namespace quorum::shard

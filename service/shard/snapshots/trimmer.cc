@@ -1,0 +1,129 @@
+#include "service/shard/snapshots/trimmer.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/plant.h"
+#include "service/raft/claims.h"
+
+namespace quorum::shard {
+
+namespace {
+
+// A fold reads the whole log, so the wait after each failure doubles, so many times at most.
+constexpr int kDoublingsMax = 6;
+// The reader of an image counts as progressing for this share of SnapshotConfig::linger.
+constexpr int kReaderShare = 6;
+
+}  // namespace
+
+void Trimmer::Look(const HostedReplica& hosted, Steps& steps) {
+  const PointState* point = hosted.points().NewestCommitted();
+  if (point == nullptr || hosted.replica.quarantine().has_value()) return;
+  const bool early = Planted(Plant::kStartRisesBeforeCommit);
+  if (Trim(hosted, (early ? hosted.points().Newest() : point)->adopted, steps)) return;
+  Fold(hosted, *point);
+}
+
+void Trimmer::Forget(PartitionId partition) {
+  holds_.erase(partition);
+  failed_.erase(partition);
+}
+
+bool Trimmer::Trim(const HostedReplica& hosted, const Adoption& adopted, Steps& steps) {
+  const LogStart& present = hosted.points().start();
+  LogStart next = present;
+  if (Replaces(adopted.image, present.image)) next.image = adopted.image;
+  if (!shelf_.Holds(hosted.id, next.image)) return false;
+  const SharedPoint state = hosted.points().Find(adopted.start);
+  const bool moves =
+      state != nullptr && state != present.state && state->summary.data_end <= next.image.end;
+  if (!moves || !HoldsBack(hosted, adopted)) {
+    holds_.erase(hosted.id);
+    if (moves) next.state = state;
+  }
+  if (next.state == present.state && next.image == present.image) return false;
+  StepWanted step{hosted.id, raft::StartMoved{next.point().offset}};
+  step.start = std::move(next);
+  steps.Add(std::move(step));
+  return true;
+}
+
+bool Trimmer::HoldsBack(const HostedReplica& hosted, const Adoption& adopted) {
+  if (rooms_.own() != DiskRoom::kPlenty) return false;
+  const SnapshotConfig& config = context_.config.snapshots;
+  const uint64_t bytes = hosted.log.derived.BytesAbove(nullptr);
+  const Hold& hold = holds_.try_emplace(hosted.id, Hold{context_.now, bytes}).first->second;
+  if (bytes >= hold.bytes + std::max(adopted.image.size, hosted.policy.segment_bytes)) return false;
+  // An image that is being read has no limit in time, or a long download would never end.
+  const MonoTime read = shelf_.LastRead(hosted.id, adopted.image.end);
+  const bool needed = read + config.linger / kReaderShare > context_.now ||
+                      (std::max(hold.since, read) + config.patience > context_.now &&
+                       FollowerNeeds(hosted, adopted.start));
+  if (needed) agenda_.LookAfterRetry(hosted.id);
+  return needed;
+}
+
+bool Trimmer::FollowerNeeds(const HostedReplica& hosted, Offset start) const {
+  const raft::State& state = hosted.replica.state();
+  for (raft::ReplicaDescription& row : hosted.replica.Describe(context_.now)) {
+    if (!row.loading.has_value() && row.log_end.value_or(start) >= start) continue;
+    // Every node follows the catalog. Other logs wait only for the replicas that are assigned.
+    if (hosted.id != kMetadataPartition && !raft::IsKnown(state, row.key)) continue;
+    // A follower without room gains more from the snapshot, which frees its old log.
+    const LeaderSession* session = sessions_.FindFollower(row.key, hosted.lane);
+    if (session == nullptr || session->disk_room() == DiskRoom::kNone) continue;
+    sessions_.Complete(hosted, &row);
+    if (row.last_fetch > context_.now - state.config.fetch_timeout) return true;
+  }
+  return false;
+}
+
+void Trimmer::Fold(const HostedReplica& hosted, const PointState& point) {
+  const LogStart& start = hosted.points().start();
+  const bool offered = point.offer.has_value() && point.offer->image.kind == ImageKind::kFold &&
+                       point.offer->image.end > std::max(start.image.end, start.point().offset);
+  if (!offered || shelf_.HeldFor(hosted, &point).has_value()) {
+    failed_.erase(hosted.id);
+    agenda_.SetAlarm(hosted.id, Alarm::kFoldFailed, "");
+    return;
+  }
+  if (shelf_.Folding(hosted.id).has_value() || hosted.replica.loading().has_value()) return;
+  if (start.image.IsAwaited() || !shelf_.Holds(hosted.id, start.image)) return;
+  const auto failed = failed_.find(hosted.id);
+  if (failed != failed_.end() && failed->second.retry_at > context_.now) {
+    agenda_.LookAt(hosted.id, failed->second.retry_at);
+    return;
+  }
+  const storage::FoldRequest request{
+      hosted.id,
+      start.image,
+      std::max(start.image.end, start.point().offset),
+      point.offer->image.end,
+      point.offer->fold_version,
+      start.image.size + hosted.log.derived.BytesAbove(start.state.get())};
+  const auto ended = [this, request, life = hosted.life](const absl::StatusOr<ImageId>& image,
+                                                         Steps& steps) {
+    const HostedReplica* asked = replicas_.Find(request.partition);
+    if (image.ok() || asked == nullptr || asked->life != life) return;
+    // After a trim or an installation, the input of the fold is gone and not damaged.
+    if (asked->points().start().image == request.base) OnFoldFailed(request, image.status(), steps);
+  };
+  shelf_.Fold(request, hosted.replica.election().epoch, ended);
+}
+
+void Trimmer::OnFoldFailed(const storage::FoldRequest& request, const absl::Status& status,
+                           Steps& steps) {
+  FailedFolds& failed = failed_[request.partition];
+  failed.retry_at = context_.now + context_.config.snapshots.retry * (1 << failed.count);
+  failed.count = std::min(failed.count + 1, kDoublingsMax);
+  if (absl::IsCancelled(status)) return;
+  if (absl::IsDataLoss(status)) steps.NoteRead(request.partition, request.from, status);
+  agenda_.SetAlarm(request.partition, Alarm::kFoldFailed,
+                   absl::StrCat("The fold at offset ", request.end.value(),
+                                " has failed and will be tried again: ", status.message()));
+}
+
+}  // namespace quorum::shard

@@ -1,0 +1,33 @@
+// Caller: the two kinds of callers, which have separate limits. There may be any number of clients.
+// So a limit that clients can reach must never keep this shard from serving other nodes, or the
+// controller of this node.
+//
+// Thread: plain values.
+
+#pragma once
+
+#include <variant>
+
+#include "service/base/ids.h"
+#include "service/shard/api/peer_messages.h"
+
+namespace quorum::shard {
+
+enum class Caller { kClient, kPeer };
+
+// The caller behind a call (client_calls.h) for a partition. Calls for the catalog count as those
+// of the controller: it has few calls out at a time, and all other nodes wait for their results.
+inline Caller CallerOf(PartitionId partition) {
+  return partition == kMetadataPartition ? Caller::kPeer : Caller::kClient;
+}
+
+// The caller behind a peer request. A Fetch of a reader that is no replica counts as a client's
+// call.
+inline Caller CallerOf(const LaneRequest& request) {
+  const SnapshotBatch* pieces = std::get_if<SnapshotBatch>(&request.body);
+  if (pieces != nullptr && pieces->anonymous) return Caller::kClient;
+  const FetchBatch* fetch = std::get_if<FetchBatch>(&request.body);
+  return fetch != nullptr && fetch->anonymous ? Caller::kClient : Caller::kPeer;
+}
+
+}  // namespace quorum::shard

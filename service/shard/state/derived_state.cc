@@ -1,0 +1,62 @@
+#include "service/shard/state/derived_state.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "service/base/plant.h"
+#include "service/raft/leader_epochs.h"
+
+namespace quorum::shard {
+
+DerivedState::DerivedState(const ProducerLimits& limits, size_t points_max, const LogStart& start)
+    : producers_(limits, start.state == nullptr
+                             ? StoredProducers{}
+                             : StoredProducers{start.state->summary, start.state->producers}),
+      points_(points_max, start, {}) {}
+
+DerivedState DerivedState::Recover(const ProducerLimits& limits, size_t points_max,
+                                   const storage::RecoveredReplica& recovered) {
+  if (recovered.damage.has_value()) return DerivedState(limits, points_max, recovered.start);
+  DerivedState state(limits);
+  state.producers_ = ProducerStates(limits, recovered.producers);
+  state.points_ = LogPoints(points_max, recovered.start, recovered.points);
+  const raft::LeaderEpochs epochs(recovered.leader_epochs, recovered.start.point().epoch);
+  if (!Planted(Plant::kRestartForgetsProducers)) {
+    for (const BatchHeader& batch : recovered.batches_above) {
+      state.Note(batch, LogIndexes{epochs, recovered.voters});
+    }
+  }
+  state.Commit(recovered.high_watermark_bound);
+  return state;
+}
+
+void DerivedState::Note(const BatchHeader& batch, const LogIndexes& indexes) {
+  producers_.Note(batch);
+  points_.Note(batch, producers_, indexes);
+}
+
+void DerivedState::TruncateTo(Offset end) {
+  producers_.TruncateTo(end);
+  points_.TruncateTo(end);
+}
+
+void DerivedState::Commit(Offset end) {
+  producers_.Commit(end);
+  points_.Commit(producers_.committed());
+}
+
+Offset DerivedState::TakeUnwritten(PartitionId partition, storage::WriteSet* writes) {
+  points_.TakeUnwritten(partition, writes);
+  ProducerStates::Unwritten producers = producers_.TakeUnwritten();
+  const Offset offset = producers.summary.offset;
+  writes->writes.push_back(storage::PutProducers{
+      partition, producers.summary, std::move(producers.changed), std::move(producers.removed)});
+  return offset;
+}
+
+uint64_t DerivedState::BytesAbove(const PointState* point) const {
+  return producers_.summary().bytes - (point == nullptr ? 0 : point->summary.bytes);
+}
+
+}  // namespace quorum::shard

@@ -1,0 +1,188 @@
+#include "service/shard/state/log_keeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "service/base/check.h"
+#include "service/base/control_record.h"
+#include "service/base/format_level.h"
+
+namespace quorum::shard {
+namespace {
+
+// Everything below is committed and synced here, so it is never cut.
+Offset FinalEnd(const HostedReplica& hosted) {
+  return std::min(hosted.replica.committed(), hosted.replica.log().durable_end());
+}
+
+}  // namespace
+
+void LogKeeper::Append(HostedReplica& hosted, const raft::AppendClientBatch& effect,
+                       BatchDraft* draft) {
+  CHECK(draft != nullptr);
+  Stamp(hosted, draft);
+  AddHere(hosted, RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, *draft));
+  if (effect.starts_epoch) {
+    writer_.Add(storage::PutLeaderEpoch{hosted.id, effect.epoch, effect.base_offset});
+  }
+  if (!draft->control) {
+    context_.seams.observer.OnAppend(draft->record_count, draft->records.size());
+  }
+}
+
+void LogKeeper::Append(HostedReplica& hosted, const raft::AppendControlBatch& effect) {
+  BatchDraft draft = EncodeControlBatch(effect.records, 0);
+  Stamp(hosted, &draft);
+  AddHere(hosted, RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, draft));
+  if (effect.starts_epoch) {
+    writer_.Add(storage::PutLeaderEpoch{hosted.id, effect.epoch, effect.base_offset});
+  }
+  if (effect.voters.has_value()) {
+    writer_.Add(storage::PutVoters{hosted.id, effect.voters->first, effect.voters->second});
+  }
+}
+
+void LogKeeper::Append(HostedReplica& hosted, const raft::AppendFetchedBatches& effect,
+                       const std::vector<RecordBatch>& fetched) {
+  CHECK_LE(effect.count, fetched.size());
+  for (size_t i = 0; i < effect.count; ++i) {
+    Add(hosted, fetched[i]);
+    writer_.CountFetched(fetched[i].size());
+  }
+  for (const auto& [epoch, start] : effect.epoch_starts) {
+    writer_.Add(storage::PutLeaderEpoch{hosted.id, epoch, start});
+  }
+  for (const auto& [offset, voters] : effect.voters) {
+    writer_.Add(storage::PutVoters{hosted.id, offset, voters});
+  }
+}
+
+bool LogKeeper::TruncateTo(HostedReplica& hosted, Offset end, std::optional<Offset> border) {
+  const bool at_border = end <= hosted.replica.log().start() || border == end ||
+                         cache_.HasBorder(hosted.id, end).value_or(false);
+  if (!at_border || !cache_.TruncateTo(hosted.id, end)) return false;
+  hosted.log.derived.TruncateTo(end);
+  writer_.Add(storage::TruncateLog{hosted.id, end});
+  writer_.TouchLog(hosted.id);
+  hosted.log.write = writer_.number();
+  return true;
+}
+
+void LogKeeper::Trim(HostedReplica& hosted, const LogStart& start) {
+  // Recovery continues from the stored producers, so they must not lie below the start.
+  NoteWatermark(hosted);
+  NoteDerived(hosted);
+  DerivedState& derived = hosted.log.derived;
+  const LogStart& before = derived.points().start();
+  const uint64_t bytes =
+      derived.BytesAbove(before.state.get()) - derived.BytesAbove(start.state.get());
+  writer_.Add(storage::TrimLog{hosted.id, start, before.point().offset, bytes});
+  derived.MoveStart(start);
+  hosted.log.start_write = writer_.number();
+}
+
+void LogKeeper::Replace(HostedReplica& hosted, const LogStart& start) {
+  Forget(hosted);
+  KeptLog& log = hosted.log;
+  log =
+      KeptLog(DerivedState(context_.config.producers, context_.config.snapshots.points_max, start));
+  if (start.state != nullptr) log.last_timestamp_ms = start.state->max_timestamp_ms;
+  log.noted_bound = log.noted_derived = start.point().offset;
+  log.write = log.start_write = writer_.number();
+  writer_.RaiseFormatLevel(kLevelOfPoints);
+  writer_.Add(storage::ReplaceLog{hosted.id, start});
+  writer_.TouchLog(hosted.id);
+}
+
+// No timestamp of a batch is lower than that of the batch before it. Records may carry any time. So
+// only the base timestamp, which comes from the leaders' clocks, lets producers expire.
+void LogKeeper::Stamp(const HostedReplica& hosted, BatchDraft* draft) const {
+  draft->base_timestamp_ms =
+      std::max(hosted.log.derived.producers().timestamp_ms(), context_.seams.clock.WallTimeMs());
+  draft->max_timestamp_ms =
+      std::max({draft->max_timestamp_ms, hosted.log.last_timestamp_ms, draft->base_timestamp_ms});
+}
+
+void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {
+  KeptLog& log = hosted.log;
+  log.last_timestamp_ms = std::max(log.last_timestamp_ms, batch.max_timestamp_ms());
+  const absl::StatusOr<BatchHeader> header = HeaderOf(batch);
+  CHECK(header.ok()) << header.status();
+  if (header->point != nullptr) writer_.RaiseFormatLevel(kLevelOfPoints);
+  log.derived.Note(*header, LogIndexes{hosted.replica.log().epochs(), hosted.replica.voters()});
+  cache_.Append(hosted.id, batch);
+  writer_.Add(storage::AppendBatch{hosted.id, batch});
+  writer_.TouchLog(hosted.id);
+  log.write = writer_.number();
+}
+
+void LogKeeper::AddHere(HostedReplica& hosted, const RecordBatch& batch) {
+  Add(hosted, batch);
+  writer_.CountAppended(batch.size());
+}
+
+void LogKeeper::NoteStep(HostedReplica& hosted) {
+  hosted.log.derived.Commit(FinalEnd(hosted));
+  PlanBound(hosted);
+}
+
+void LogKeeper::NoteDurable(const HostedReplica& hosted) {
+  cache_.SetDurable(hosted.id, hosted.replica.log().durable_end());
+}
+
+void LogKeeper::Forget(HostedReplica& hosted) {
+  FileBound(hosted, kNever);
+  cache_.Drop(hosted.id);
+}
+
+// The lower bounds of the log end and of the watermark are the same offset.
+void LogKeeper::NoteWatermark(HostedReplica& hosted) {
+  const Offset bound = FinalEnd(hosted);
+  if (bound <= hosted.log.noted_bound) return;
+  writer_.Add(storage::PutBounds{hosted.id, bound, bound});
+  hosted.log.noted_bound = bound;
+}
+
+void LogKeeper::NoteDerived(HostedReplica& hosted) {
+  KeptLog& log = hosted.log;
+  if (log.derived.committed() <= log.noted_derived) return;
+  log.noted_derived = log.derived.TakeUnwritten(hosted.id, writer_.writes());
+  log.note_derived_at = context_.now + context_.config.producers_interval;
+}
+
+void LogKeeper::PlanBound(HostedReplica& hosted) {
+  if (FinalEnd(hosted) <= hosted.log.noted_bound) return;
+  // The watermark of a quarantined replica is written at once, because the reason of the quarantine
+  // may rest on it. Others wait on the grid, so that logs that become idle together are written
+  // together.
+  const MonoTime due =
+      hosted.replica.quarantine().has_value()
+          ? context_.now
+          : RoundUp(context_.now + context_.config.watermark_lag, context_.config.raft.timer_grid);
+  if (due < hosted.log.bound_due) FileBound(hosted, due);
+}
+
+void LogKeeper::FileBound(HostedReplica& hosted, MonoTime due) {
+  bound_deadlines_.Move(hosted.id, &hosted.log.bound_due, due);
+}
+
+void LogKeeper::FinishRound() {
+  // The logs that got no records after their watermark has risen.
+  while (bound_deadlines_.IsDue(context_.now)) {
+    HostedReplica& hosted = *replicas_.Find(bound_deadlines_.first());
+    FileBound(hosted, kNever);
+    NoteWatermark(hosted);
+    NoteDerived(hosted);
+  }
+  // Each write of records also stores the watermark, because that is one number. The derived state
+  // is stored less often, because a restart can compute it from the log.
+  for (const PartitionId& id : writer_.touched_logs()) {
+    HostedReplica* hosted = replicas_.Find(id);
+    if (hosted == nullptr) continue;
+    FileBound(*hosted, kNever);
+    NoteWatermark(*hosted);
+    if (hosted->log.note_derived_at <= context_.now) NoteDerived(*hosted);
+  }
+}
+
+}  // namespace quorum::shard

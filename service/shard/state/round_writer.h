@@ -1,0 +1,109 @@
+// RoundWriter: gathers the writes of one round of the shard, for all partitions, and submits them
+// as one synced write. It also holds back what may leave the node only after a write is synced.
+//
+// Writes are numbered from 1 in the order in which they are submitted. number() is the number that
+// the writes of the present round will carry, so effects can name it before the write exists.
+//
+// Guarantee: what waits for write n runs, in order of arrival, after OnDurable(m) with m >= n.
+//
+// Thread: the shard thread.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <set>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/shard/state/caller.h"
+#include "service/shard/state/durable_gate.h"
+#include "service/shard/state/shard_context.h"
+#include "storage/api/write_set.h"
+
+namespace quorum::shard {
+
+class RoundWriter {
+ public:
+  explicit RoundWriter(const ShardContext& context);
+
+  void Add(storage::Write write);
+  // Adds a write that must never be forgotten once it has had an effect: an epoch, a vote, or the
+  // creation or deletion of a replica (WriteSet::exact_floor in storage/api/write_set.h).
+  void AddExact(storage::Write write);
+
+  // Stores a higher format level of the directory, before anything of that level is added. Nodes
+  // write something new only after the catalog has committed its level. So a record from a leader
+  // proves the level too.
+  void RaiseFormatLevel(uint32_t level);
+  uint32_t format_level() const { return format_level_; }
+  // The writes of this round hold a part of the partition's log, or its election state.
+  void TouchLog(PartitionId partition) { round_.logs.insert(partition); }
+  void TouchElection(PartitionId partition) { round_.elections.push_back(partition); }
+  // The writes of this round hold so many bytes of records: appended here, or fetched from a
+  // leader.
+  void CountAppended(size_t bytes);
+  void CountFetched(size_t bytes);
+
+  // For parts that add many writes at once.
+  storage::WriteSet* writes() { return &writes_; }
+  // The partitions whose log the writes of this round touch.
+  const std::set<PartitionId>& touched_logs() const { return round_.logs; }
+
+  uint64_t number() const { return number_; }
+  // The newest write that there is, submitted or not.
+  uint64_t newest() const { return writes_.empty() ? number_ - 1 : number_; }
+  bool IsDurable(uint64_t number) const { return number <= durable_; }
+
+  // Runs `item` once write `number` is synced: now, if it is synced already.
+  void AfterWrite(uint64_t number, DurableGate::Item item);
+
+  // Submits the writes of the round, if there are any. `synced` gets their number, on any thread.
+  void Submit(std::function<void(uint64_t)> synced);
+  // Write `number`, and all before it, are synced. Returns the partitions whose log or election
+  // state these writes hold. The caller steps these, and calls Release.
+  std::set<PartitionId> OnDurable(uint64_t number);
+  // Runs what has waited for synced writes. `is_current` says whether a partition is still in that
+  // role incarnation.
+  void Release(const std::function<bool(PartitionId, uint64_t)>& is_current) {
+    gate_.Release(durable_, is_current);
+  }
+
+  // True if so much waits for the disk that further requests of this caller must be refused.
+  // Clients may use only half of the room, so that peers always find some.
+  bool IsBehind(Caller caller) const;
+  // The longest time that a write has lately taken.
+  Duration sync_time() const { return sync_time_; }
+  // Bytes of records whose sync is still out.
+  size_t appended_unsynced() const { return appended_unsynced_; }
+  size_t fetched_unsynced() const { return fetched_unsynced_; }
+  size_t gated() const { return gate_.size(); }
+
+ private:
+  struct Round {
+    uint64_t number = 0;
+    MonoTime submitted_at;
+    std::set<PartitionId> logs;
+    std::vector<PartitionId> elections;
+    size_t appended_bytes = 0;
+    size_t fetched_bytes = 0;
+  };
+
+  const ShardContext& context_;
+  storage::WriteSet writes_;
+  Round round_;
+  uint64_t number_ = 1;
+  uint64_t durable_ = 0;
+  uint32_t format_level_ = context_.config.format_level;
+  // Oldest first. Bounded by ShardConfig::writes_in_flight_max, because beyond it IsBehind is true.
+  std::deque<Round> in_flight_;
+  Duration sync_time_ = Duration::zero();
+  size_t appended_unsynced_ = 0;
+  size_t fetched_unsynced_ = 0;
+  DurableGate gate_;
+};
+
+}  // namespace quorum::shard

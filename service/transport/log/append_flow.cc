@@ -1,0 +1,146 @@
+// Each attempt stores its outcome in outcome_, and the client usually gets the last one. There is
+// one exception. After an attempt whose outcome is unknown, the batch may be in the log, and the
+// refusal of a later attempt does not change that. So unknown_ keeps the first unknown outcome, and
+// Answer prefers it to a refusal.
+
+#include "service/transport/log/append_flow.h"
+
+#include <utility>
+
+#include "service/transport/common/call_error.h"
+#include "service/transport/log/append_result.h"
+#include "service/transport/routing/topic_ids.h"
+
+namespace quorum::transport {
+
+std::shared_ptr<AppendForwarder> MakeAppendForwarder(ClientParts& parts, MonoTime deadline) {
+  return std::make_shared<AppendForwarder>(parts, "/quorum.v1.LogService/AppendBatch", deadline);
+}
+
+void AppendFlow::Run(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
+                     std::shared_ptr<AppendForwarder> forwarder, Done done) {
+  const std::shared_ptr<AppendFlow> flow(
+      new AppendFlow(parts, entry, options, std::move(forwarder), std::move(done)));
+  const std::optional<CallError> error = CheckEntry(entry);
+  if (error.has_value()) return flow->Refuse(*error);
+  flow->Start();
+}
+
+AppendFlow::AppendFlow(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
+                       std::shared_ptr<AppendForwarder> forwarder, Done done)
+    : RoutedCall(parts, options,
+                 RouteRules{{},
+                            true,
+                            /*may_wait=*/!options.forwarded,
+                            /*may_repeat=*/entry.producer != nullptr}),
+      entry_(entry),
+      forwarder_(std::move(forwarder)),
+      done_(std::move(done)) {}
+
+std::variant<FoundPartition, CallError> AppendFlow::Find() const {
+  return WithTopicId(parts_, options(), entry_.topic, entry_.topic_id,
+                     FindToAppend(parts_, entry_.topic, *entry_.partition));
+}
+
+void AppendFlow::TryHere() {
+  if (partition().policy == CleanupPolicy::Kind::kCompact) {
+    const std::optional<CallError> keyless = CheckKeys(entry_);
+    if (keyless.has_value()) return Refuse(*keyless);
+  }
+  auto encoded = EncodeRecords(entry_, parts_.limits, parts_.clock.WallTimeMs());
+  if (auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
+  shard::AppendCall call;
+  call.partition = partition().id;
+  call.draft = std::get<BatchDraft>(std::move(encoded));
+  if (entry_.leader_epoch.has_value()) call.leader_epoch = Epoch(*entry_.leader_epoch);
+  if (entry_.expected_offset.has_value()) call.expected_offset = Offset(*entry_.expected_offset);
+  call.deadline = options().deadline;
+  call.done = [this, self = shared_from_this()](const shard::AppendResult& result) {
+    OnAppended(result);
+  };
+  if (!parts_.shards.ForPartition(partition().id).Post(std::move(call))) {
+    Refuse(Throttled("this node has too much to do"));
+  }
+}
+
+void AppendFlow::OnAppended(const shard::AppendResult& result) {
+  Note(result.hint);
+  if (result.outcome == shard::AppendResult::Outcome::kCommitted) {
+    outcome_.kind = AppendOutcome::Kind::kCommitted;
+    outcome_.committed.set_base_offset(result.base_offset.value());
+    outcome_.committed.set_leader_epoch(result.epoch.value());
+    outcome_.committed.set_duplicate(result.duplicate);
+    outcome_.committed.set_topic_id(partition().id.topic.value());
+    if (result.hint.leader.has_value()) {
+      outcome_.committed.set_leader_id(result.hint.leader->id.value());
+    }
+  } else {
+    const bool unknown = result.outcome == shard::AppendResult::Outcome::kUnknown;
+    outcome_.kind = unknown ? AppendOutcome::Kind::kUnknown : AppendOutcome::Kind::kRefused;
+    outcome_.error = ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline);
+  }
+  After(transport::ResultOf(result));
+}
+
+void AppendFlow::TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) {
+  // A single append has no other entries to wait for. `alone` is destroyed at the end of this
+  // function, and the forwarder then sends the batch at once.
+  const auto forwarder =
+      forwarder_ != nullptr ? forwarder_ : MakeAppendForwarder(parts_, options().deadline);
+  std::optional<AppendForwarder::Gathering> alone;
+  if (forwarder_ == nullptr) alone.emplace(forwarder);
+  forwarder->Add(
+      target, channel, entry_.topic,
+      [this](v1::AppendBatchRequest::Topic* topic) { AddTo(entry_, topic); },
+      [this, self = shared_from_this()](const google::rpc::Status& status,
+                                        const v1::AppendBatchResponse::Partition& answer) {
+        OnForwarded(status, answer);
+      });
+}
+
+// A refusal must carry the promise that the batch will never be in the log, and an unknown outcome
+// must not. An answer that contradicts itself proves nothing, so its outcome is unknown.
+void AppendFlow::OnForwarded(const google::rpc::Status& status,
+                             const v1::AppendBatchResponse::Partition& answer) {
+  if (answer.has_committed()) {
+    outcome_.kind = AppendOutcome::Kind::kCommitted;
+    outcome_.committed = answer.committed();
+    // The epoch of a duplicate is that of the first attempt, perhaps under another leader.
+    if (!answer.committed().duplicate()) {
+      NoteAnswered(NodeId(answer.committed().leader_id()),
+                   Epoch(answer.committed().leader_epoch()));
+    }
+    return After(AttemptResult::kDone);
+  }
+  outcome_.error = status;
+  if (answer.has_refused()) outcome_.error = answer.refused();
+  if (answer.has_unknown()) outcome_.error = answer.unknown();
+  const bool ok = outcome_.error.code() == static_cast<int>(grpc::StatusCode::OK);
+  const bool promised = IsRefused(outcome_.error);
+  const bool refused = !ok && promised && !answer.has_unknown();
+  if (ok || promised != refused) {
+    outcome_.error.Clear();
+    outcome_.error.set_code(static_cast<int>(grpc::StatusCode::UNAVAILABLE));
+    outcome_.error.set_message("the leader's answer does not say whether it appended the batch");
+  }
+  outcome_.kind = refused ? AppendOutcome::Kind::kRefused : AppendOutcome::Kind::kUnknown;
+  After(RoutedCall::ResultOf(outcome_.error, refused));
+}
+
+void AppendFlow::After(AttemptResult result) {
+  if (result == AttemptResult::kUnknown && !unknown_.has_value()) unknown_ = outcome_;
+  Ended(result);
+}
+
+void AppendFlow::Answer() {
+  const bool refused = outcome_.kind == AppendOutcome::Kind::kRefused;
+  done_(refused && unknown_.has_value() ? *std::move(unknown_) : std::move(outcome_));
+}
+
+void AppendFlow::Refuse(const CallError& error) {
+  outcome_.kind = AppendOutcome::Kind::kRefused;
+  outcome_.error = CallError(error).Refused().ToRpc();
+  Answer();
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,52 @@
+// AppendEntry: one batch that a client wants to append, no matter whether it came with Append or as
+// one entry of an AppendBatch. The functions check it and encode its records for the log.
+//
+// Their errors carry the promise "refused", because nothing has been executed yet.
+//
+// Thread: any.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "quorum/v1/log.pb.h"
+#include "service/base/record_batch.h"
+#include "service/base/time.h"
+#include "service/transport/common/call_error.h"
+#include "service/transport/routing/client_parts.h"
+
+namespace quorum::transport {
+
+// Refers to the client's request, which lives as long as the call.
+struct AppendEntry {
+  const std::string& topic;
+  std::optional<uint32_t> partition;
+  const google::protobuf::RepeatedPtrField<v1::Record>& records;
+  std::optional<int64_t> leader_epoch;
+  std::optional<int64_t> expected_offset;
+  // Null if the client sent none. Then the log cannot recognize a batch that is sent twice.
+  const v1::ProducerStamp* producer = nullptr;
+  std::optional<TopicId> topic_id = std::nullopt;
+};
+
+AppendEntry EntryOf(const v1::AppendRequest& request);
+AppendEntry EntryOf(const v1::AppendBatchRequest::Topic& topic,
+                    const v1::AppendBatchRequest::Partition& partition);
+
+// Writes the entry into a request to another node.
+void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic);
+
+// Returns an error if a field is missing or out of range. EncodeRecords checks the sizes.
+std::optional<CallError> CheckEntry(const AppendEntry& entry);
+
+// For a compacted topic: returns an error if a record has no key.
+std::optional<CallError> CheckKeys(const AppendEntry& entry);
+
+// Encodes the records as one batch with the time `now_ms` and the producer's stamp. Returns an
+// error if a record or the batch is too large, or if a header has no name.
+std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
+                                                  const ClientLimits& limits, int64_t now_ms);
+
+}  // namespace quorum::transport

@@ -1,0 +1,41 @@
+// The rules and errors that Tail and Read share.
+//
+// Thread: any.
+
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+
+#include "service/base/ids.h"
+#include "service/shard/api/client_calls.h"
+#include "service/transport/common/call_error.h"
+#include "service/transport/routing/client_parts.h"
+
+namespace quorum::transport {
+
+// How long a read waits in the shard at most. A read cannot be cancelled, so this is also how long
+// it holds a call in memory whose client has gone.
+inline constexpr Duration kReadMax = std::chrono::seconds(2);
+
+// The bytes of records for one message. The less memory is left for readers, the smaller are the
+// messages. Each read returns at least one batch, so a reader makes progress even if this is 0.
+size_t MessageBytes(const ClientParts& parts);
+
+// Returns a call, without its `done`, that is answered when the replica has exposed more than
+// `seen` says. The call returns no records. It counts as a reader, so the leader sends its
+// watermark without delay.
+shard::ReadCall AwaitNews(PartitionId partition, const shard::PartitionDescription& seen,
+                          MonoTime deadline);
+
+CallError NoMemoryForReaders();
+CallError ReplicaFailed();
+// For a replica that loads a snapshot, is being refilled, or lacks its image.
+CallError ReplicaLoading();
+// For a replica of which IsOutsider is true.
+CallError ReplicaOutside();
+// These two are final, because all replicas hold the same bytes.
+CallError Unreadable(Offset offset);
+CallError UnreadableImage();
+
+}  // namespace quorum::transport

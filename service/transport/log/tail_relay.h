@@ -1,0 +1,79 @@
+// TailRelay serves a Tail on a node that has no usable replica of the partition: it opens a Tail to
+// another node and passes its messages on to the client.
+//
+// It tries the replicas one after the other until one of them sends a message. From then on it
+// stays with that replica: if that replica's stream ends, the client's stream ends with the same
+// status. There is one exception, because partitions move. A node whose replica is deleted under a
+// relayed stream ends it with the request for the rest (WithRest), and the stream begins again with
+// that request.
+//
+// Back-pressure: the next message is read only when Next is called, so one message at a time is in
+// memory.
+//
+// Lifecycle: Start, then Next after each message, until on_end has run. Thread: any, one call at a
+// time; Cancel at any time.
+
+#pragma once
+
+#include <grpcpp/client_context.h>
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/client_callback.h>
+
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "absl/base/thread_annotations.h"
+#include "quorum/v1/log.pb.h"
+#include "service/base/mutex.h"
+#include "service/transport/routing/client_parts.h"
+#include "service/transport/routing/routed_call.h"
+
+namespace quorum::transport {
+
+// Returns the error with the request for the rest of the stream as a detail.
+grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest);
+// Returns the request that WithRest has added, as a client would send it; nothing if there is none.
+std::optional<v1::TailRequest> RestIn(const grpc::Status& status);
+
+class TailRelay : public RoutedCall {
+ public:
+  using OnMessage = std::function<void(grpc::ByteBuffer)>;
+  // Gets the status for the client: that of the other node, or an error if no node could be asked.
+  // The status has a rest (RestIn) if the stream can go on.
+  using OnEnd = std::function<void(const grpc::Status&)>;
+
+  // `request` is the client's request.
+  TailRelay(ClientParts& parts, v1::TailRequest request, OnMessage on_message, OnEnd on_end);
+
+  void Next();
+  void Cancel();
+
+ private:
+  class Call;
+
+  std::variant<FoundPartition, CallError> Find() const override;
+  void TryHere() override;
+  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override;
+  void Answer() override { on_end_(status_); }
+  void Refuse(const CallError& error) override;
+
+  // The other node's stream has ended. `begun` is true if it has sent at least one message.
+  void OnCallDone(const grpc::Status& status, bool begun);
+  bool IsCancelled() const;
+  bool IsOnlyHere(const FoundPartition& place) const;
+
+  v1::TailRequest request_;
+  const OnMessage on_message_;
+  const OnEnd on_end_;
+  // The status with which the last attempt ended.
+  grpc::Status status_;
+  // Whether the catalog has named a replica on another node since the start.
+  mutable bool had_others_ = false;
+
+  mutable Mutex mutex_;
+  std::shared_ptr<Call> call_ ABSL_GUARDED_BY(mutex_);
+  bool cancelled_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,517 @@
+// A stream has no loop. Each step starts one asynchronous operation, and its completion starts the
+// next step:
+//
+//   Open -> Begin -> Describe -> OnDescribed -> Read -> OnRead -> GoOn -> Send -> OnWriteDone
+//                                                ^                                    |
+//                                                +------------------------------------+
+//
+// GoOn decides whether there is anything to send. If not, it reads again at once. That does not
+// keep the node busy, because the read waits in the shard until there are new records, until the
+// epoch or the watermark changes, or for two seconds.
+//
+// Inside an image, ReadImage and OnImageRead take the place of Read and OnRead. Whenever the
+// replica lacks something, the stream goes back to Describe. OnDescribed then chooses between a
+// reset, a relay and a wait.
+//
+// The client, the shard, a timer, or another node can end the stream at any moment, each on its own
+// thread. So every completion first asks HasEnded.
+
+#include "service/transport/log/tail_stream.h"
+
+#include <grpcpp/impl/codegen/proto_utils.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "service/transport/common/call_error.h"
+#include "service/transport/common/workers.h"
+#include "service/transport/log/reading.h"
+#include "service/transport/log/tail_codec.h"
+#include "service/transport/log/text_records.h"
+#include "service/transport/routing/await_catalog.h"
+#include "service/transport/routing/current_catalog.h"
+#include "service/transport/routing/leader_watermark.h"
+#include "service/transport/routing/time_search.h"
+#include "service/transport/routing/topic_ids.h"
+
+namespace quorum::transport {
+namespace {
+
+// How often the stream asks a replica again that cannot serve it yet.
+constexpr Duration kDescribePause = std::chrono::milliseconds(50);
+
+CallError ErrorOf(raft::RaftError error) {
+  if (error == raft::RaftError::kThrottled) return Throttled("too many readers wait for records");
+  return ReplicaFailed();
+}
+
+// Returns the facts that a progress message names.
+shard::ReadResult StandingOf(const shard::PartitionDescription& description) {
+  shard::ReadResult standing;
+  standing.high_watermark = description.high_watermark;
+  standing.hint = description.hint;
+  standing.loading = description.loading;
+  standing.as_of = description.as_of;
+  return standing;
+}
+
+}  // namespace
+
+TailStream* TailStream::Start(ClientParts& parts, const grpc::ByteBuffer& request) {
+  const std::shared_ptr<TailStream> stream(new TailStream(parts));
+  stream->self_ = stream;
+  stream->Open(request);
+  return stream.get();
+}
+
+void TailStream::Open(const grpc::ByteBuffer& request) {
+  grpc::ByteBuffer bytes = request;
+  if (!grpc::SerializationTraits<v1::TailRequest>::Deserialize(&bytes, &request_).ok()) {
+    End(CallError(v1::ERROR_REASON_INVALID_REQUEST, "the message cannot be parsed").ToGrpc());
+    return;
+  }
+  as_text_ = request_.as_text();
+  request_.clear_as_text();
+  std::optional<CallError> error = RefuseCall(parts_, request_.cluster_id());
+  std::optional<TailStart> start;
+  if (!error.has_value()) start = CheckTail(request_, &error);
+  if (error.has_value()) {
+    End(error->ToGrpc());
+    return;
+  }
+  if (!parts_.memory.Take(MemoryUse::kRecords, 1)) {
+    End(NoMemoryForReaders().ToGrpc());
+    return;
+  }
+  plan_.emplace(*start);
+  if (start->topic_id.has_value()) request_.set_topic_id(start->topic_id->value());
+  AwaitCatalog(
+      parts_, Options(),
+      [self = shared_from_this()] {
+        return self->parts_.catalog.FindTopic(self->request_.topic()) != nullptr;
+      },
+      [self = shared_from_this()] { self->SettleTopicId(); });
+}
+
+CallOptions TailStream::Options() {
+  return CallOptions{true, request_.has_forwarded_by(), parts_.clock.Now() + parts_.limits.wait_max,
+                     [self = shared_from_this()] { return self->HasEnded(); }};
+}
+
+void TailStream::SettleTopicId() {
+  if (HasEnded()) return;
+  SettleTopicIds(parts_, Options(), IsAheadOfCatalog(parts_, request_.topic(), TopicIdIn(request_)),
+                 [self = shared_from_this()](const CallOptions& options) { self->Begin(options); });
+}
+
+std::variant<FoundPartition, CallError> TailStream::Find(const CallOptions& options) const {
+  return WithTopicId(parts_, options, request_.topic(), TopicIdIn(request_),
+                     LookUp(parts_, request_.topic(), request_.partition()));
+}
+
+void TailStream::Begin(const CallOptions& options) {
+  if (HasEnded()) return;
+  const std::variant<FoundPartition, CallError> found = Find(options);
+  if (const auto* unknown = std::get_if<CallError>(&found)) {
+    End(unknown->ToGrpc());
+    return;
+  }
+  partition_ = std::get<FoundPartition>(found).id;
+  // From here on the stream belongs to this topic, also on other nodes.
+  request_.set_topic_id(partition_.topic.value());
+  last_message_ = parts_.clock.Now();
+  if (!request_.linearizable()) return Describe();
+  AskLeaderWatermark(parts_, options, request_.topic(), partition_,
+                     [self = shared_from_this()](const grpc::Status& status, Offset watermark) {
+                       if (!status.ok()) return self->End(status);
+                       self->plan_->RaiseMinOffset(watermark);
+                       if (!self->HasEnded()) self->Describe();
+                     });
+}
+
+void TailStream::Post(shard::ShardCall call) {
+  if (!parts_.shards.ForPartition(partition_).Post(std::move(call))) {
+    End(Throttled("this node has too much to do").ToGrpc());
+  }
+}
+
+bool TailStream::MustEnd() {
+  if (HasEnded()) return true;
+  if (!parts_.shutting_down.load()) return false;
+  End(CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down").ToGrpc());
+  return true;
+}
+
+bool TailStream::EndIfTopicIsGone() {
+  // Looked up by id, because a new topic may have the same name.
+  if (parts_.catalog.FindTopic(partition_.topic) != nullptr) return false;
+  const std::variant<FoundPartition, CallError> found = Find(Options());
+  const auto* error = std::get_if<CallError>(&found);
+  if (error != nullptr) End(error->ToGrpc());
+  return error != nullptr;
+}
+
+void TailStream::Describe() {
+  seen_.reset();
+  shard::DescribeCall call;
+  call.partition = partition_;
+  call.done = [self = shared_from_this()](const shard::PartitionDescription& description) {
+    self->OnDescribed(description);
+  };
+  Post(std::move(call));
+}
+
+void TailStream::OnDescribed(const shard::PartitionDescription& description) {
+  if (MustEnd() || EndIfTopicIsGone()) return;
+  if (description.error == raft::RaftError::kUnknownTopicOrPartition) {
+    RelayWithoutReplica();
+    return;
+  }
+  if (description.quarantine.has_value()) {
+    RelayOr(ErrorOf(raft::RaftError::kBrokerNotAvailable));
+    return;
+  }
+  if (description.error != raft::RaftError::kNone) {
+    End(ErrorOf(description.error).ToGrpc());
+    return;
+  }
+  // A relay would not help here, because the other replicas wait for the same upload.
+  if (description.image.IsAwaited()) return Stall(description, v1::ERROR_REASON_RESTORING);
+  if (description.loading) return RelayOrStall(description, ReplicaLoading());
+  if (plan_->phase() == TailPlan::Phase::kNew && IsOutsider(parts_, description)) {
+    return RelayOrStall(description, ReplicaOutside());
+  }
+  if (plan_->phase() == TailPlan::Phase::kNew && !FindStart(description)) return;
+  if (plan_->phase() == TailPlan::Phase::kLog) return Read();
+  const shard::ReadResult standing = StandingOf(description);
+  if (plan_->HasEpochNews(standing)) return SendProgress(standing);
+  if (plan_->phase() == TailPlan::Phase::kImage) return ReadImage();
+  if (plan_->StayIn(description.image)) return RelayOrStall(description, ReplicaLoading());
+  v1::TailResponse message;
+  *message.mutable_reset() = plan_->Reset(partition_, description.image);
+  message.set_resume_token(plan_->ResumeToken());
+  Send(EncodeTailMessage(message));
+}
+
+bool TailStream::FindStart(const shard::PartitionDescription& description) {
+  const TailStart& start = plan_->start();
+  if (start.from == TailStart::From::kTime && !searched_) {
+    const auto done = [self = shared_from_this()](std::optional<Offset> found) {
+      if (self->HasEnded()) return;
+      if (!found.has_value()) return self->DescribeLater();
+      self->searched_ = true;
+      self->plan_->NoteSearch(*found);
+      self->Describe();
+    };
+    SearchTime(parts_.shards.ForPartition(partition_),
+               {partition_, start.timestamp_ms, description.image.end, description.exposed, done});
+    return false;
+  }
+  if (plan_->Begin(description)) return true;
+  if (IsProgressDue()) {
+    SendProgress(StandingOf(description));
+  } else if (description.exposed < start.min_offset) {
+    shard::ReadCall call = AwaitNews(partition_, description, ReadDeadline());
+    call.done = [self = shared_from_this()](const shard::ReadResult& read) {
+      if (read.error != raft::RaftError::kNone) return self->DescribeLater();
+      if (!self->HasEnded()) self->Describe();
+    };
+    Post(std::move(call));
+  } else {
+    DescribeLater();
+  }
+  return false;
+}
+
+void TailStream::DescribeLater() {
+  RunAfter(kDescribePause, [self = shared_from_this()] {
+    if (!self->HasEnded()) self->Describe();
+  });
+}
+
+// A node that relays this stream can still choose another replica before the first message.
+void TailStream::RelayOrStall(const shard::PartitionDescription& description,
+                              const CallError& error) {
+  const bool elsewhere = request_.has_forwarded_by() ? !has_sent_ : !request_.no_forward();
+  if (elsewhere) return RelayOr(error);
+  Stall(description, v1::ERROR_REASON_REPLICA_BEHIND);
+}
+
+void TailStream::Stall(const shard::PartitionDescription& description, v1::ErrorReason reason) {
+  if (told_stall_ == reason && !IsProgressDue()) return DescribeLater();
+  SendProgress(StandingOf(description), reason);
+}
+
+bool TailStream::IsProgressDue() const {
+  return parts_.clock.Now() - last_message_ >= plan_->progress_interval();
+}
+
+MonoTime TailStream::ReadDeadline() const {
+  return std::min(
+      parts_.clock.Now() + kReadMax,
+      last_message_ + std::min<Duration>(plan_->progress_interval(), std::chrono::hours(1)));
+}
+
+void TailStream::ReadImage() {
+  const ImageCursor& cursor = plan_->cursor();
+  if (cursor.done()) {
+    plan_->LeaveImage();
+    v1::TailResponse message;
+    message.mutable_snapshot_end()->set_next_offset(plan_->next().value());
+    return Send(EncodeTailMessage(message));
+  }
+  shard::ReadImageCall call = cursor.NextRead(MessageBytes(parts_));
+  if (!Hold(cursor.pending_bytes() + call.max_bytes)) return;
+  call.done = [self = shared_from_this()](shard::ReadImageResult read) {
+    if (self->HasEnded()) return;
+    self->parts_.workers.Post(
+        [self, shared = Share(std::move(read))] { self->OnImageRead(std::move(*shared)); });
+  };
+  Post(std::move(call));
+}
+
+void TailStream::OnImageRead(shard::ReadImageResult read) {
+  if (MustEnd() || !Hold(plan_->cursor().pending_bytes())) return;
+  if (read.error == shard::SnapshotError::kThrottled) return DescribeLater();
+  if (read.error != shard::SnapshotError::kNone) {
+    plan_->NeedReset();
+    return Describe();
+  }
+  ImagePage page = plan_->TakeImage(std::move(read.bytes));
+  if (page.malformed) return End(UnreadableImage().ToGrpc());
+  if (page.empty()) return ReadImage();
+  Send(EncodeImagePage(std::move(page), plan_->ResumeToken()));
+}
+
+// OnDone may release the charge as soon as the stream has ended, so the lock covers the change.
+bool TailStream::Hold(size_t bytes) {
+  MutexLock lock(&mutex_);
+  if (ended_) return false;
+  charge_ = parts_.memory.Hold(MemoryUse::kRecords, bytes);
+  return true;
+}
+
+void TailStream::Read() {
+  shard::ReadCall call;
+  call.partition = partition_;
+  call.from = plan_->next();
+  call.max_bytes = MessageBytes(parts_);
+  call.continues = plan_->continues();
+  call.deadline = ReadDeadline();
+  if (seen_.has_value()) {
+    call.seen_high_watermark = seen_->exposed;
+    call.seen_epoch = seen_->hint.epoch;
+  }
+  call.done = [self = shared_from_this()](shard::ReadResult read) {
+    if (read.batches.empty() || self->HasEnded()) return self->OnRead(read);
+    // This is the thread of the shard. To cut a large batch would block it for too long.
+    self->parts_.workers.Post([self, shared = Share(std::move(read))] { self->OnRead(*shared); });
+  };
+  Post(std::move(call));
+}
+
+void TailStream::OnRead(const shard::ReadResult& read) {
+  if (MustEnd() || (read.batches.empty() && EndIfTopicIsGone())) return;
+  if (read.error == raft::RaftError::kThrottled) return End(ErrorOf(read.error).ToGrpc());
+  if (read.loading) return Describe();
+  // The replica was deleted, closed or quarantined meanwhile. The replica of another node continues
+  // at the same offset.
+  if (read.error == raft::RaftError::kUnknownTopicOrPartition) return RelayWithoutReplica();
+  if (read.error != raft::RaftError::kNone) return RelayOr(ReplicaFailed());
+  if (read.below_log_start && !plan_->ended()) {
+    plan_->NeedReset();
+    return Describe();
+  }
+  GoOn(read);
+}
+
+void TailStream::GoOn(const shard::ReadResult& read) {
+  seen_ = read;
+  seen_->batches.clear();
+  // The client must learn of a new epoch before it gets records behind the change. The records of
+  // this read are dropped here, and read again after the progress message.
+  if (plan_->HasEpochNews(read)) {
+    SendProgress(read);
+    return;
+  }
+  const TailRecords records = plan_->Take(read);
+  if (records.unreadable.has_value()) {
+    End(Unreadable(*records.unreadable).ToGrpc());
+    return;
+  }
+  if (!records.batches.empty()) {
+    plan_->NoteRecords(read);
+    Send(EncodeTailRecords(records, read.high_watermark));
+    return;
+  }
+  if (IsProgressDue() || plan_->HasCaughtUp(read)) {
+    SendProgress(read);
+    return;
+  }
+  if (plan_->ended()) {
+    End(grpc::Status::OK);
+    return;
+  }
+  Read();
+}
+
+CallError TailStream::NoReplica() const {
+  const shard::LeaderHint hint = parts_.hints.Find(partition_);
+  if (hint.leader.has_value()) return NotLeader(parts_, hint);
+  // Without a known leader, NotLeader would say that none appeared in time, but nobody has waited.
+  return CallError(v1::ERROR_REASON_NOT_LEADER, "this node has no replica of the partition");
+}
+
+// Before the first message, the node that relays the stream still knows the position itself.
+void TailStream::RelayWithoutReplica() {
+  if (!request_.has_forwarded_by() || !has_sent_) return RelayOr(NoReplica());
+  plan_->Resume(&request_);
+  End(WithRest(NoReplica(), request_));
+}
+
+// The relay ends only after the client has taken its last message, so no other step is running.
+void TailStream::OnRelayEnded(const grpc::Status& status) {
+  const std::optional<v1::TailRequest> rest = RestIn(status);
+  std::optional<CallError> error;
+  const std::optional<TailStart> start = rest.has_value() ? CheckTail(*rest, &error) : std::nullopt;
+  if (!start.has_value()) return End(status);
+  {
+    MutexLock lock(&mutex_);
+    relay_.reset();
+  }
+  request_ = *rest;
+  plan_.emplace(*start);
+  searched_ = false;
+  if (!HasEnded()) Describe();
+}
+
+void TailStream::RelayOr(const CallError& error) {
+  if (request_.has_forwarded_by() || request_.no_forward()) {
+    End(error.ToGrpc());
+    return;
+  }
+  plan_->Resume(&request_);
+  const auto relay = std::make_shared<TailRelay>(
+      parts_, request_,
+      [self = shared_from_this()](grpc::ByteBuffer message) { self->Send(std::move(message)); },
+      [self = shared_from_this()](const grpc::Status& status) { self->OnRelayEnded(status); });
+  {
+    MutexLock lock(&mutex_);
+    if (ended_) return;
+    relay_ = relay;
+  }
+  relay->Start();
+}
+
+void TailStream::SendProgress(const shard::ReadResult& read, std::optional<v1::ErrorReason> stall) {
+  v1::TailResponse message;
+  *message.mutable_progress() = plan_->MakeProgress(read);
+  message.mutable_progress()->set_topic_id(partition_.topic.value());
+  message.set_resume_token(plan_->ResumeToken());
+  if (stall.has_value()) {
+    message.mutable_progress()->mutable_stalled()->set_domain(kErrorDomain);
+    message.mutable_progress()->mutable_stalled()->set_reason(ReasonName(*stall));
+  }
+  told_stall_ = stall;
+  plan_->NoteProgress(message.progress());
+  Send(EncodeTailMessage(message));
+}
+
+void TailStream::Send(grpc::ByteBuffer message) {
+  if (as_text_) {
+    std::optional<grpc::ByteBuffer> text = TailMessageAsText(std::move(message));
+    if (!text.has_value()) {
+      End(CallError(v1::ERROR_REASON_INTERNAL, "the records cannot be read as text").ToGrpc());
+      return;
+    }
+    message = std::move(*text);
+  }
+  {
+    MutexLock lock(&mutex_);
+    if (ended_) return;
+    writing_ = true;
+  }
+  message_ = std::move(message);
+  has_sent_ = true;
+  charge_ = parts_.memory.Hold(MemoryUse::kRecords, message_.Length());
+  last_message_ = parts_.clock.Now();
+  StartWrite(&message_);
+}
+
+void TailStream::OnWriteDone(bool ok) {
+  message_.Clear();
+  charge_.Release();
+  std::optional<grpc::Status> status;
+  {
+    MutexLock lock(&mutex_);
+    writing_ = false;
+    status = status_;
+    if (status.has_value()) ended_ = true;
+  }
+  if (status.has_value()) {
+    Finish(*status);
+    return;
+  }
+  if (!ok) {
+    End(grpc::Status(grpc::StatusCode::CANCELLED, "the reader has gone"));
+    return;
+  }
+  const std::shared_ptr<TailRelay> relay = GetRelay();
+  if (relay != nullptr) {
+    relay->Next();
+  } else if (plan_->phase() == TailPlan::Phase::kNew ||
+             plan_->phase() == TailPlan::Phase::kResetDue) {
+    Describe();
+  } else if (plan_->ended()) {
+    End(grpc::Status::OK);
+  } else if (plan_->phase() == TailPlan::Phase::kImage) {
+    ReadImage();
+  } else if (seen_.has_value() && plan_->HasCaughtUp(*seen_)) {
+    SendProgress(*seen_);
+  } else {
+    Read();
+  }
+}
+
+void TailStream::OnCancel() {
+  End(grpc::Status(grpc::StatusCode::CANCELLED, "the reader has gone"));
+}
+
+void TailStream::OnDone() {
+  charge_.Release();
+  // The relay holds a reference to this stream, so it must be released here.
+  std::shared_ptr<TailRelay> relay = GetRelay();
+  if (relay != nullptr) relay->Cancel();
+  {
+    MutexLock lock(&mutex_);
+    relay_.reset();
+  }
+  self_.reset();
+}
+
+std::shared_ptr<TailRelay> TailStream::GetRelay() {
+  MutexLock lock(&mutex_);
+  return relay_;
+}
+
+// gRPC must not get the status before the message that is being written has been taken.
+void TailStream::End(const grpc::Status& status) {
+  {
+    MutexLock lock(&mutex_);
+    if (ended_ || status_.has_value()) return;
+    if (writing_) {
+      status_ = status;
+      return;
+    }
+    ended_ = true;
+  }
+  Finish(status);
+}
+
+bool TailStream::HasEnded() {
+  MutexLock lock(&mutex_);
+  return ended_ || status_.has_value();
+}
+
+}  // namespace quorum::transport

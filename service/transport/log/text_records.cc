@@ -1,0 +1,96 @@
+#include "service/transport/log/text_records.h"
+
+#include <grpcpp/impl/codegen/proto_utils.h>
+
+#include <utility>
+
+#include "service/base/record_check.h"
+#include "service/transport/log/tail_codec.h"
+
+namespace quorum::transport {
+namespace {
+
+// For headers and records, because both have a value that is text or bytes.
+template <typename Text, typename Plain>
+void TakeValue(Text* text, Plain* plain) {
+  if (text->has_value()) plain->set_value(std::move(*text->mutable_value()));
+  if (text->has_binary_value()) plain->set_value(std::move(*text->mutable_binary_value()));
+}
+
+template <typename Plain, typename Text>
+void GiveValue(Plain* plain, Text* text) {
+  if (!plain->has_value()) return;
+  if (IsUtf8(plain->value())) {
+    text->set_value(std::move(*plain->mutable_value()));
+  } else {
+    text->set_binary_value(std::move(*plain->mutable_value()));
+  }
+}
+
+void TakeRecord(v1::TextRecord* text, v1::Record* record) {
+  if (text->has_key()) record->set_key(std::move(*text->mutable_key()));
+  if (text->has_binary_key()) record->set_key(std::move(*text->mutable_binary_key()));
+  TakeValue(text, record);
+  for (v1::TextHeader& header : *text->mutable_headers()) {
+    v1::Header* taken = record->add_headers();
+    taken->set_name(std::move(*header.mutable_name()));
+    TakeValue(&header, taken);
+  }
+  if (text->has_timestamp_ms()) record->set_timestamp_ms(text->timestamp_ms());
+}
+
+}  // namespace
+
+std::optional<CallError> TakeTextRecords(google::protobuf::RepeatedPtrField<v1::TextRecord>* texts,
+                                         google::protobuf::RepeatedPtrField<v1::Record>* records) {
+  if (texts->empty()) return std::nullopt;
+  if (!records->empty()) {
+    return InvalidField("text_records", "records are given already: use one of the two").Refused();
+  }
+  records->Reserve(texts->size());
+  for (v1::TextRecord& text : *texts) TakeRecord(&text, records->Add());
+  texts->Clear();
+  return std::nullopt;
+}
+
+v1::TextRecord TextRecordOf(const v1::RecordBatch& batch, v1::Record record) {
+  v1::TextRecord text;
+  if (record.has_key() && IsUtf8(record.key())) {
+    text.set_key(std::move(*record.mutable_key()));
+  } else if (record.has_key()) {
+    text.set_binary_key(std::move(*record.mutable_key()));
+  }
+  GiveValue(&record, &text);
+  for (v1::Header& header : *record.mutable_headers()) {
+    v1::TextHeader* given = text.add_headers();
+    given->set_name(std::move(*header.mutable_name()));
+    GiveValue(&header, given);
+  }
+  text.set_timestamp_ms(record.has_timestamp_ms() ? record.timestamp_ms()
+                                                  : batch.base_timestamp_ms());
+  text.set_offset(batch.base_offset() + record.offset_delta());
+  text.set_leader_epoch(batch.leader_epoch());
+  return text;
+}
+
+std::optional<grpc::ByteBuffer> TailMessageAsText(grpc::ByteBuffer message) {
+  v1::TailResponse parsed;
+  if (!grpc::SerializationTraits<v1::TailResponse>::Deserialize(&message, &parsed).ok()) {
+    return std::nullopt;
+  }
+  if (!parsed.has_records()) return EncodeTailMessage(parsed);
+  v1::TailResponse::Records& records = *parsed.mutable_records();
+  v1::TailResponse answer;
+  answer.set_resume_token(parsed.resume_token());
+  v1::TailResponse::TextRecords& texts = *answer.mutable_text_records();
+  for (v1::RecordBatch& batch : *records.mutable_batches()) {
+    for (v1::Record& record : *batch.mutable_records()) {
+      *texts.add_records() = TextRecordOf(batch, std::move(record));
+    }
+  }
+  if (records.has_next_offset()) texts.set_next_offset(records.next_offset());
+  if (records.has_high_watermark()) texts.set_high_watermark(records.high_watermark());
+  return EncodeTailMessage(answer);
+}
+
+}  // namespace quorum::transport

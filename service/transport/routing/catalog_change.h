@@ -1,0 +1,152 @@
+// CatalogChange has the controller change the catalog, for example create a topic. The controller
+// is on this node or on another one. If another node made the change, the client is answered only
+// after this node's own copy of the catalog shows it, so that the client's next call to this node
+// finds the new topic. It waits a second at most, because the copy may lag.
+//
+// Lifecycle: Run makes one, which lives until `done` has run. Thread: as RoutedCall.
+
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/transport/common/call_error.h"
+#include "service/transport/routing/client_parts.h"
+#include "service/transport/routing/controller_error.h"
+#include "service/transport/routing/forward_call.h"
+#include "service/transport/routing/partition_lookup.h"
+#include "service/transport/routing/routed_call.h"
+
+namespace quorum::transport {
+
+template <typename Request, typename Response>
+class CatalogChange : public RoutedCall {
+ public:
+  struct Steps {
+    // The name of the topic, for error messages.
+    std::string topic;
+    // "/quorum.v1.AdminService/...".
+    const char* method;
+    // Making the change twice is harmless.
+    bool may_repeat = false;
+    // The format level that the program of the controller must support. An older one would ignore
+    // the fields that it does not know, and make another change than the client has asked for.
+    uint32_t level = 0;
+    // Asks this node's controller.
+    std::function<void(controller::ControllerDone)> ask;
+    // Returns whether this node's catalog shows the change. If empty, the call does not wait for
+    // it.
+    std::function<bool(const Response&)> shown;
+    // Fills the response after the change was made.
+    std::function<void(const controller::ControllerResult&, Response*)> encode;
+    // Runs once. The response is valid only if the status is OK.
+    std::function<void(const grpc::Status&, Response)> done;
+  };
+
+  static void Run(ClientParts& parts, Request request, const CallOptions& options, Steps steps) {
+    const std::shared_ptr<CatalogChange> change(
+        new CatalogChange(parts, std::move(request), options, std::move(steps)));
+    change->Start();
+  }
+
+ private:
+  // Together a second at most.
+  static constexpr Duration kLookPause = std::chrono::milliseconds(5);
+  static constexpr int kLooksMax = 200;
+
+  CatalogChange(ClientParts& parts, Request request, const CallOptions& options, Steps steps)
+      : RoutedCall(parts, options,
+                   RouteRules{{}, true, /*may_wait=*/!options.forwarded, steps.may_repeat}),
+        request_(std::move(request)),
+        steps_(std::move(steps)) {}
+
+  // Any node may know the controller, because all nodes replicate the catalog.
+  std::variant<FoundPartition, CallError> Find() const override {
+    FoundPartition catalog{kMetadataPartition, {}};
+    for (const controller::NodeView& node : parts_.catalog.Nodes()) {
+      catalog.replicas.push_back(node.key.id);
+    }
+    return catalog;
+  }
+
+  void TryHere() override {
+    steps_.ask([this, self = shared_from_this()](const controller::ControllerResult& result) {
+      OnResult(result);
+    });
+  }
+
+  void OnResult(const controller::ControllerResult& result) {
+    Note(result.hint);
+    if (result.error == controller::ControllerError::kNone) {
+      status_ = grpc::Status::OK;
+      steps_.encode(result, &response_);
+      return Ended(AttemptResult::kDone);
+    }
+    status_ = ErrorOf(result, steps_.topic).ToGrpc();
+    if (result.error == controller::ControllerError::kNotController) {
+      return Ended(AttemptResult::kElsewhere);
+    }
+    Ended(result.error == controller::ControllerError::kOutcomeUnknown ? AttemptResult::kUnknown
+                                                                       : AttemptResult::kRefused);
+  }
+
+  bool Understands(NodeId target) const {
+    if (parts_.catalog.FormatLevel() >= steps_.level) return true;
+    const std::vector<controller::NodeView> nodes = parts_.catalog.Nodes();
+    return std::any_of(nodes.begin(), nodes.end(), [&](const controller::NodeView& node) {
+      return node.key.id == target && node.format_level >= steps_.level;
+    });
+  }
+
+  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
+    if (!Understands(target)) {
+      const std::optional<ReplicaKey> leader = parts_.hints.Find(kMetadataPartition).leader;
+      const bool certain = parts_.catalog.CaughtUp() && leader.has_value() &&
+                           leader == KeyOfNode(parts_.catalog, target);
+      return certain ? Refuse(OlderController(target)) : Ended(AttemptResult::kNotSent);
+    }
+    ForwardCall<Response>(
+        parts_, channel, steps_.method, request_, options().deadline,
+        [this, self = shared_from_this()](const grpc::Status& status, Response response) {
+          OnForwarded(status, std::move(response));
+        });
+  }
+
+  void OnForwarded(const grpc::Status& status, Response response) {
+    status_ = status;
+    response_ = std::move(response);
+    if (status.ok()) return AwaitShown(kLooksMax);
+    const google::rpc::Status error = RpcStatusOf(status);
+    // The controller gives a reason with each change that it did not make. REQUEST_TIMED_OUT is the
+    // exception: that change may have been made.
+    const bool proven =
+        ErrorInfoOf(error).has_value() && !HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT);
+    Ended(ResultOf(error, proven));
+  }
+
+  void AwaitShown(int looks) {
+    const bool late = parts_.clock.Now() + kLookPause >= options().deadline;
+    if (looks == 0 || late || options().cancelled() || !steps_.shown || steps_.shown(response_)) {
+      return Ended(AttemptResult::kDone);
+    }
+    RunAfter(kLookPause, [this, self = shared_from_this(), looks] { AwaitShown(looks - 1); });
+  }
+
+  void Answer() override { steps_.done(status_, std::move(response_)); }
+  void Refuse(const CallError& error) override { steps_.done(error.ToGrpc(), {}); }
+
+  const Request request_;
+  const Steps steps_;
+  // The outcome of the last attempt.
+  grpc::Status status_;
+  Response response_;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,48 @@
+#include "service/transport/routing/current_catalog.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <utility>
+
+#include "service/transport/common/run_after.h"
+#include "service/transport/routing/leader_watermark.h"
+
+namespace quorum::transport {
+
+namespace {
+
+constexpr Duration kCatalogPause = std::chrono::milliseconds(10);
+// A catalog without a quorum must not use up the time of the other entries of a call.
+constexpr Duration kWaitMax = std::chrono::seconds(3);
+
+void AwaitPosition(ClientParts& parts, const CallOptions& options, Offset position,
+                   const std::function<void(bool)>& done) {
+  if (options.cancelled()) return done(false);
+  if (parts.catalog.Position() >= position) return done(true);
+  if (parts.clock.Now() + kCatalogPause >= options.deadline) return done(false);
+  RunAfter(kCatalogPause,
+           [&parts, options, position, done] { AwaitPosition(parts, options, position, done); });
+}
+
+}  // namespace
+
+void AwaitCurrentCatalog(ClientParts& parts, const CallOptions& options,
+                         std::function<void(const CallOptions&)> run) {
+  if (options.forwarded) return run(options);
+  CallOptions shorter = options;
+  shorter.deadline = std::min(options.deadline, parts.clock.Now() + kWaitMax);
+  // The timer takes the call off the thread of a shard, on which the leader may have answered.
+  const auto done = [options, run = std::move(run)](bool current) {
+    CallOptions settled = options;
+    settled.catalog_current = current;
+    RunAfter(Duration::zero(), [run, settled] { run(settled); });
+  };
+  AskLeaderWatermark(parts, shorter, "__metadata", kMetadataPartition,
+                     [&parts, shorter, done](const grpc::Status& status, Offset end) {
+                       if (!status.ok()) return done(false);
+                       AwaitPosition(parts, shorter, end, done);
+                     });
+}
+
+}  // namespace quorum::transport

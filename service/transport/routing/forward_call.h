@@ -1,0 +1,31 @@
+// ForwardCall sends a client's request to another node, which must execute it. The request is
+// marked with this node's id, so that the receiver does not forward it again. Its time-out is set
+// to the time that is left.
+//
+// Thread: any. `done` runs exactly once, as with StartUnary.
+
+#pragma once
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "service/transport/common/call_deadline.h"
+#include "service/transport/common/unary_client.h"
+#include "service/transport/routing/call_options.h"
+#include "service/transport/routing/client_parts.h"
+
+namespace quorum::transport {
+
+template <typename Response, typename Request>
+void ForwardCall(ClientParts& parts, const std::shared_ptr<grpc::Channel>& channel,
+                 const char* method, Request request, MonoTime deadline, UnaryDone<Response> done) {
+  request.set_forwarded_by(parts.self.self.id.value());
+  request.set_cluster_id(parts.self.cluster_id);
+  const Duration left = std::max<Duration>(deadline - parts.clock.Now(), Duration(1));
+  if constexpr (HasTimeout<Request>::value) EncodeDuration(left, request.mutable_timeout());
+  StartUnary<Request, Response>(parts.calls, channel, method, std::move(request), left + kHopSlack,
+                                std::move(done));
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,132 @@
+#include "service/transport/routing/routed_call.h"
+
+#include <utility>
+
+#include "service/transport/routing/await_catalog.h"
+
+namespace quorum::transport {
+namespace {
+
+RouteRules Complete(RouteRules rules, const ClientParts& parts, const CallOptions& options) {
+  rules.self = parts.self.self.id;
+  rules.may_forward = options.may_forward;
+  return rules;
+}
+
+}  // namespace
+
+RoutedCall::RoutedCall(ClientParts& parts, CallOptions options, RouteRules rules)
+    : parts_(parts), options_(std::move(options)), rules_(Complete(rules, parts, options_)) {}
+
+void RoutedCall::Start() {
+  const auto known = [this] {
+    const std::variant<FoundPartition, CallError> found = Find();
+    const auto* error = std::get_if<CallError>(&found);
+    return error == nullptr || error->reason() != v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
+  };
+  AwaitCatalog(parts_, options_, known, [self = shared_from_this()] { self->Begin(); });
+}
+
+void RoutedCall::Begin() {
+  // Checked first: a Tail that was cancelled may have outlived the gRPC server, and `parts_` with
+  // it.
+  if (options_.cancelled()) return Refuse(Cancelled());
+  std::variant<FoundPartition, CallError> found = Find();
+  if (const auto* error = std::get_if<CallError>(&found)) return Refuse(*error);
+  partition_ = std::get<FoundPartition>(std::move(found));
+  if (route_.has_value()) {
+    route_->SetReplicas(partition_.replicas);
+  } else {
+    route_.emplace(rules_, partition_.replicas, options_.deadline);
+  }
+  Do(route_->Begin(Leader(), parts_.clock.Now()));
+}
+
+void RoutedCall::Do(const CallRoute::Next& next) {
+  switch (next.step) {
+    case CallRoute::Step::kHere:
+      return TryHere();
+    case CallRoute::Step::kForward:
+      return Forward(next.target);
+    case CallRoute::Step::kWait:
+      return RunAfter(next.wait, [self = shared_from_this()] { self->Begin(); });
+    case CallRoute::Step::kAnswer:
+      return Answer();
+    case CallRoute::Step::kGiveUp:
+      return Refuse(GivenUp());
+  }
+}
+
+void RoutedCall::Forward(NodeId target) {
+  const std::shared_ptr<grpc::Channel> channel = parts_.channels.Get(target, ChannelUse::kForward);
+  // A request that is given to a broken connection fails in the same way as one that was lost after
+  // it was sent, and then nobody knows whether it was executed. So nothing is sent until the
+  // connection is ready.
+  if (channel == nullptr || channel->GetState(/*try_to_connect=*/true) != GRPC_CHANNEL_READY) {
+    return Ended(AttemptResult::kNotSent);
+  }
+  TryAt(target, channel);
+}
+
+// Often runs on the thread of a shard. The next attempt encodes or copies the whole request, which
+// would take too long there, so the workers do it.
+void RoutedCall::Ended(AttemptResult result) {
+  const CallRoute::Next next = route_->After(result, Leader(), parts_.clock.Now());
+  if (next.step == CallRoute::Step::kHere || next.step == CallRoute::Step::kForward) {
+    parts_.workers.Post([self = shared_from_this(), next] { self->Do(next); });
+  } else {
+    Do(next);
+  }
+}
+
+void RoutedCall::Note(const shard::LeaderHint& hint) {
+  if (hint.epoch > Epoch(0)) parts_.hints.Note(partition_.id, hint);
+}
+
+void RoutedCall::NoteAnswered(NodeId leader, Epoch epoch) {
+  const shard::LeaderHint known = parts_.hints.Find(partition_.id);
+  if (epoch < known.epoch || (epoch == known.epoch && known.leader.has_value())) return;
+  const std::optional<ReplicaKey> key = KeyOfNode(parts_.catalog, leader);
+  if (key.has_value()) Note({*key, epoch});
+}
+
+AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool proven) {
+  if (!proven) return AttemptResult::kUnknown;
+  const std::optional<shard::LeaderHint> hint = HintIn(parts_, status);
+  if (hint.has_value()) Note(*hint);
+  for (const v1::ErrorReason reason :
+       {v1::ERROR_REASON_NOT_LEADER, v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+        v1::ERROR_REASON_SHUTTING_DOWN, v1::ERROR_REASON_STORAGE_FAILED,
+        v1::ERROR_REASON_REPLICA_BEHIND}) {
+    if (HasReason(status, reason)) return AttemptResult::kElsewhere;
+  }
+  // The other node may not know a new topic yet, so the call is tried elsewhere. The controller
+  // knows all topics, so its answer is final.
+  const bool behind = HasReason(status, v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) &&
+                      partition_.id != kMetadataPartition;
+  return behind ? AttemptResult::kElsewhere : AttemptResult::kRefused;
+}
+
+std::optional<NodeId> RoutedCall::Leader() const {
+  const shard::LeaderHint hint = parts_.hints.Find(partition_.id);
+  if (!hint.leader.has_value()) return std::nullopt;
+  return hint.leader->id;
+}
+
+CallError RoutedCall::Cancelled() {
+  return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "the call was cancelled");
+}
+
+CallError RoutedCall::GivenUp() const {
+  if (parts_.shutting_down.load()) {
+    return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down");
+  }
+  shard::LeaderHint hint = parts_.hints.Find(partition_.id);
+  // If this node could forward the call, the hinted leader has refused it or was unreachable until
+  // the deadline, so the client is not sent there. If it could not forward, the client needs the
+  // hint.
+  if (options_.may_forward || hint.leader == parts_.self.self) hint.leader.reset();
+  return NotLeader(parts_, hint);
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,95 @@
+// RoutedCall gets a client's call executed by the node that can do it, no matter which node the
+// client has called. CallRoute (call_route.h) decides each step. RoutedCall carries the steps out:
+// it looks up the partition, executes the call here or forwards it to another node, waits, and
+// remembers the leader. Each kind of call derives from this class and defines how it is executed,
+// how it is forwarded, and how its client is answered.
+//
+//   class Question : public RoutedCall {
+//     std::variant<FoundPartition, CallError> Find() const override;
+//     void TryHere() override;      // Must call Ended(...), now or later.
+//     void TryAt(...) override;     // Must call Ended(...) too.
+//     void Answer() override;       // The client gets the outcome of the last attempt.
+//     void Refuse(const CallError& error) override;
+//   };
+//   std::make_shared<Question>(...)->Start();
+//
+// Lifecycle: owned by shared_ptr. Completions hold a reference, so the call lives until its client
+// is answered; `parts` must live as long. Thread: any, but one at a time, because each step begins
+// after the one before it has ended.
+
+#pragma once
+
+#include <google/rpc/status.pb.h>
+#include <grpcpp/channel.h>
+
+#include <memory>
+#include <optional>
+#include <variant>
+
+#include "service/transport/common/call_error.h"
+#include "service/transport/routing/call_options.h"
+#include "service/transport/routing/call_route.h"
+#include "service/transport/routing/client_parts.h"
+#include "service/transport/routing/partition_lookup.h"
+
+namespace quorum::transport {
+
+class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
+ public:
+  virtual ~RoutedCall() = default;
+  RoutedCall(const RoutedCall&) = delete;
+  RoutedCall& operator=(const RoutedCall&) = delete;
+
+  // Must be called once. The client may be answered before this returns.
+  void Start();
+
+ protected:
+  // `rules` without `self` and `may_forward`, which this class fills.
+  RoutedCall(ClientParts& parts, CallOptions options, RouteRules rules);
+
+  // Returns the partition whose leader must execute the call, or an error if there is no such
+  // partition. Called again after each wait, because the topic may have been deleted meanwhile. The
+  // error LEADER_NOT_AVAILABLE means that this node has not read the whole catalog yet.
+  virtual std::variant<FoundPartition, CallError> Find() const = 0;
+  virtual void TryHere() = 0;
+  // `channel` leads to `target` and is connected.
+  virtual void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) = 0;
+  // Exactly one of these two is called, at the end. Answer tells the client how the last attempt
+  // ended. Refuse tells it that no node was found that could execute the call; an earlier attempt
+  // that ended as kUnknown may have been executed nevertheless.
+  virtual void Answer() = 0;
+  virtual void Refuse(const CallError& error) = 0;
+
+  void Ended(AttemptResult result);
+  // Remembers what a replica or another node says about the leader.
+  void Note(const shard::LeaderHint& hint);
+  // Remembers the leader that a successful answer names. Otherwise a node without a replica would
+  // begin each call at the former leader, which may have left the cluster.
+  void NoteAnswered(NodeId leader, Epoch epoch);
+  // Returns the result of a forwarded attempt that failed with `status`, and remembers the leader
+  // that the status names. `proven` is true if the status proves that the attempt was not executed.
+  AttemptResult ResultOf(const google::rpc::Status& status, bool proven);
+
+  // The error for a call whose client has gone, or whose node stops.
+  static CallError Cancelled();
+
+  const FoundPartition& partition() const { return partition_; }
+  const CallOptions& options() const { return options_; }
+
+  ClientParts& parts_;
+
+ private:
+  void Begin();
+  void Do(const CallRoute::Next& next);
+  void Forward(NodeId target);
+  std::optional<NodeId> Leader() const;
+  // The error if no node was found in time that could execute the call.
+  CallError GivenUp() const;
+
+  const CallOptions options_;
+  const RouteRules rules_;
+  FoundPartition partition_;
+  std::optional<CallRoute> route_;
+};
+
+}  // namespace quorum::transport
