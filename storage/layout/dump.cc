@@ -251,6 +251,7 @@ std::optional<FatalError> VerifyImage(const Image& image, DumpFormat format, con
   line.AddNumber("synced_number", static_cast<int64_t>(found.synced_number));
   sink(line.Finish());
   if (damaged > 0) return DamageError(kCorrupt, absl::StrCat(damaged, " replicas are damaged."));
+  if (!found.damage.empty()) return DamageError(kCorrupt, found.damage.front().reason);
   return CheckSnapshots(image);
 }
 

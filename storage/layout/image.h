@@ -19,8 +19,10 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 
 namespace quorum::storage {
@@ -54,7 +56,8 @@ inline const char* NameOf(ColumnFamily family) { return kColumnFamilyNames[Index
 
 // A position in one column family, as the family was when the cursor was made. If Valid() is false
 // after a move, check status(): a damaged block ends the scan too, and only status() tells it from
-// the end of the data.
+// the end of the data. An engine may also skip damage without an error, so a reader that must be
+// sure calls Image::FindDamage first.
 class Cursor {
  public:
   virtual ~Cursor() = default;
@@ -79,6 +82,16 @@ struct KeyRange {
   std::string end;
 };
 
+// The keys in [first, last] of one family, of which some may be lost.
+struct DamagedKeys {
+  ColumnFamily family = ColumnFamily::kDefault;
+  std::string first;
+  std::string last;
+  std::string reason;
+
+  bool Overlaps(const KeyRange& range) const { return first < range.end && range.begin <= last; }
+};
+
 class Image {
  public:
   virtual ~Image() = default;
@@ -93,6 +106,11 @@ class Image {
   // NOT_FOUND, or an error as in Cursor::status.
   virtual absl::Status Get(ColumnFamily family, absl::string_view key,
                            std::string* value) const = 0;
+  // Reads all files that hold keys, each one alone, and returns the damaged parts. Nobody may write
+  // meanwhile. An engine whose cursors report all damage has nothing to add.
+  virtual absl::StatusOr<std::vector<DamagedKeys>> FindDamage() const {
+    return std::vector<DamagedKeys>();
+  }
 };
 
 // Takes the operations of one atomic write, in order.

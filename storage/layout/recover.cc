@@ -154,6 +154,27 @@ std::optional<FatalError> CheckOwners(const Image& image, ColumnFamily family,
   return std::nullopt;
 }
 
+// The two families with the node's records, the births and the votes must be whole.
+std::optional<FatalError> FindDamagedKeys(const Image& image, std::vector<DamagedKeys>* damage) {
+  absl::StatusOr<std::vector<DamagedKeys>> found = image.FindDamage();
+  if (!found.ok()) return ErrorOfStatus(found.status());
+  for (const DamagedKeys& keys : *found) {
+    if (keys.family == ColumnFamily::kDefault || keys.family == ColumnFamily::kQuorumState) {
+      return DamageError(kCorrupt, keys.reason);
+    }
+  }
+  *damage = *std::move(found);
+  return std::nullopt;
+}
+
+void MarkDamagedReplicas(const std::vector<DamagedKeys>& damage, Births* births) {
+  for (const DamagedKeys& keys : damage) {
+    for (auto& [partition, records] : *births) {
+      if (keys.Overlaps(RangeOf(partition))) records.damage = keys.reason;
+    }
+  }
+}
+
 std::optional<FatalError> RecoverReplicas(const Image& image, const RecoveryBudget& budget,
                                           const Births& births, RecoveredStore* store) {
   const size_t share = budget.total_bytes / std::max<size_t>(births.size(), 1);
@@ -227,6 +248,7 @@ std::optional<FatalError> RecoverImage(const Image& image, const RecoveryBudget&
                                        FoundStore* result) {
   *result = FoundStore();
   if (auto error = ReadNodeRecords(image, result)) return error;
+  if (auto error = FindDamagedKeys(image, &result->damage)) return error;
   Births births;
   if (auto error = ReadReplicaRecords(image, &births)) return error;
   if (auto error = ReadQuorumStates(image, &births)) return error;
@@ -235,6 +257,7 @@ std::optional<FatalError> RecoverImage(const Image& image, const RecoveryBudget&
         ColumnFamily::kProducers, ColumnFamily::kSnapshots}) {
     if (auto error = CheckOwners(image, family, births)) return error;
   }
+  MarkDamagedReplicas(result->damage, &births);
   return RecoverReplicas(image, budget, births, &result->store);
 }
 

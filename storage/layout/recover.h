@@ -3,10 +3,11 @@
 // is damaged and its quorum state is intact, the damage is noted in that replica, and the others
 // start.
 //
-// Recovery checks every node record, birth and quorum state, and every leader epoch, voter set and
-// producer. Of each log it checks the first key, all batches above the stored producers, and the
-// end of the log: as many batches as the budget allows, or all if they fit. A batch below that is
-// checked when it is read, and by VerifyImage (dump.h).
+// Recovery checks every table of the engine (Image::FindDamage), every node record, birth and
+// quorum state, and every leader epoch, voter set and producer. Of each log it checks the first
+// key, all batches above the stored producers, and the end of the log: as many batches as the
+// budget allows, or all if they fit. A batch below that is checked when it is read, and by
+// VerifyImage (dump.h).
 //
 // Thread: pure functions over the image.
 
@@ -16,6 +17,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
@@ -44,6 +46,8 @@ struct FoundStore {
   StoredStarts starts;
   // The number of the newest synced write that survived.
   uint64_t synced_number = 0;
+  // The replicas with keys in these parts are damaged. A part may also hold only deleted keys.
+  std::vector<DamagedKeys> damage;
 };
 
 // Reads the identity, the incarnation, the known starts, the catalog position, and the number of

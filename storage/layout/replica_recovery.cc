@@ -14,8 +14,11 @@
 #include <algorithm>
 #include <memory>
 #include <utility>
+#include <variant>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/control_record.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_recovery.h"
 #include "storage/layout/read_batches.h"
@@ -79,6 +82,23 @@ Epoch EpochAt(const RecoveredReplica& replica, Offset offset) {
   return epoch;
 }
 
+// The family `voters` repeats what the log says. A replica that has lost a row of it would count
+// the votes of an older set, so the set of each checked batch must have its row.
+absl::Status CheckVoterRows(const RecoveredReplica& replica, const RecordBatch& batch) {
+  if (!batch.control()) return absl::OkStatus();
+  const absl::StatusOr<std::vector<ControlRecord>> records = DecodeControlBatch(batch);
+  if (!records.ok()) return records.status();
+  const VotersRecord* last = nullptr;
+  for (const ControlRecord& record : *records) {
+    if (const auto* set = std::get_if<VotersRecord>(&record)) last = set;
+  }
+  if (last == nullptr || replica.voters.At(batch.next_offset()) == last->voters) {
+    return absl::OkStatus();
+  }
+  return absl::DataLossError(absl::StrCat("The batch at ", batch.base_offset().value(),
+                                          " changes the voters, but the stored voters do not."));
+}
+
 // Checks one batch. `next` is the offset at which the batch after it starts; absent for the last
 // batch.
 absl::Status CheckBatch(const RecoveredReplica& replica, const RecordBatch& batch,
@@ -95,7 +115,7 @@ absl::Status CheckBatch(const RecoveredReplica& replica, const RecordBatch& batc
                                             batch.epoch().value(),
                                             ", which the leader epochs contradict."));
   }
-  return absl::OkStatus();
+  return CheckVoterRows(replica, batch);
 }
 
 // Reads the log backwards from its end until `tail_bytes` are checked, and sets log_end.

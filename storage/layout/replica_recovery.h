@@ -25,7 +25,7 @@ struct ReplicaRecords {
   std::optional<LogStart> start;
   Offset end_bound;
   Offset high_watermark_bound;
-  // The reason why one of the values above could not be read.
+  // The reason why one of the values above, or a table with keys of the replica, could not be read.
   std::optional<std::string> damage;
 };
 

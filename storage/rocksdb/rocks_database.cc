@@ -7,12 +7,14 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "service/base/check.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"
 #include "storage/rocksdb/named_reads.h"
+#include "storage/rocksdb/table_check.h"
 #include "storage/rocksdb/wal_check.h"
 
 namespace quorum::storage {
@@ -41,25 +43,41 @@ class RocksCursor : public Cursor {
     iterator_.reset(database.db()->NewIterator(options, database.handle(family)));
   }
 
-  bool Valid() const override { return iterator_->Valid(); }
-  void Seek(absl::string_view key) override { iterator_->Seek(SliceOf(key)); }
-  void SeekForPrev(absl::string_view key) override { iterator_->SeekForPrev(SliceOf(key)); }
-  void Next() override { iterator_->Next(); }
-  void Prev() override { iterator_->Prev(); }
+  bool Valid() const override { return failed_read_.ok() && iterator_->Valid(); }
+  void Seek(absl::string_view key) override {
+    Move([&] { iterator_->Seek(SliceOf(key)); });
+  }
+  void SeekForPrev(absl::string_view key) override {
+    Move([&] { iterator_->SeekForPrev(SliceOf(key)); });
+  }
+  void Next() override {
+    Move([&] { iterator_->Next(); });
+  }
+  void Prev() override {
+    Move([&] { iterator_->Prev(); });
+  }
   absl::string_view key() const override { return ViewOf(iterator_->key()); }
   absl::string_view value() const override { return ViewOf(iterator_->value()); }
   absl::Status status() const override {
-    const rocksdb::Status status = iterator_->status();
+    const rocksdb::Status status = failed_read_.ok() ? iterator_->status() : failed_read_;
     if (!status.IsCorruption()) return StatusOfRocks(status);
     return absl::DataLossError(absl::StrCat(status.ToString(), " (in ", LastFileRead(), ")"));
   }
 
  private:
+  template <typename Step>
+  void Move(Step step) {
+    TakeFailedRead().PermitUncheckedError();
+    step();
+    failed_read_ = TakeFailedRead();
+  }
+
   const KeyRange range_;
   const rocksdb::Slice begin_;
   const rocksdb::Slice end_;
   std::optional<ColdReads> cold_;
   std::unique_ptr<rocksdb::Iterator> iterator_;
+  rocksdb::Status failed_read_;
 };
 
 // Blob files of the family that the database lists, but that are missing or too short on disk.
@@ -79,6 +97,12 @@ std::set<std::string> MissingBlobFiles(rocksdb::DB* db, rocksdb::ColumnFamilyHan
 
 FatalError OpenError(const rocksdb::Status& status) {
   const std::string message = absl::StrCat("Cannot open the database: ", status.ToString());
+  // RocksDB parses an entry of its manifest only after the checksum has matched.
+  if (status.IsCorruption() && absl::StrContains(message, "VersionEdit: new-file4")) {
+    return DamageError(kUnknownVersion,
+                       absl::StrCat(message, ". A newer RocksDB has written this directory. Start ",
+                                    "the build that has written it, or replace the disk."));
+  }
   const bool io = status.IsIOError() && status.subcode() != rocksdb::Status::kPathNotFound;
   return DamageError(io ? kIoError : kCorrupt, message);
 }
@@ -222,6 +246,10 @@ std::unique_ptr<Cursor> RocksDatabase::NewRangeCursor(ColumnFamily family, const
 absl::Status RocksDatabase::Get(ColumnFamily family, absl::string_view key,
                                 std::string* value) const {
   return StatusOfRocks(db_->Get(rocksdb::ReadOptions(), handle(family), SliceOf(key), value));
+}
+
+absl::StatusOr<std::vector<DamagedKeys>> RocksDatabase::FindDamage() const {
+  return CheckTables(db_.get());
 }
 
 std::unique_ptr<AtomicWrite> RocksDatabase::NewWrite() { return std::make_unique<RocksSink>(this); }

@@ -67,6 +67,7 @@ class RocksDatabase : public Database {
   std::unique_ptr<Cursor> NewRangeCursor(ColumnFamily family, const KeyRange& range,
                                          bool cold) const override;
   absl::Status Get(ColumnFamily family, absl::string_view key, std::string* value) const override;
+  absl::StatusOr<std::vector<DamagedKeys>> FindDamage() const override;
 
   std::unique_ptr<AtomicWrite> NewWrite() override;
   std::vector<std::string> LostFiles() const override;

@@ -3,7 +3,9 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
+#include <sys/resource.h>
 
+#include <algorithm>
 #include <cstdarg>
 #include <cstdio>
 #include <memory>
@@ -14,6 +16,8 @@
 #include "service/base/check.h"
 #include "storage/layout/image.h"
 #include "storage/rocksdb/background_pace.h"
+#include "storage/rocksdb/named_reads.h"
+#include "storage/rocksdb/table_check.h"
 
 namespace quorum::storage {
 namespace {
@@ -47,8 +51,37 @@ class FatalListener : public rocksdb::EventListener {
  public:
   explicit FatalListener(FatalHandler fatal) : fatal_(std::move(fatal)) {}
 
-  void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo& job) override {
+  // A compaction must not skip a damaged table (table_check.h). A listener cannot cancel it, so all
+  // its reads are refused. RocksDB reports the error of the first one, and changes nothing.
+  void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override {
     compacts_log = job.cf_name == NameOf(ColumnFamily::kLog);
+    for (const std::string& path : job.input_files) {
+      const rocksdb::Status status = CheckTable(db->GetEnv(), path);
+      if (status.ok()) continue;
+      const std::string reason =
+          absl::StrCat("The table ", path, " cannot be read: ", status.ToString());
+      // The first blocks of the other families may come from the cache, without a read.
+      if (!compacts_log || MayPass(status)) {
+        fatal_(DamageError(MayPass(status) ? kIoError : kCorrupt, reason));
+      }
+      RefuseReads(rocksdb::IOStatus::Corruption(reason));
+      break;
+    }
+  }
+
+  void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo&) override {
+    TakeFailedRead().PermitUncheckedError();
+  }
+
+  // RocksDB calls this before it replaces the inputs by the result.
+  void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& job) override {
+    const rocksdb::Status read = TakeFailedRead();
+    if (read.ok() || !job.status.ok()) return;
+    fatal_(DamageError(kIoError, absl::StrCat("A compaction could not read: ", read.ToString())));
+  }
+
+  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    RefuseReads(rocksdb::IOStatus::OK());
   }
 
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
@@ -67,6 +100,14 @@ class FatalListener : public rocksdb::EventListener {
  private:
   const FatalHandler fatal_;
 };
+
+// A quarter of the files that the process may open, so that connections always find descriptors.
+int OpenTablesAndBlobsMax() {
+  constexpr rlim_t kEnough = 16'384;
+  rlimit limit{};
+  CHECK_EQ(getrlimit(RLIMIT_NOFILE, &limit), 0);
+  return static_cast<int>(std::min(limit.rlim_cur / 4, kEnough));
+}
 
 rocksdb::ColumnFamilyOptions MetadataFamily(const RocksTuning& tuning,
                                             const std::shared_ptr<rocksdb::TableFactory>& table) {
@@ -128,7 +169,9 @@ rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHan
 
   options.max_total_wal_size = tuning.wal_bytes_max;
   options.max_background_jobs = 2;
-  options.max_open_files = -1;
+  options.max_open_files = OpenTablesAndBlobsMax();
+  // Each shard of that cache keeps at least one file open, so 64 shards would exceed a low limit.
+  options.table_cache_numshardbits = 2;
   options.max_manifest_file_size = uint64_t{16} << 20;
   // Each piece goes to the disk at once. Otherwise the pauses between the pieces would not help.
   options.bytes_per_sync = BackgroundPace::kPieceBytes;

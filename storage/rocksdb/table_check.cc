@@ -1,0 +1,67 @@
+#include "storage/rocksdb/table_check.h"
+
+#include <rocksdb/metadata.h>
+#include <rocksdb/sst_file_reader.h>
+
+#include <algorithm>
+#include <memory>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorum::storage {
+namespace {
+
+rocksdb::Options ReaderOptions(rocksdb::Env* env) {
+  rocksdb::Options options;
+  options.env = env;
+  return options;
+}
+
+// Narrows the keys of a damaged table to those between its sound beginning and its sound end, so
+// that the other replicas in the table can start. The keys stay if no block of data is damaged.
+void NarrowToDamage(rocksdb::Env* env, const std::string& path, DamagedKeys* keys) {
+  rocksdb::SstFileReader reader(ReaderOptions(env));
+  if (!reader.Open(path).ok()) return;
+  const std::unique_ptr<rocksdb::Iterator> forward(reader.NewIterator(rocksdb::ReadOptions()));
+  std::string first = keys->first;
+  for (forward->SeekToFirst(); forward->Valid(); forward->Next()) first = forward->key().ToString();
+  const std::unique_ptr<rocksdb::Iterator> backward(reader.NewIterator(rocksdb::ReadOptions()));
+  std::string last = keys->last;
+  for (backward->SeekToLast(); backward->Valid(); backward->Prev()) {
+    last = backward->key().ToString();
+  }
+  if (forward->status().ok() || backward->status().ok() || last < first) return;
+  keys->first = first;
+  keys->last = last;
+}
+
+}  // namespace
+
+rocksdb::Status CheckTable(rocksdb::Env* env, const std::string& path) {
+  rocksdb::SstFileReader reader(ReaderOptions(env));
+  const rocksdb::Status opened = reader.Open(path);
+  return opened.ok() ? reader.VerifyChecksum() : opened;
+}
+
+absl::StatusOr<std::vector<DamagedKeys>> CheckTables(rocksdb::DB* db) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db->GetLiveFilesMetaData(&tables);
+  std::vector<DamagedKeys> damage;
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    const std::string path = absl::StrCat(table.directory, "/", table.relative_filename);
+    const rocksdb::Status status = CheckTable(db->GetEnv(), path);
+    if (status.ok()) continue;
+    const std::string reason = absl::StrCat("The table ", path, " of ", table.column_family_name,
+                                            " cannot be read: ", status.ToString());
+    if (MayPass(status)) return absl::UnavailableError(reason);
+    const auto* family =
+        std::find_if(kColumnFamilies.begin(), kColumnFamilies.end(),
+                     [&](ColumnFamily known) { return table.column_family_name == NameOf(known); });
+    if (family == kColumnFamilies.end()) return absl::DataLossError(reason);
+    damage.push_back(DamagedKeys{*family, table.smallestkey, table.largestkey, reason});
+    NarrowToDamage(db->GetEnv(), path, &damage.back());
+  }
+  return damage;
+}
+
+}  // namespace quorum::storage
