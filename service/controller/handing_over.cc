@@ -32,6 +32,8 @@ ReplicaKey NextLeader(const ControllerState& state, const VoterSet& voters) {
 
 void OnResigned(ControllerState& state, raft::RaftError error) {
   state.handing_over = false;
+  // The chosen voter does not follow, so the next one gets the turn.
+  if (error == raft::RaftError::kBrokerNotAvailable) ++state.hand_overs;
   if (error != raft::RaftError::kNone) return;
   const size_t doublings = std::min(state.hand_overs, kDoublingsMax);
   state.hand_over_at = state.now + state.config.fetch_timeout * (1 << doublings);

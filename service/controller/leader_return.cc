@@ -149,7 +149,6 @@ void GrantLead(ControllerState& state, PartitionId id, const ReplicaKey& asker) 
   shard::ResignCall call;
   call.partition = id;
   call.preferred = asker;
-  call.gently = true;
   // The asker sees the outcome at its own replica.
   call.done = [](raft::RaftError, const shard::LeaderHint&) {};
   (void)PostTo(state, id, std::move(call));

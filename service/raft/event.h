@@ -120,7 +120,9 @@ struct LeaderHint {
   Epoch epoch;
 };
 
-// Give up the leadership of `epoch`. If `preferred` is a voter, it becomes the first successor.
+// Give up the leadership of `epoch` at once, because this replica's disk is stuck or its log is
+// wrong. Appends in flight get unknown outcomes. If `preferred` is a voter, it becomes the first
+// successor.
 struct ResignRequested {
   Epoch epoch;
   std::optional<ReplicaKey> preferred;
@@ -135,15 +137,18 @@ struct VoterChangeRequested {
   VoterSet voters;
 };
 
-// Refuse appends until `successor` holds the whole log, and then resign in its favour. If that
-// takes longer than half a fetch timeout, the leader goes on. Ignored unless this replica leads and
-// `successor` is another voter.
+// Refuse appends until `successor` holds the whole log, and then resign in its favour. Without a
+// successor, resign as soon as all appends are committed. So no append gets an unknown outcome. If
+// that takes longer than half a fetch timeout, the leader goes on. Ignored unless this replica
+// leads and `successor` is absent or another voter.
 struct HandOverRequested {
-  ReplicaKey successor;
+  std::optional<ReplicaKey> successor;
+  // The leader cannot go on, so it resigns when the time is over.
+  bool must_leave = false;
 };
 
-// The process is going to stop. A leader resigns. The replica goes on voting, and refuses requests
-// that only a leader can serve.
+// The process is going to stop. A leader hands over. The replica goes on voting, and refuses
+// appends.
 struct ShutdownRequested {};
 
 // The stored data of this partition is damaged, or cannot be read. The replica is quarantined.

@@ -14,7 +14,6 @@ namespace {
 RaftError Judge(const State& state, const AppendRequested& event) {
   const Leader* leader = std::get_if<Leader>(&state.role);
   if (leader == nullptr || leader->hand_over.has_value()) return RaftError::kNotLeaderOrFollower;
-  if (state.shutting_down) return RaftError::kBrokerNotAvailable;
   if (event.record_count <= 0) return RaftError::kInvalidRequest;
   if (event.record_count >= kOffsetLimit - state.log.end()) return RaftError::kInvalidRequest;
   if (event.leader_epoch.has_value()) {

@@ -69,7 +69,6 @@ RaftError JudgeFetch(const State& state, const FetchRequest& request) {
   if (request.current_leader_epoch < state.election.epoch) return RaftError::kFencedLeaderEpoch;
   if (request.current_leader_epoch > state.election.epoch) return RaftError::kUnknownLeaderEpoch;
   if (!std::holds_alternative<Leader>(state.role)) return RaftError::kNotLeaderOrFollower;
-  if (state.shutting_down) return RaftError::kBrokerNotAvailable;
   return RaftError::kNone;
 }
 

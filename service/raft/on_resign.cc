@@ -141,9 +141,6 @@ void OnResign(State& state, const ResignRequested& event, StepContext& context) 
 void OnShutdown(State& state, StepContext& context) {
   if (state.shutting_down) return;
   state.shutting_down = true;
-  if (std::holds_alternative<Leader>(state.role)) {
-    BecomeResigned(state, std::nullopt, "shutting down", context);
-  }
   Resigned* resigned = std::get_if<Resigned>(&state.role);
   if (resigned == nullptr) return;
   for (Resigned::Notice& notice : resigned->notices) {

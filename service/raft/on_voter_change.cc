@@ -53,7 +53,8 @@ std::optional<PlanWait> FindObstacle(const State& state, const Leader& leader) {
     return PlanWait{PlanWait::Kind::kLeaderIsNew};
   }
   if (leader.hand_over.has_value()) {
-    return PlanWait{PlanWait::Kind::kHandingOver, leader.hand_over->successor};
+    const ReplicaKey successor = leader.hand_over->successor.value_or(state.self);
+    return PlanWait{PlanWait::Kind::kHandingOver, successor};
   }
   if (!state.IsLatestSetCommitted() && !Planted(Plant::kSecondChangeBeforeCommit)) {
     return PlanWait{PlanWait::Kind::kChangeUncommitted};
@@ -84,32 +85,6 @@ void OnVoterChange(State& state, const VoterChangeRequested& event, StepContext&
   // A smaller set may already hold records that the old one did not.
   UpdateWatermark(state, context);
   WakeFetches(state, *leader, context);
-}
-
-void OnHandOver(State& state, const HandOverRequested& event, StepContext& context) {
-  Leader* leader = std::get_if<Leader>(&state.role);
-  if (leader == nullptr || leader->hand_over.has_value()) return;
-  if (event.successor == state.self || !state.voters.Latest().Contains(event.successor)) return;
-  // The successor may have to finish one sync, and then needs another one for the last records.
-  const Duration patience = state.config.fetch_timeout / 2 + 2 * context.sync_time;
-  leader->hand_over = HandOver{event.successor, context.now + patience};
-}
-
-// A leader that resigned at once would usually have a longer log than its successor, and would
-// refuse it the vote. With two voters it would then be elected again, after an election timeout.
-void ContinueHandOver(State& state, StepContext& context) {
-  Leader* leader = std::get_if<Leader>(&state.role);
-  if (leader == nullptr || !leader->hand_over.has_value()) return;
-  const ReplicaKey successor = leader->hand_over->successor;
-  const Offset end = state.log.end();
-  if (state.HighWatermark() == end && leader->progress.at(successor).Counted() == end) {
-    BecomeResigned(state, successor, "it hands over", context);
-    // The successor may need several slow syncs before it can announce itself. If this replica has
-    // the faster disk and campaigned meanwhile, it would win again after each hand-over.
-    std::get<Resigned>(state.role).election_deadline += 2 * state.config.fetch_timeout;
-  } else if (leader->hand_over->deadline <= context.now) {
-    leader->hand_over.reset();
-  }
 }
 
 }  // namespace quorum::raft

@@ -1,6 +1,5 @@
-// The leader's side of a change of the voters, and the hand-over that comes before its own removal
-// (docs/voters.md). These functions check only what safety needs. plan_steps.h decides whether a
-// change is wise.
+// The leader's side of a change of the voters (docs/voters.md). These functions check only what
+// safety needs. plan_steps.h decides whether a change is wise.
 //
 // Thread: the shard thread of the partition.
 
@@ -17,9 +16,5 @@ namespace quorum::raft {
 std::optional<PlanWait> FindObstacle(const State& state, const Leader& leader);
 
 void OnVoterChange(State& state, const VoterChangeRequested& event, StepContext& context);
-
-void OnHandOver(State& state, const HandOverRequested& event, StepContext& context);
-// Resigns once the successor holds the whole log, or takes appends again if that lasts too long.
-void ContinueHandOver(State& state, StepContext& context);
 
 }  // namespace quorum::raft

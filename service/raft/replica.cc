@@ -26,6 +26,7 @@
 #include "service/raft/on_begin_quorum_epoch.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_generation.h"
+#include "service/raft/on_hand_over.h"
 #include "service/raft/on_refill.h"
 #include "service/raft/on_resign.h"
 #include "service/raft/on_snapshot.h"
@@ -314,11 +315,9 @@ void Replica::Dispatch(const Event& event, StepContext& context) {
 void Replica::Finish(StepContext& context) {
   if (state_.quarantine.has_value()) return;
   EndKeptPromise(state_, context);
+  // After each event, because the replica may win an election that began before the shutdown.
+  if (state_.shutting_down) OnHandOver(state_, {std::nullopt, /*must_leave=*/true}, context);
   ContinueHandOver(state_, context);
-  // The replica may have won an election that was in progress when the shutdown began.
-  if (state_.shutting_down && role() == RoleKind::kLeader) {
-    BecomeResigned(state_, std::nullopt, "shutting down", context);
-  }
   auto* unattached = std::get_if<Unattached>(&state_.role);
   if (unattached != nullptr && unattached->election_deadline == kNever && state_.IsVoter()) {
     unattached->election_deadline = DrawElectionDeadline(state_, context);
@@ -374,7 +373,7 @@ bool Replica::ShutdownFinished() const {
   // A quarantined replica does not handle ShutdownRequested, and leads nothing that it could hand
   // over.
   if (state_.quarantine.has_value()) return true;
-  if (!state_.shutting_down) return false;
+  if (!state_.shutting_down || role() == RoleKind::kLeader) return false;
   if (!state_.IsVoter() || IsSoleVoter(state_)) return true;
   if (const auto* resigned = std::get_if<Resigned>(&state_.role)) {
     return !HasPossibleSuccessor(state_, *resigned);

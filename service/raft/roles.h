@@ -69,8 +69,9 @@ struct PendingAppend {
 
 // See HandOverRequested.
 struct HandOver {
-  ReplicaKey successor;
+  std::optional<ReplicaKey> successor;
   MonoTime deadline;
+  bool must_leave = false;
 };
 
 struct Leader {

@@ -50,6 +50,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.hint = HintOf(replica);
   description.role = replica.role();
   description.ready_leader = replica.is_ready_leader();
+  description.hands_over = replica.hands_over();
   description.hears_leader = replica.HearsLeader();
   description.high_watermark = replica.high_watermark();
   description.exposed = replica.exposed();

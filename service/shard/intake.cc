@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "service/base/overloaded.h"
+#include "service/raft/on_hand_over.h"
 #include "service/shard/peers/fetch_entries.h"
 #include "service/shard/router.h"
 #include "service/shard/state/caller.h"
@@ -238,14 +239,19 @@ void Router::OnResign(const ResignCall& call) {
     call.done(raft::RaftError::kThrottled, LeaderHint{});
     return;
   }
+  // A leader must learn first which peers the sessions have heard, because it may have no timer.
+  if (Leads(hosted->replica)) Step(*hosted, timers_.Fired(*hosted));
   const LeaderHint hint = HintOf(hosted->replica);
-  const bool leads = hosted->replica.role() == raft::RoleKind::kLeader;
-  const raft::RaftError error =
-      leads ? raft::RaftError::kNone : raft::RaftError::kNotLeaderOrFollower;
-  if (leads && call.gently && call.preferred.has_value()) {
-    Step(*hosted, raft::HandOverRequested{*call.preferred});
-  } else if (leads) {
-    Step(*hosted, raft::ResignRequested{hint.epoch, call.preferred});
+  raft::RaftError error = raft::RaftError::kNone;
+  // A leader that is handing over already is as good as gone, so the caller must ask the next one.
+  if (!Leads(hosted->replica) || hosted->replica.hands_over()) {
+    error = raft::RaftError::kNotLeaderOrFollower;
+  } else if (call.preferred.has_value() &&
+             (!raft::MaySucceed(hosted->replica.state(), *call.preferred, context_.now) ||
+              rooms_.IsFull(*hosted, *call.preferred))) {
+    error = raft::RaftError::kBrokerNotAvailable;
+  } else {
+    Step(*hosted, raft::HandOverRequested{call.preferred});
   }
   AfterWrite(hosted->election_write, call.partition,
              [done = call.done, error, hint] { done(error, hint); });
@@ -266,7 +272,7 @@ void Router::OnDiskRoom(const DiskRoomCall& call) {
     if (!hosted.replica.is_ready_leader()) continue;
     const std::optional<ReplicaKey> successor = rooms_.FindSuccessor(hosted);
     if (!successor.has_value()) continue;
-    Step(hosted, raft::ResignRequested{hosted.replica.election().epoch, successor});
+    Step(hosted, raft::HandOverRequested{successor, /*must_leave=*/true});
   }
 }
 

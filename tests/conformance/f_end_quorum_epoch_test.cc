@@ -277,6 +277,8 @@ TEST(ConformanceEnd, C221_AStoppingLeaderDoesNotWaitForVotersThatStopToo) {
 TEST(ConformanceEnd, C221_AStoppingLeaderDoesNotWaitWithoutAMajority) {
   ReplicaHarness replica = LeaderWithFollowers(5);
   replica.Step(raft::ShutdownRequested{});
+  EXPECT_FALSE(replica.replica().ShutdownFinished()) << "its appends may still commit";
+  replica.AdvanceUntil(RoleKind::kResigned);
   replica.AnswerEnd(2, {RaftError::kNone, Epoch(4), Key(1)});
   for (const int32_t gone : {3, 4, 5}) {
     EXPECT_FALSE(replica.replica().ShutdownFinished());

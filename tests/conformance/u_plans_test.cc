@@ -345,7 +345,6 @@ TEST_F(Plans, C233_GentleResignationLeavesNoOutcomeUnknown) {
   BeginWith(3);
   const auto append = Post<AppendResult>(1, AppendOf("a", "b"));
   ResignCall call{kLog, Key(3), [](raft::RaftError, const LeaderHint&) {}};
-  call.gently = true;
   ASSERT_TRUE(cluster_->shard(1).Post(std::move(call)));
   EXPECT_EQ(Await(append).outcome, AppendResult::Outcome::kCommitted);
   EXPECT_TRUE(Until([&] { return cluster_->LeaderOf(kLog) == 3; }, Ms(100)));

@@ -45,7 +45,7 @@ void Faults::OnPlan(PartitionId partition) {
     SimNode* leader = LeaderOf(partition);
     if (leader == nullptr) return;
     const auto done = [](raft::RaftError, const shard::LeaderHint&) {};
-    (void)leader->Post(partition, shard::ResignCall{partition, behind, done, true});
+    (void)leader->Post(partition, shard::ResignCall{partition, behind, done});
   });
 }
 

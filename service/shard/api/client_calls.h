@@ -286,6 +286,8 @@ struct PartitionDescription {
   LeaderHint hint;
   raft::RoleKind role = raft::RoleKind::kUnattached;
   bool ready_leader = false;
+  // See raft::Replica::hands_over.
+  bool hands_over = false;
   // True if this replica leads, or if its leader answers it.
   bool hears_leader = false;
   std::optional<Offset> high_watermark;
@@ -339,14 +341,13 @@ struct DescribeCall {
 
 // --- Leadership
 
-// If the replica leads, it hands over to `preferred`, or to the best successor if none is given.
+// If the replica leads, it begins to hand over to `preferred`, or to the best successor if none is
+// given (raft::HandOverRequested). The attempt may fail, so the caller must look for its outcome.
+// `done` gets kBrokerNotAvailable if `preferred` does not follow this leader.
 struct ResignCall {
   PartitionId partition;
   std::optional<ReplicaKey> preferred;
   std::function<void(raft::RaftError, LeaderHint)> done;
-  // With `preferred`: the leader resigns only when that voter holds the whole log, so that no
-  // append gets an unknown outcome (raft::HandOverRequested). `done` runs when the attempt begins.
-  bool gently = false;
 };
 
 // --- Replicas of this node

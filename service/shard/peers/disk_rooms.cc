@@ -30,6 +30,11 @@ std::optional<ReplicaKey> DiskRooms::FindSuccessor(const HostedReplica& hosted) 
   return best;
 }
 
+bool DiskRooms::IsFull(const HostedReplica& hosted, const ReplicaKey& follower) const {
+  const LeaderSession* session = sessions_.FindFollower(follower, hosted.lane);
+  return session != nullptr && DoesWithoutRecords(*session, hosted);
+}
+
 // Whether the voter has plenty of room. Absent if it was not heard lately.
 std::optional<bool> DiskRooms::HasPlenty(const HostedReplica& hosted,
                                          const ReplicaKey& voter) const {

@@ -39,6 +39,8 @@ class DiskRooms {
   // Absent if there is none, or if a majority lacks room, because then a successor could not take
   // records either.
   std::optional<ReplicaKey> FindSuccessor(const HostedReplica& hosted) const;
+  // Whether this follower has last said that it has no room.
+  bool IsFull(const HostedReplica& hosted, const ReplicaKey& follower) const;
 
  private:
   std::optional<bool> HasPlenty(const HostedReplica& hosted, const ReplicaKey& voter) const;

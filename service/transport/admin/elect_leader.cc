@@ -1,6 +1,5 @@
 #include "service/transport/admin/elect_leader.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -12,17 +11,6 @@ namespace {
 
 // How often this node's replica is asked for the new leader.
 constexpr Duration kPause = std::chrono::milliseconds(20);
-// A node that runs is heard about twice a second, even if nothing happens.
-constexpr Duration kSilenceMax = std::chrono::seconds(2);
-
-// Whether the voter has followed this leader and no longer does. A leader that handed over to it
-// would only cause an election, and some other node would win.
-bool IsSilent(const shard::PartitionDescription& own, const ReplicaKey& voter) {
-  return std::any_of(own.replicas.begin(), own.replicas.end(), [&](const auto& row) {
-    return row.key == voter && row.last_fetch.has_value() &&
-           own.now - *row.last_fetch > kSilenceMax;
-  });
-}
 
 }  // namespace
 
@@ -87,18 +75,19 @@ void ElectLeader::HandOver(const shard::PartitionDescription& own) {
                   absl::StrCat("node ", Wanted().value(), " is no voter of the partition")));
   }
   if (voter->key == parts_.self.self) return Settle(own.hint);
-  if (IsSilent(own, voter->key)) {
-    return Refuse(CallError(v1::ERROR_REASON_VOTER_NOT_FOUND,
-                            absl::StrCat("node ", Wanted().value(),
-                                         " does not answer, so it cannot lead: start it, or name "
-                                         "another voter")));
-  }
   shard::ResignCall call;
   call.partition = partition().id;
   call.preferred = voter->key;
   call.done = [this, self = shared_from_this(), resigned = own.hint.epoch](
                   raft::RaftError error, const shard::LeaderHint& /*hint*/) {
     if (error == raft::RaftError::kNone) return AwaitSuccessor(resigned);
+    if (error == raft::RaftError::kBrokerNotAvailable) {
+      return Refuse(
+          CallError(v1::ERROR_REASON_VOTER_NOT_FOUND,
+                    absl::StrCat("node ", Wanted().value(),
+                                 " does not answer, is still loading, or has a full disk. So it "
+                                 "cannot lead: start it, wait for it, or name another voter")));
+    }
     // The replica lost its leadership meanwhile, so it had nothing to hand over.
     Ended(AttemptResult::kElsewhere);
   };
@@ -112,10 +101,16 @@ void ElectLeader::AwaitSuccessor(Epoch resigned) {
     return Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT, "no new leader is known yet"));
   }
   RunAfter(kPause, [this, self = shared_from_this(), resigned] {
-    Describe([this, resigned](const shard::PartitionDescription& /*own*/) {
+    Describe([this, resigned](const shard::PartitionDescription& own) {
       // The hint outlives a replica that leaves the partition.
       const shard::LeaderHint hint = parts_.hints.Find(partition().id);
       if (hint.leader.has_value() && hint.epoch > resigned) return Settle(hint);
+      if (own.role == raft::RoleKind::kLeader && !own.hands_over) {
+        return Refuse(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
+                                absl::StrCat("node ", Wanted().value(),
+                                             " has not caught up in time, so the leader stays: "
+                                             "ask again, or name another voter")));
+      }
       AwaitSuccessor(resigned);
     });
   });

@@ -327,13 +327,30 @@ TEST_F(AdminTest, ANodeThatIsNoVoterIsNotElected) {
       HasReason(response.topics(0).partitions(0).error(), v1::ERROR_REASON_VOTER_NOT_FOUND));
 }
 
+TEST_F(AdminTest, AHandOverThatIsGivenUpEndsTheElection) {
+  one_.shards.on_call = [](shard::ShardCall call) {
+    if (auto* describe = std::get_if<shard::DescribeCall>(&call)) {
+      return describe->done(LeaderOf(describe->partition, 1));
+    }
+    std::get<shard::ResignCall>(call).done(raft::RaftError::kNone, {});
+  };
+  v1::ElectLeaderRequest request;
+  request.add_topics()->set_topic("orders");
+  request.mutable_topics(0)->add_partitions()->set_partition(0);
+  request.mutable_topics(0)->mutable_partitions(0)->set_node_id(2);
+  grpc::ClientContext context;
+  v1::ElectLeaderResponse response;
+  ASSERT_TRUE(one_.admin().ElectLeader(&context, request, &response).ok());
+  EXPECT_NE(response.topics(0).partitions(0).error().message().find("has not caught up"),
+            std::string::npos);
+}
+
 TEST_F(AdminTest, ANodeThatDoesNotAnswerIsNotElected) {
   one_.shards.on_call = [](shard::ShardCall call) {
-    auto* describe = std::get_if<shard::DescribeCall>(&call);
-    ASSERT_NE(describe, nullptr) << "the leader must stay";
-    shard::PartitionDescription answer = LeaderOf(describe->partition, 1);
-    answer.replicas[1].last_fetch = answer.now - std::chrono::seconds(3);
-    describe->done(answer);
+    if (auto* describe = std::get_if<shard::DescribeCall>(&call)) {
+      return describe->done(LeaderOf(describe->partition, 1));
+    }
+    std::get<shard::ResignCall>(call).done(raft::RaftError::kBrokerNotAvailable, {});
   };
   v1::ElectLeaderRequest request;
   request.add_topics()->set_topic("orders");
