@@ -47,15 +47,42 @@ bool AllowsRefill(const State& state, const Leader& leader, const FetchRequest& 
   return static_cast<size_t>(holders) >= voters.Majority();
 }
 
-// Whether an operator's demand may go ahead on this answer although nobody leads. Two voters cannot
-// elect a leader while one of them is quarantined.
-bool MayRefillWithoutLeader(const State& state, const FetchResponse& response) {
-  return state.fetch.demands_refill && response.header.error == RaftError::kNotLeaderOrFollower &&
-         state.voters.Latest().size() == 2 && !state.election.superseded &&
-         state.voters.Latest().Contains(state.fetch.destination) &&
-         response.leader_end.has_value() && response.leader_end->offset < kOffsetLimit &&
-         response.leader_end->epoch >= Epoch(0) &&
-         response.leader_end->offset >= state.committed.value_or(Offset(0));
+// The promise with which this replica may give up its log although nobody leads. Absent unless the
+// answer shows that its sender holds all committed records of this replica.
+std::optional<OffsetAndEpoch> PromiseWithoutLeader(const State& state,
+                                                   const FetchResponse& response) {
+  const std::optional<OffsetAndEpoch>& theirs = response.leader_end;
+  if (response.header.error != RaftError::kNotLeaderOrFollower || state.election.superseded ||
+      !state.voters.Latest().Contains(state.fetch.destination) || !theirs.has_value() ||
+      theirs->offset >= kOffsetLimit || theirs->epoch < Epoch(0) ||
+      theirs->offset < state.committed.value_or(Offset(0))) {
+    return std::nullopt;
+  }
+  // With two voters, each commit has needed the other one. A higher promise would keep it from
+  // being elected.
+  if (state.voters.Latest().size() == 2) return state.fetch.demands_refill ? theirs : std::nullopt;
+  if (state.end_unknown || *theirs < DefendedEnd(state)) return std::nullopt;
+  return WithPromise(state, std::nullopt).promised_end;
+}
+
+// Notes the request of a quarantined voter. True if the other voters cannot form a majority, and
+// another quarantined one keeps its copy. A voter that is only down is no reason to give up a log.
+bool TooManyAsk(State& state, const ReplicaKey& asker, MonoTime now) {
+  // An asker chooses its peer at random, so it may not come here for several turns.
+  constexpr int kRememberedTimeouts = 10;
+  const VoterSet& voters = state.voters.Latest();
+  if (!voters.Contains(asker)) return false;
+  auto& askers = state.refill_askers;
+  const auto is_outdated = [&](const auto& seen) {
+    return seen.first == asker || !voters.Contains(seen.first) ||
+           now - seen.second > kRememberedTimeouts * state.config.fetch_timeout;
+  };
+  askers.erase(std::remove_if(askers.begin(), askers.end(), is_outdated), askers.end());
+  askers.emplace_back(asker, now);
+  if (askers.size() < 2 || voters.size() - askers.size() >= voters.Majority()) return false;
+  // The next one must show again that it is needed.
+  askers.clear();
+  return true;
 }
 
 }  // namespace
@@ -125,11 +152,9 @@ void OnRefillAnswer(State& state, const Correlation& correlation, const FetchRes
                     StepContext& context) {
   if (!TakeOutstanding(state, correlation) || response == nullptr) return;
   state.refill_hint = response->header.leader;
-  if (MayRefillWithoutLeader(state, *response)) {
-    // Each commit has needed the other voter, so its log holds all committed records. A higher
-    // promise would keep it from being elected.
+  if (const auto promise = PromiseWithoutLeader(state, *response)) {
     ElectionState election = state.election;
-    election.promised_end = response->leader_end;
+    election.promised_end = promise;
     context.Emit(BeginRefill{election});
     return;
   }
@@ -167,8 +192,12 @@ void OnRefillRequest(State& state, const FetchRequested& event, StepContext& con
   ReplyFetch reply{event.token, state.Header(error), std::nullopt, state.log.start(),
                    FetchedNothing{}};
   if (leader == nullptr) {
-    // See MayRefillWithoutLeader.
-    if (request.refill == Refill::kDemanding && !state.election.promised_end.has_value()) {
+    // See PromiseWithoutLeader.
+    const auto* follower = std::get_if<Follower>(&state.role);
+    const bool is_led = follower != nullptr && follower->has_fetched;
+    if (!state.election.promised_end.has_value() &&
+        (request.refill == Refill::kDemanding ||
+         (!is_led && TooManyAsk(state, *request.replica, context.now)))) {
       reply.leader_end = state.log.EndPoint();
     }
   } else if (request.current_leader_epoch <= state.election.epoch) {

@@ -7,6 +7,11 @@
 // again, it judges candidates by the promise and does not campaign. The leader allows a refill only
 // while a majority without this replica holds all committed records.
 //
+// Quarantined replicas give no votes, so too many of them leave the partition without a leader. A
+// sound voter then names its log end to one of them. If that end reaches the promised one, the
+// sound voter holds every committed record of the asker. The asker gives up its log and votes by
+// its promise. The others keep their copies until a majority holds the log again.
+//
 // Thread: the shard thread of the partition.
 
 #pragma once

@@ -219,7 +219,7 @@ Replica::Replica(ReplicaKey self, const Config& config, RecoveredState recovered
   state_.election = recovered.election;
   state_.incarnation = recovered.first_incarnation;
   state_.first_successor = recovered.first_successor;
-  state_.end_unknown = damage_ != nullptr;
+  state_.end_unknown = damage_ != nullptr && !recovered.end_is_sound;
   const Offset committed = std::max(recovered.high_watermark_bound, recovered.log_start);
   if (committed > Offset(0)) state_.committed = committed;
 }

@@ -42,6 +42,8 @@ struct RecoveredState {
   Offset high_watermark_bound;
   // Why the stored state must not be used; null if it is sound.
   const char* damage = nullptr;
+  // With `damage`: it lies below the end of the log, so `log_end` is right.
+  bool end_is_sound = false;
   // Only for a partition that has just been created: how long this replica waits before it first
   // campaigns. The replicas wait for different times, in the order in which the catalog lists them,
   // so that the first one leads without a competition.

@@ -122,10 +122,13 @@ struct State {
   // fired.
   bool waited_for_leader = false;
   std::optional<std::string> quarantine;
-  // The log was damaged when the process started, so it may have been longer than `log` says.
+  // The end of the log was damaged when the process started, so it may have been longer than `log`
+  // says.
   bool end_unknown = false;
   // While quarantined: the leader that the last answer has named.
   std::optional<ReplicaKey> refill_hint;
+  // While nobody leads: the quarantined voters that have asked this replica for a refill, and when.
+  std::vector<std::pair<ReplicaKey, MonoTime>> refill_askers;
   // How many election timeouts in a row this replica lets pass before it campaigns
   // (ResignRequested::stand_back). Absent if it does not stand back.
   std::optional<int> stand_back;

@@ -40,6 +40,7 @@ void Router::OpenRecovered(const storage::RecoveredReplica& recovered) {
   state.voters = recovered.voters;
   state.high_watermark_bound = recovered.high_watermark_bound;
   if (recovered.damage.has_value()) state.damage = "what the disk holds of it is damaged";
+  state.end_is_sound = recovered.end_is_sound;
   HostedReplica& hosted =
       Open(recovered.partition, std::move(state),
            DerivedState::Recover(context_.config.producers, context_.config.snapshots.points_max,
@@ -119,7 +120,7 @@ void Router::Close(HostedReplica& hosted) {
   cleaner_.Forget(id);
   trimmer_.Forget(id);
   downloads_.Forget(id);
-  refills_.Forget(id);
+  refills_.Forget(hosted);
   plans_.Forget(id);
   agenda_.EndAlarms(id);
   timers_.Arm(hosted, kNever);

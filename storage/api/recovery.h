@@ -75,6 +75,9 @@ struct RecoveredReplica {
   // `batches_above` are never merged from the first point of a log on.
   std::vector<SharedPoint> points = {};
   std::vector<RecoveredImage> images = {};
+  // The damage lies below a sound end of the log. So the replica has acknowledged nothing above
+  // log_end.
+  bool end_is_sound = false;
 };
 
 struct RecoveredStore {

@@ -119,7 +119,9 @@ absl::Status CheckBatch(const RecoveredReplica& replica, const RecordBatch& batc
 }
 
 // Reads the log backwards from its end until `tail_bytes` are checked, and sets log_end.
-absl::Status CheckTail(const Image& image, size_t tail_bytes, RecoveredReplica* replica) {
+// `last_is_sound` becomes true if the last batch passes its checks.
+absl::Status CheckTail(const Image& image, size_t tail_bytes, RecoveredReplica* replica,
+                       bool* last_is_sound) {
   const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kLog, replica->partition);
   replica->log_end = replica->log_start;
   std::optional<Offset> next;
@@ -136,6 +138,7 @@ absl::Status CheckTail(const Image& image, size_t tail_bytes, RecoveredReplica* 
     }
     const absl::Status checked = CheckBatch(*replica, *batch, next);
     if (!checked.ok()) return checked;
+    *last_is_sound = true;
     next = batch->base_offset();
     bytes += std::max(batch->size(), kBatchCostMin);
   }
@@ -206,9 +209,14 @@ absl::Status RebuildLog(const Image& image, const ReplicaRecords& records, size_
   absl::Status status = TakeStart(records, replica);
   status.Update(ReadLeaderEpochs(image, replica));
   status.Update(ReadVoters(image, replica));
-  status.Update(CheckTail(image, tail_bytes, replica));
+  const bool rows_are_sound = status.ok();
+  bool last_is_sound = false;
+  status.Update(CheckTail(image, tail_bytes, replica, &last_is_sound));
   status.Update(CheckFirstBatch(image, *replica));
-  status.Update(CheckShape(records, *replica));
+  const absl::Status shape = CheckShape(records, *replica);
+  status.Update(shape);
+  // Damage of the producers or points, which are read later, may mean that the end is lost.
+  replica->end_is_sound = !status.ok() && rows_are_sound && last_is_sound && shape.ok();
   return status;
 }
 

@@ -246,13 +246,13 @@ class Repair : public StartFixture {
     Untap();
   }
 
-  // Flips a bit of the last batch.
-  void RestartDamaged(int32_t node) {
+  // Flips a bit of the batch that is so many places before the last one.
+  void RestartDamaged(int32_t node, size_t before_last = 0) {
     const auto family = storage::ColumnFamily::kLog;
     damages_ = true;
     cluster_->Kill(node);
     storage::MemoryImage database = cluster_->disk(node).SaveDatabase();
-    ASSERT_TRUE(database.FlipBit(family, database.family(family).size() - 1, 20));
+    ASSERT_TRUE(database.FlipBit(family, database.family(family).size() - 1 - before_last, 20));
     cluster_->disk(node).RestoreDatabase(std::move(database));
     Restart(node);
     ASSERT_TRUE(Replica(node).quarantine().has_value());
@@ -414,6 +414,56 @@ TEST_F(Repair, C230_TwoDamagedReplicasOfThreeDoNotBothGiveUpTheirLogs) {
       [&] { return Seen(2).refills + Seen(3).refills > 0 || cluster_->LeaderOf(kLog) == 0; }));
   Wait(Ms(2));
   EXPECT_LE(Seen(2).refills + Seen(3).refills, 1);
+}
+
+TEST_F(Repair, TwoReplicasWithDamageBelowTheirEndsHealOneAfterTheOther) {
+  Begin(Kind::kNone);
+  Fill(30);
+  Wait(kSecond);
+  cluster_->Kill(3);
+  RestartDamaged(2, 5);
+  RestartDamaged(3, 9);
+  Restart(1);
+  ASSERT_TRUE(Until([&] { return Seen(2).refills + Seen(3).refills == 2; }));
+  const int32_t earlier = End(2) > End(3) ? 2 : 3;
+  EXPECT_GT(End(earlier), Offset(30)) << "the last damaged copy stays until a majority has the log";
+  ExpectInStep(2);
+  ExpectInStep(3);
+}
+
+TEST_F(Repair, ADamagedReplicaKeepsItsLogWhileASoundVoterIsOnlyDown) {
+  Begin(Kind::kNone);
+  Fill(30);
+  cluster_->Kill(3);
+  Wait(10 * kSecond);
+  RestartDamaged(2, 5);
+  Wait(kMinute);
+  EXPECT_EQ(Seen(2).refills, 0);
+  EXPECT_EQ(Demand(2), RefillVerdict::kBegun);
+  EXPECT_EQ(Seen(2).refills, 1);
+  ExpectInStep(2);
+}
+
+TEST_F(Repair, ARefillIsRefusedIfTheSoundReplicaLacksRecords) {
+  Begin(Kind::kNone);
+  cluster_->Kill(3);
+  Fill(30);
+  RestartDamaged(1, 5);
+  RestartDamaged(2, 9);
+  Restart(3);
+  Wait(kMinute);
+  EXPECT_EQ(Demand(1), RefillVerdict::kNoSource);
+  EXPECT_EQ(Seen(1).refills + Seen(2).refills, 0);
+}
+
+TEST_F(Repair, ARefillWithoutALeaderIsRefusedIfTheEndOfTheLogIsDamaged) {
+  Begin(Kind::kNone);
+  Fill(30);
+  RestartDamaged(2);
+  RestartDamaged(3);
+  Restart(1);
+  EXPECT_EQ(Demand(2), RefillVerdict::kEndUnknown);
+  EXPECT_EQ(Seen(2).refills + Seen(3).refills, 0);
 }
 
 TEST_F(Repair, NoReplicaIsRefilledBelowItsLevel) {

@@ -422,7 +422,7 @@ struct CatalogViewCall {
 };
 
 enum class RefillVerdict {
-  // The replica asks its leader from now on.
+  // The replica has given up its log.
   kBegun,
   kUnknownPartition,
   kNotQuarantined,
@@ -431,10 +431,15 @@ enum class RefillVerdict {
   kLevelTooLow,
   // The partition has no other replica.
   kNoPeer,
+  // No leader has answered in time, and no voter has shown a log that reaches the end of this one.
+  kNoSource,
+  // No leader has answered in time, and the damage hides where the log ended.
+  kEndUnknown,
 };
 
 // An operator demands that a quarantined replica gives up its log and loads that of its leader.
-// Damage on the disk needs no such call while a majority holds the log.
+// Damage on the disk needs no such call while a majority holds the log. `done` runs when the
+// refill begins, or when the replica has asked in vain for three fetch timeouts.
 struct RefillCall {
   PartitionId partition;
   std::function<void(RefillVerdict)> done;

@@ -8,6 +8,8 @@
 
 #pragma once
 
+#include <deque>
+#include <functional>
 #include <map>
 
 #include "service/base/ids.h"
@@ -29,15 +31,22 @@ class Refills {
 
   void OnCall(const RefillCall& call);
   void Look(const HostedReplica& hosted, Steps& steps);
-  void Forget(PartitionId partition) { asking_.erase(partition); }
+  // Call this before the replica is closed, also for its refill.
+  void Forget(const HostedReplica& hosted);
 
  private:
+  struct Demand {
+    MonoTime deadline;
+    std::function<void(RefillVerdict)> done;
+  };
   struct Asking {
     MonoTime next = MonoTime::min();
-    bool demanded = false;
+    // The oldest first.
+    std::deque<Demand> demands;
   };
 
   RefillVerdict Judge(const HostedReplica* hosted) const;
+  void End(PartitionId partition, RefillVerdict verdict);
 
   const ShardContext& context_;
   const ReplicaTable& replicas_;

@@ -41,6 +41,14 @@ grpc::Status StatusOfVerdict(shard::RefillVerdict verdict,
                     v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW);
     case shard::RefillVerdict::kNoPeer:
       return refuse("there is no other replica to load from; restore the topic from a backup");
+    case shard::RefillVerdict::kNoSource:
+      return refuse(
+          "no leader has answered, and no voter has shown a log that reaches the end of this "
+          "replica; start the missing voters and ask again, or use `quorumctl recover plan`");
+    case shard::RefillVerdict::kEndUnknown:
+      return refuse(
+          "no leader has answered, and the damage hides where the log of this replica ended; start "
+          "the missing voters and ask again, or use `quorumctl recover plan`");
   }
   return grpc::Status::OK;
 }

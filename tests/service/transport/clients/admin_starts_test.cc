@@ -159,6 +159,8 @@ TEST_F(AdminStartsTest, ARefillGoesToTheNamedNodeAndEachVerdictHasItsStatus) {
       {RefillVerdict::kNotQuarantined, "REFILL_REFUSED"},
       {RefillVerdict::kElectionDamaged, "REFILL_REFUSED"},
       {RefillVerdict::kNoPeer, "REFILL_REFUSED"},
+      {RefillVerdict::kNoSource, "REFILL_REFUSED"},
+      {RefillVerdict::kEndUnknown, "REFILL_REFUSED"},
       {RefillVerdict::kLevelTooLow, "FORMAT_LEVEL_TOO_LOW"}};
   size_t next = 0;
   two_.shards.on_call = [&](shard::ShardCall call) {
