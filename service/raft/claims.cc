@@ -29,6 +29,9 @@ const char* FindDoubt(const State& state, const Claim& claim) {
   if (Planted(Plant::kAnyClaimIsBelieved)) return nullptr;
   if (IsKnown(state, claim.source)) return nullptr;
   if (claim.leader.has_value() && IsKnown(state, *claim.leader)) return nullptr;
+  // The winner may need this replica for its majority, and nobody else may be left to name it.
+  if (same_epoch && claim.leader.has_value() && claim.leader == state.election.voted)
+    return nullptr;
   return "neither its source nor the leader is known to hold this partition";
 }
 

@@ -104,11 +104,16 @@ bool HasLiveLeader(const State& state) {
 
 // A higher epoch ends the present leadership, so not everybody may cause one. A known candidate
 // may. An unknown one may belong to a voter set that this log does not hold yet. It campaigns
-// because it has no leader, so it is accepted only by a voter that has no leader either. An
-// observer never accepts it: it cannot campaign, and could not leave an invented epoch again.
+// because it has no leader, so it is accepted only by a replica that has no leader either. An
+// observer may be a voter of that later set, and the candidate may need its vote. But an observer
+// cannot campaign, so it leaves an invented epoch only if its leader knows it. It therefore accepts
+// only if it has read a voter set, as each new voter has, and the candidate's log is ahead.
 bool MayRaiseEpoch(const State& state, const VoteRequest& request) {
   if (Planted(Plant::kAnyClaimIsBelieved)) return true;
-  return IsKnown(state, request.candidate) || (state.IsVoter() && !HasLiveLeader(state));
+  if (IsKnown(state, request.candidate)) return true;
+  const bool may_be_voter =
+      state.voters.LatestOffset().has_value() && state.log.EndPoint() < request.log_end;
+  return !HasLiveLeader(state) && (state.IsVoter() || may_be_voter);
 }
 
 void ReplyToVote(const State& state, Token token, RaftError error, bool granted,

@@ -212,6 +212,20 @@ TEST(ConformanceVotes, C027_AnUnknownCandidateRaisesNoEpochWhileTheLeaderIsAlive
   }
 }
 
+// The voters are 1, 2 and 3 as far as node 9 has read. Later records have added 9 and then 7.
+TEST(ConformanceVotes, C027_AVoterThatHasNotReadItsAdditionVotesForALaterVoter) {
+  ReplicaHarness replica(1, Key(9));
+  replica.Voters(3);
+  replica.Recover(Epoch(3));
+  replica.RecoverLog({{3, 5}});
+  replica.Start();
+  EXPECT_FALSE(replica.RequestVote(7, Epoch(4), replica.replica().log().EndPoint()).granted);
+  EXPECT_EQ(replica.epoch(), Epoch(3));
+  EXPECT_TRUE(replica.RequestVote(7, Epoch(4), End(9, 3)).granted);
+  replica.Follow(7, Epoch(4));
+  EXPECT_EQ(replica.role(), RoleKind::kFollower);
+}
+
 TEST(ConformanceVotes, C028_ObserverNeverCampaigns) {
   ReplicaHarness observer(1, Key(9));
   observer.Voters(3);
