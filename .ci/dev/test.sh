@@ -124,15 +124,17 @@ simulate() {
   local first="$1" count="$2" jobs="$3" log="${scratch}/sim.$1" code=0
   bazel-bin/tests/sim/quorum_sim --from="${first}" --seeds="${count}" --jobs="${jobs}" \
     >"${log}" 2>&1 || code=$?
-  local passed=0 failed=0
+  local passed=0 failed=0 skipped
+  skipped="$(sed -n 's/^\([0-9]*\) skipped, .*/\1/p' "${log}")"
   if [[ "$(tail -n 1 "${log}")" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
     passed="${BASH_REMATCH[1]}" failed="${BASH_REMATCH[2]}"
   fi
   # If the simulator prints no counts, or exits with an error without a failed seed, count that as
   # one failed case.
-  ((failed > 0 || (code == 0 && passed > 0))) || failed=1
+  ((failed > 0 || (code == 0 && passed + ${skipped:-0} > 0))) || failed=1
   stage_passed=$((stage_passed + passed))
   stage_failed=$((stage_failed + failed))
+  stage_skipped=$((stage_skipped + ${skipped:-0}))
   ((failed > 0)) || return 0
   { echo "--- seeds ${first} .. +${count} failed:"; tail -n 100 "${log}"; } >&2
 }

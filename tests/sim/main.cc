@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdlib>
@@ -117,7 +118,10 @@ int RunSeeds(const Flags& flags) {
       result.failed = 1;
     }
   }
-  std::cout << result.passed << " passed, " << result.failed << " failed" << std::endl;
+  // A run that ends early has checked only a part, so it does not count as passed.
+  const uint64_t skipped = std::min(result.passed, result.statistics.Get(Counter::kAbandonedSeeds));
+  std::cout << skipped << " skipped, because they ended early\n";
+  std::cout << result.passed - skipped << " passed, " << result.failed << " failed" << std::endl;
   return result.failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 

@@ -1,5 +1,6 @@
 #include "tests/sim/sim_network.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -49,6 +50,8 @@ void SimNetwork::Heal() {
   options_.duplicate_ppm = 0;
   options_.misroute_ppm = 0;
   options_.reset_every = Duration::zero();
+  options_.bytes_per_second = 0;
+  line_free_at_.clear();
   refused_until_.clear();
 }
 
@@ -108,6 +111,20 @@ void SimNetwork::NoteSender(NetworkHost& host, const shard::LaneRequest& request
 Duration SimNetwork::DrawDelay() {
   const bool slow = options_.slow_ppm > 0 && prng_.Chance(options_.slow_ppm);
   return prng_.Between(options_.delay_min, slow ? options_.slow_max : options_.delay_max);
+}
+
+Duration SimNetwork::Carry(NodeId to, const Answer& answer) {
+  const auto* response = std::get_if<shard::LaneResponse>(&answer);
+  if (response == nullptr) return Duration::zero();
+  const auto* fetched = std::get_if<shard::FetchAnswer>(&response->body);
+  if (fetched != nullptr && fetched->piece.has_value()) statistics_.Add(Counter::kBatchPieces);
+  if (options_.bytes_per_second == 0) return Duration::zero();
+  WorldTime& free_at = line_free_at_.try_emplace(to, queue_.now()).first->second;
+  free_at =
+      std::max(free_at, queue_.now()) + Duration(std::chrono::seconds(1)) *
+                                            static_cast<int64_t>(shard::CarriedBytes(*response)) /
+                                            static_cast<int64_t>(options_.bytes_per_second);
+  return free_at - queue_.now();
 }
 
 void SimNetwork::Call(NodeId from, shard::LaneRequest request, Duration timeout,
@@ -281,7 +298,8 @@ void SimNetwork::Return(const MessagePointer& message, Answer answer) {
     statistics_.Add(Counter::kAnswersLost);
     return;
   }
-  queue_.After(DrawDelay(), [this, call = message->call, answer = std::move(answer)] {
+  const Duration delay = DrawDelay() + Carry(message->from, answer);
+  queue_.After(delay, [this, call = message->call, answer = std::move(answer)] {
     Complete(call, Outcome{answer});
   });
 }

@@ -107,7 +107,8 @@ class SimNetwork {
   // times needs as many calls of Mend.
   void Cut(NodeId from, NodeId to) { ++cuts_[{from, to}]; }
   void Mend(NodeId from, NodeId to);
-  // Ends all faults of the network: cuts, losses, duplicates, slow messages and broken connections.
+  // Ends all faults of the network: cuts, losses, duplicates, slow messages, thin lines and broken
+  // connections.
   void Heal();
 
  private:
@@ -157,6 +158,9 @@ class SimNetwork {
   bool IsCut(NodeId from, NodeId to) const;
   bool Refuses(NodeId from, NodeId to) const;
   Duration DrawDelay();
+  // Puts the answer on the line to the node. Returns how long it takes until its last byte is
+  // there.
+  Duration Carry(NodeId to, const Answer& answer);
   // Decides where the message goes. Returns false if its sender knows no address.
   bool Route(Message* message);
   NodeId DestinationOf(const Message& message) const;
@@ -199,6 +203,8 @@ class SimNetwork {
   std::map<std::pair<NodeId, NodeId>, int> cuts_;
   // Until when the second node refuses connections of the first one, although its process lives.
   std::map<std::pair<NodeId, NodeId>, WorldTime> refused_until_;
+  // When the line to each node has carried all that was put on it.
+  std::map<NodeId, WorldTime> line_free_at_;
   uint64_t last_call_ = 0;
   std::map<uint64_t, Waiting> waiting_;
 };

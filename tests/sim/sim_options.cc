@@ -381,6 +381,17 @@ void DrawGeneratedIds(Prng prng, SimOptions* options) {
   options->observer_nodes = std::max(options->observer_nodes, 1);
 }
 
+// The batches of the simulator are small, so the limits of its lines are small too.
+void DrawLines(Prng prng, SimOptions* options) {
+  if (!prng.Chance(250'000)) return;
+  options->lines.grant_min = static_cast<size_t>(prng.Between(30, 200));
+  options->lines.window_first = 4 * options->lines.grant_min;
+  if (!prng.Chance(600'000)) return;
+  const int64_t per_timeout = prng.Between(2'000, 40'000);
+  options->network.bytes_per_second = static_cast<uint64_t>(
+      per_timeout * Duration(std::chrono::seconds(1)) / options->raft.fetch_timeout);
+}
+
 void DrawBounds(Prng& prng, SimOptions* options) {
   constexpr size_t kRoundItems[] = {1, 3, 10, 4096, 4096, 4096};
   constexpr size_t kBytes[] = {100, 1'000, 10'000, 1'000'000, 1'000'000};
@@ -447,6 +458,7 @@ SimOptions DrawOptions(uint64_t seed) {
   DrawVoters(Prng(seed).Fork("voters"), &options);
   DrawLostMajority(Prng(seed).Fork("lost majority 177107"), &options);
   DrawGeneratedIds(Prng(seed).Fork("generated ids 57948"), &options);
+  DrawLines(Prng(seed).Fork("thin lines"), &options);
   return options;
 }
 
@@ -468,6 +480,7 @@ std::string Describe(const SimOptions& options) {
       " loss_ppm=", options.network.request_loss_ppm, "/", options.network.answer_loss_ppm,
       " duplicate_ppm=", options.network.duplicate_ppm,
       " misroute_ppm=", options.network.misroute_ppm, options.network.addresses ? " addresses" : "",
+      options.network.bytes_per_second > 0 ? " thin-lines" : "",
       " resets=", ms(options.network.reset_every), " sync<=", ms(options.disk.sync_max),
       " slow_sync<=", ms(options.disk.slow_max), " worn_ppm=", options.disk.worn_ppm,
       " worn_sync=", ms(options.disk.worn_extra), " items=", options.round_items_max,

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <string>
 
+#include "service/base/peer_lines.h"
 #include "service/base/time.h"
 #include "service/raft/config.h"
 #include "service/shard/api/shard_config.h"
@@ -85,6 +86,9 @@ struct NetworkOptions {
   // After half of them, new connections are refused for at most `refused_max`.
   Duration reset_every = Duration::zero();
   Duration refused_max = Duration::zero();
+  // The bytes of records and snapshots that the line to each node carries in a second; zero for
+  // any number. Answers wait for each other, also if their callers have given up.
+  uint64_t bytes_per_second = 0;
 };
 
 struct DiskOptions {
@@ -230,6 +234,7 @@ struct SimOptions {
   size_t round_items_max = 4096;
   size_t cache_bytes_max = 1 << 20;
   size_t fetch_bytes_max = 1 << 20;
+  LineLimits lines;
   size_t fetch_entries_max = 1000;
   size_t mailbox_max = 100'000;
   size_t unsynced_bytes_max = 1 << 20;

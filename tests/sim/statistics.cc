@@ -91,6 +91,7 @@ constexpr CounterName kNames[] = {
     {"attempts given up"},
     {"forged messages"},
     {"misrouted requests"},
+    {"pieces of batches"},
     {"nodes moved to other addresses"},
     {"directories that have forgotten something"},
     {"directories refused permanently", kSeedsThatSeeAll},

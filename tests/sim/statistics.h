@@ -82,6 +82,7 @@ enum class Counter : size_t {
   kAttemptsGivenUp,
   kForgedMessages,
   kMisroutedRequests,
+  kBatchPieces,
   kMovedNodes,
   kForgottenLives,
   kFencedLives,

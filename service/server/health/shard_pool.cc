@@ -60,14 +60,14 @@ bool PlanReplacesADisk(const raft::VoterPlan& plan, const ReplicaKey& self) {
 }  // namespace
 
 struct ShardPool::Runner {
-  Runner(const shard::ShardConfig& config, const Parts& parts, PeerPulse* pulse)
+  Runner(const shard::ShardConfig& config, const Parts& parts, PeerPulse* pulse, PeerLines* lines)
       : clock(parts.clock),
         facts_max(parts.facts_max),
         self(config.self),
         observer(&stats, &parts.clock, parts.outputs),
         shard(config,
               shard::ShardSeams{parts.clock, parts.writer, parts.reader, parts.transport, observer,
-                                parts.starts, *pulse, parts.images},
+                                parts.starts, *pulse, *lines, parts.images},
               [this] { waker.Wake(); }) {}
 
   MonoTime Round() {
@@ -283,7 +283,7 @@ ShardPool::ShardPool(const shard::ShardConfig& config, size_t count, const Parts
   part.snapshots = ShareOf(config.snapshots, count);
   for (size_t i = 0; i < count; ++i) {
     part.seed = seeds.Fork(absl::StrCat("shard ", i)).Next();
-    runners_.push_back(std::make_unique<Runner>(part, parts_, &pulse_));
+    runners_.push_back(std::make_unique<Runner>(part, parts_, &pulse_, &lines_));
   }
 }
 

@@ -21,6 +21,7 @@
 
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
+#include "service/base/peer_lines.h"
 #include "service/base/peer_pulse.h"
 #include "service/base/time.h"
 #include "service/server/health/node_observer.h"
@@ -122,6 +123,7 @@ class ShardPool : public shard::ShardDirectory {
   const Parts parts_;
   const uint32_t lane_count_;
   PeerPulse pulse_;
+  PeerLines lines_;
   std::vector<std::unique_ptr<Runner>> runners_;
 };
 

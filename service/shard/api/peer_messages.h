@@ -18,6 +18,7 @@
 #include "service/base/ids.h"
 #include "service/base/known_address.h"
 #include "service/base/log_point.h"
+#include "service/base/peer_lines.h"
 #include "service/base/process_start.h"
 #include "service/base/record_batch.h"
 #include "service/base/time.h"
@@ -112,6 +113,9 @@ struct SessionRequestPlace {
   // The follower's clock, in milliseconds since the Unix epoch. Retention by time needs a majority
   // of clocks that agree.
   std::optional<int64_t> wall_time_ms = std::nullopt;
+  // The most bytes of records that the line carries in time. A larger batch comes in pieces of this
+  // size. Zero asks for whole batches.
+  size_t piece_bytes = 0;
 };
 
 struct FetchBatch {
@@ -206,9 +210,24 @@ struct SessionAnswerPlace {
   // The leader has news that this answer does not carry, so the answer confirms no watermark.
   bool incomplete = false;
 };
+
+// No node accepts a batch of this size, so no piece may announce one.
+inline constexpr uint64_t kPiecedBatchBytesMax = 32 << 20;
+
+// A part of a batch that is too large for one answer. The pieces come in order. The answer with the
+// last one also has the entry of the partition, without records.
+struct BatchPiece {
+  PartitionId partition;
+  uint64_t position = 0;
+  // Of the whole batch.
+  uint64_t size = 0;
+  std::string bytes;
+};
+
 struct FetchAnswer {
   std::optional<SessionAnswerPlace> session;
   std::vector<FetchAnswerEntry> entries;
+  std::optional<BatchPiece> piece = std::nullopt;
 };
 
 enum class SnapshotError {
@@ -259,5 +278,11 @@ struct LaneResponse {
   // the shard does not use them.
   std::vector<KnownAddress> addresses{};
 };
+
+// The bytes of records and snapshots in an answer; with `only`, those of that partition.
+size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> only = std::nullopt);
+// The outcome of a request, for PeerLines::End.
+std::optional<PeerLines::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
+                                            bool may_have_waited);
 
 }  // namespace quorum::shard

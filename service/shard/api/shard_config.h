@@ -13,6 +13,7 @@
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
 #include "service/base/log_start.h"
+#include "service/base/peer_lines.h"
 #include "service/base/peer_pulse.h"
 #include "service/base/time.h"
 #include "service/raft/config.h"
@@ -129,6 +130,10 @@ struct ShardConfig {
   // The format level that the data directory has stored.
   uint32_t format_level = 0;
   SnapshotConfig snapshots = {};
+  // Only tests change them.
+  LineLimits lines = {};
+
+  PeerLines::Rules LineRules() const { return {lines, lane_count, raft.fetch_timeout}; }
 };
 
 enum class AppendRefusal;
@@ -187,6 +192,7 @@ struct ShardSeams {
   // Shared by all shards of the node.
   KnownStarts& starts;
   PeerPulse& pulse;
+  PeerLines& lines;
   storage::ImageStore& images;
 };
 

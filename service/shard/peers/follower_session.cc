@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/base/record_check.h"
 
 namespace quorum::shard {
 namespace {
@@ -15,6 +16,17 @@ constexpr size_t kRequestsOutMax = 2;
 
 bool IsWithdrawal(const FetchAnswerEntry& answered) {
   return !answered.has_epoch && answered.header.error == raft::RaftError::kNotLeaderOrFollower;
+}
+
+// Gives the entry the batch that has come in pieces. Without it, the replica asks again.
+void JoinPieces(absl::string_view pieces, FetchAnswerEntry* answered) {
+  if (answered->header.error != raft::RaftError::kNone || !answered->batches.empty() ||
+      answered->diverging.has_value() || answered->snapshot.has_value()) {
+    return;
+  }
+  absl::StatusOr<RecordBatch> batch = RecordBatch::Parse(answered->partition, pieces);
+  answered->damaged = !batch.ok() || !IsReadable(*batch);
+  if (!answered->damaged) answered->batches.push_back(*std::move(batch));
 }
 
 }  // namespace
@@ -46,6 +58,8 @@ void FollowerSession::HurryWatermark(PartitionId partition) {
   Entry& entry = found->second;
   // If the leader has withdrawn the partition, its answer comes soon anyway.
   if (!entry.waiting || !entry.vouched || !entry.position.watermark_may_wait) return;
+  // The leader would begin again with the first piece.
+  if (!entry.pieces.empty()) return;
   entry.position.watermark_may_wait = false;
   to_name_.insert(partition);
 }
@@ -54,6 +68,7 @@ void FollowerSession::Report(PartitionId partition, const raft::ReplicaReport& r
   const auto found = entries_.find(partition);
   // Otherwise the replica sends a new Fetch soon, which has the report.
   if (found == entries_.end() || !found->second.waiting || !found->second.vouched) return;
+  if (!found->second.pieces.empty()) return;
   found->second.position.report = report;
   to_name_.insert(partition);
 }
@@ -154,6 +169,7 @@ void FollowerSession::Deliver(const FetchAnswer& answer, MonoTime now,
   const uint64_t request_number = answer.session->request_number;
   answered_request_ = std::max(answered_request_, request_number);
   answered_at_ = now;
+  if (answer.piece.has_value()) AddPiece(*answer.piece, request_number);
   for (const FetchAnswerEntry& entry : answer.entries) {
     DeliverEntry(entry, request_number, deliveries);
   }
@@ -163,20 +179,40 @@ void FollowerSession::Deliver(const FetchAnswer& answer, MonoTime now,
   complete_at_ = sent.mapped();
 }
 
+FollowerSession::Entry* FollowerSession::FindAwaited(PartitionId partition,
+                                                     uint64_t request_number) {
+  const auto found = entries_.find(partition);
+  if (found == entries_.end()) return nullptr;
+  Entry& entry = found->second;
+  return entry.waiting && entry.named_in != 0 && entry.named_in <= request_number ? &entry
+                                                                                  : nullptr;
+}
+
+void FollowerSession::AddPiece(const BatchPiece& piece, uint64_t request_number) {
+  Entry* entry = FindAwaited(piece.partition, request_number);
+  if (entry == nullptr) return;
+  if (piece.position == 0) entry->pieces.clear();
+  const bool fits = piece.position == entry->pieces.size() && piece.size <= kPiecedBatchBytesMax &&
+                    piece.position + piece.bytes.size() <= piece.size;
+  if (fits) entry->pieces += piece.bytes;
+  entry->has_all_pieces = fits && entry->pieces.size() == piece.size;
+}
+
 void FollowerSession::DeliverEntry(const FetchAnswerEntry& answered, uint64_t request_number,
                                    std::vector<Delivery>* deliveries) {
-  const auto found = entries_.find(answered.partition);
-  if (found == entries_.end()) return;
-  Entry& entry = found->second;
-  if (!entry.waiting || entry.named_in == 0 || entry.named_in > request_number) return;
-  entry.vouched = false;
+  Entry* entry = FindAwaited(answered.partition, request_number);
+  if (entry == nullptr) return;
+  entry->vouched = false;
+  const std::string pieces = std::exchange(entry->pieces, {});
+  const bool complete = std::exchange(entry->has_all_pieces, false);
   if (IsWithdrawal(answered)) return;
-  entry.waiting = false;
+  entry->waiting = false;
   if (answered.has_epoch) {
-    deliveries->push_back(Delivery{answered.partition, entry.correlation, answered,
-                                   std::max(entry.named_at, complete_at_)});
+    deliveries->push_back(Delivery{answered.partition, entry->correlation, answered,
+                                   std::max(entry->named_at, complete_at_)});
+    if (complete) JoinPieces(pieces, &*deliveries->back().answer);
   } else {
-    deliveries->push_back(Delivery{answered.partition, entry.correlation, std::nullopt});
+    deliveries->push_back(Delivery{answered.partition, entry->correlation, std::nullopt});
   }
 }
 

@@ -27,6 +27,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "service/base/ids.h"
@@ -113,12 +114,18 @@ class FollowerSession {
     // The number of the request that has named this entry first; 0 if none has yet.
     uint64_t named_in = 0;
     MonoTime named_at = {};
+    // The pieces of a large batch so far, and whether they are complete.
+    std::string pieces = {};
+    bool has_all_pieces = false;
   };
 
   bool HasWork() const;
   bool TakesAnswer(const SessionRequestPlace& place, const LaneResponse& response,
                    FetchAnswer* answer) const;
   void Deliver(const FetchAnswer& answer, MonoTime now, std::vector<Delivery>* deliveries);
+  // Null unless the answer to that request belongs to the present Fetch of the partition.
+  Entry* FindAwaited(PartitionId partition, uint64_t request_number);
+  void AddPiece(const BatchPiece& piece, uint64_t request_number);
   void DeliverEntry(const FetchAnswerEntry& answered, uint64_t request_number,
                     std::vector<Delivery>* deliveries);
   std::vector<Delivery> End();

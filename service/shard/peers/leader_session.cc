@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -67,7 +68,8 @@ std::optional<LeaderSession::Released> LeaderSession::Execute(const FetchBatch& 
   disk_room_ = batch.session->disk_room;
   wall_time_ms_ = batch.session->wall_time_ms;
   if (disk_room_ != DiskRoom::kNone) bytes_without_room_ = 0;
-  parked_ = Parked{executed_request_, batch.max_bytes, deadline, std::move(reply)};
+  parked_ = Parked{executed_request_, batch.max_bytes, batch.session->piece_bytes, deadline,
+                   std::move(reply)};
   return released;
 }
 
@@ -136,15 +138,17 @@ void LeaderSession::NoteTrim(PartitionId partition, Offset start) {
 std::optional<LeaderSession::Released> LeaderSession::Flush(MonoTime now,
                                                             const ReadCache& read_cache) {
   if (!parked_.has_value()) return std::nullopt;
-  std::vector<FetchAnswerEntry> entries = GatherReady(read_cache);
-  if (entries.empty() && now < parked_->deadline && !hurried_) return std::nullopt;
-  return AnswerParked(std::move(entries));
+  Gathering gathered = GatherReady(read_cache);
+  const bool has_news = !gathered.entries.empty() || gathered.piece.has_value();
+  if (!has_news && now < parked_->deadline && !hurried_) return std::nullopt;
+  return AnswerParked(std::move(gathered));
 }
 
-LeaderSession::Released LeaderSession::AnswerParked(std::vector<FetchAnswerEntry> entries) {
+LeaderSession::Released LeaderSession::AnswerParked(Gathering gathered) {
   Released released;
   released.reply = std::move(parked_->reply);
-  released.answer.entries = std::move(entries);
+  released.answer.entries = std::move(gathered.entries);
+  released.answer.piece = std::move(gathered.piece);
   released.answer.session =
       SessionAnswerPlace{session_id_, ++last_answer_, parked_->request_number, SessionError::kNone};
   released.answer.session->incomplete =
@@ -154,7 +158,7 @@ LeaderSession::Released LeaderSession::AnswerParked(std::vector<FetchAnswerEntry
   return released;
 }
 
-std::vector<FetchAnswerEntry> LeaderSession::GatherReady(const ReadCache& read_cache) {
+LeaderSession::Gathering LeaderSession::GatherReady(const ReadCache& read_cache) {
   Gathering gathering;
   gathering.bytes_left = parked_->max_bytes;
   // All partitions once, beginning with the first one that had no room in the last answer.
@@ -163,15 +167,24 @@ std::vector<FetchAnswerEntry> LeaderSession::GatherReady(const ReadCache& read_c
   const auto middle = ready_.lower_bound(gather_from_);
   for (auto it = middle; it != ready_.end(); ++it) order.push_back(it->first);
   for (auto it = ready_.begin(); it != middle; ++it) order.push_back(it->first);
+  // The catalog comes first, because a node needs it before all other partitions.
+  const auto catalog = std::find(order.begin(), order.end(), kMetadataPartition);
+  if (catalog != order.end()) std::rotate(order.begin(), catalog, std::next(catalog));
   bool full = false;
   for (const PartitionId& partition : order) {
     if (Gather(partition, &ready_.at(partition), read_cache, &gathering)) {
       ready_.erase(partition);
-    } else if (!std::exchange(full, true)) {
+    } else if (partition != kMetadataPartition && !std::exchange(full, true)) {
       gather_from_ = partition;
     }
   }
-  return std::move(gathering.entries);
+  // One batch after the other, so that the follower holds few unfinished ones.
+  const std::optional<BatchPiece>& piece = gathering.piece;
+  if (piece.has_value() && piece->partition != kMetadataPartition &&
+      ready_.count(piece->partition) > 0) {
+    gather_from_ = piece->partition;
+  }
+  return gathering;
 }
 
 bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache& read_cache,
@@ -186,10 +199,21 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
     if (cached->empty()) return false;
     batches = *std::move(cached);
   }
+  const size_t piece_bytes = parked_->piece_bytes;
+  const bool in_pieces = ready->sent > 0 || (piece_bytes > 0 && !batches.empty() &&
+                                             batches.front().size() > piece_bytes);
+  if (in_pieces && !GatherPiece(partition, ready, gathering)) return false;
   size_t bytes = 0;
-  for (const RecordBatch& batch : batches) bytes += batch.size();
+  for (size_t count = 0; count < batches.size(); ++count) {
+    // Records from the disk were read for an earlier request, which the line may have allowed more.
+    if (count > 0 && piece_bytes > 0 && bytes + batches[count].size() > piece_bytes) {
+      batches.erase(batches.begin() + static_cast<ptrdiff_t>(count), batches.end());
+      break;
+    }
+    bytes += batches[count].size();
+  }
   if (disk_room_ == DiskRoom::kNone && partition != kMetadataPartition) {
-    bytes_without_room_ += bytes;
+    bytes_without_room_ += in_pieces ? ready->sent : bytes;
   }
   // The cache returns no more than fits, except for a first batch. Records from the disk were read
   // earlier and may be too large now. They wait for a later answer, unless this one has no records
@@ -202,6 +226,27 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
   // If this entry is only a withdrawal, the records are still being read, and the read still
   // counts.
   if (!entries_.at(partition).waiting) from_disk_.erase(partition);
+  return true;
+}
+
+bool LeaderSession::GatherPiece(PartitionId partition, Ready* ready, Gathering* gathering) const {
+  std::vector<RecordBatch>& batches = ready->entry.batches;
+  if (gathering->has_records) {
+    // The cache is asked again when the partition has its turn.
+    if (ready->range.has_value()) batches.clear();
+    return false;
+  }
+  ready->range.reset();
+  batches.erase(std::next(batches.begin()), batches.end());
+  const absl::string_view whole = batches.front().bytes();
+  const size_t most = parked_->piece_bytes > 0 ? parked_->piece_bytes : whole.size();
+  const absl::string_view bytes = whole.substr(ready->sent, most);
+  gathering->piece = BatchPiece{partition, ready->sent, whole.size(), std::string(bytes)};
+  gathering->has_records = true;
+  gathering->bytes_left -= std::min(gathering->bytes_left, bytes.size());
+  ready->sent += bytes.size();
+  if (ready->sent < whole.size()) return false;
+  batches.clear();
   return true;
 }
 

@@ -83,6 +83,8 @@ class LeaderSession {
     std::optional<raft::ServeRecords> range;
     // The role incarnation in which the replica has offered the range.
     uint64_t incarnation = 0;
+    // The bytes of its only batch that have left in pieces.
+    size_t sent = 0;
   };
 
   // Returns the batches of a range, if the cache holds its start: at most `max_bytes`, but always
@@ -197,6 +199,7 @@ class LeaderSession {
   struct Parked {
     uint64_t request_number = 0;
     size_t max_bytes = 0;
+    size_t piece_bytes = 0;
     MonoTime deadline;
     PeerReply reply;
   };
@@ -213,19 +216,22 @@ class LeaderSession {
     size_t bytes_left = 0;
     bool has_records = false;
     std::vector<FetchAnswerEntry> entries;
+    std::optional<BatchPiece> piece;
   };
 
   // The entry in which the follower claims to follow the partition in this epoch; null if there is
   // none.
   const Entry* FindClaim(PartitionId partition, Epoch epoch) const;
-  std::vector<FetchAnswerEntry> GatherReady(const ReadCache& read_cache);
+  Gathering GatherReady(const ReadCache& read_cache);
   // Puts a ready answer into `gathering`, or has its records read from the disk. Returns false if
   // the answer must wait for a later request.
   bool Gather(PartitionId partition, Ready* ready, const ReadCache& read_cache,
               Gathering* gathering);
+  // Adds the next piece of the first batch of `ready`. True if it was the last one.
+  bool GatherPiece(PartitionId partition, Ready* ready, Gathering* gathering) const;
   // Has the records of a ready answer read from the disk. Returns false if too many reads are open.
   bool ReadLater(PartitionId partition, const Ready& ready);
-  Released AnswerParked(std::vector<FetchAnswerEntry> entries);
+  Released AnswerParked(Gathering gathered);
 
   const PeerIdentity follower_;
   const uint64_t session_id_;

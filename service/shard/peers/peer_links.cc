@@ -15,16 +15,6 @@
 namespace quorum::shard {
 namespace {
 
-size_t RecordBytes(const LaneResponse& response) {
-  const auto* answer = std::get_if<FetchAnswer>(&response.body);
-  if (answer == nullptr) return 0;
-  size_t bytes = 0;
-  for (const FetchAnswerEntry& entry : answer->entries) {
-    for (const RecordBatch& batch : entry.batches) bytes += batch.size();
-  }
-  return bytes;
-}
-
 // Whether the leader of this replica says that a majority holds another log below a point.
 bool IsOutvoted(const HostedReplica& hosted, const FollowerSession::Delivery& delivery) {
   const std::optional<raft::PointDigest>& theirs = delivery.answer->majority_digest;
@@ -160,29 +150,30 @@ Envelope PeerLinks::MakeEnvelope(const ReplicaKey& to, Lane lane,
                   PeerIdentity{to, to_incarnation}, lane};
 }
 
-// How many bytes of records the next Fetch may ask for over a link that is trusted with
-// `trusted_bytes`. If none are left, it still brings one batch.
-size_t PeerLinks::FetchBytes(size_t trusted_bytes) const {
+// How many bytes of records may still wait for this node's disk. If none, a Fetch still brings one
+// batch.
+size_t PeerLinks::RoomForFetched() const {
   const size_t max = context_.config.fetched_unsynced_bytes_max;
-  const size_t unsynced = std::min(writer_.fetched_unsynced(), max);
-  return std::min(trusted_bytes, max - unsynced);
+  return max - std::min(writer_.fetched_unsynced(), max);
 }
 
 void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBatch batch,
                           DiskRoom disk_room) {
   const raft::Config& config = context_.config.raft;
+  const PeerLines::Grant grant = context_.seams.lines.Ask(
+      context_.config.LineRules(), link.peer, link.lane, kPiecedBatchBytesMax, context_.now);
   // The answer to a request that names partitions proves for the first time that they are followed,
   // so it must not wait for long.
-  const bool idle = batch.entries.empty();
+  const bool idle = batch.entries.empty() && !grant.hungry;
   batch.max_wait = idle ? IdleFetchWait(config) : config.fetch_max_wait;
   ask_leaders_at_ =
       std::min(ask_leaders_at_, RoundUp(context_.now + config.fetch_max_wait, config.timer_grid));
   const Duration timeout = batch.max_wait + config.request_timeout;
-  const size_t trusted_bytes = fetch_sizes_.Next(link);
-  batch.max_bytes = FetchBytes(trusted_bytes);
+  batch.max_bytes = std::min({grant.bytes, context_.config.fetch_bytes_max, RoomForFetched()});
+  batch.session->piece_bytes = grant.bytes;
   batch.session->disk_room = disk_room;
   batch.session->wall_time_ms = context_.seams.clock.WallTimeMs();
-  const SentFetch sent{link, *batch.session, trusted_bytes, context_.now, idle};
+  const SentFetch sent{link, *batch.session, grant, idle};
   LaneRequest request{MakeEnvelope(link.peer, link.lane, session.leader_incarnation()),
                       std::move(batch)};
   context_.seams.transport.Send(
@@ -213,18 +204,10 @@ PeerResult PeerLinks::Judge(const ReplicaKey& asked, PeerResult result) const {
   return result;
 }
 
-// The result tells how much the next Fetch may ask for, even if its session has ended.
-void PeerLinks::NoteFetchSize(const SentFetch& sent, const std::optional<LaneResponse>& response) {
-  if (!response.has_value()) {
-    fetch_sizes_.OnFailure(sent.link, sent.trusted_bytes, context_.now);
-  } else if (!sent.idle) {
-    fetch_sizes_.OnAnswer(sent.link, sent.trusted_bytes, RecordBytes(*response),
-                          context_.now - sent.at, context_.now);
-  }
-}
-
 void PeerLinks::OnFetchResult(const SentFetch& sent, const PeerResult& result, Steps& steps) {
-  NoteFetchSize(sent, result.response);
+  // The result tells how much the line carries, even if its session has ended.
+  context_.seams.lines.End(context_.config.LineRules(), sent.grant,
+                           ArrivalOf(result.response, sent.idle), context_.now);
   FollowerSession* session = sessions_.Find(sent.link);
   if (session == nullptr) return;
   const MonoTime heard = HeardAt(context_, sent.link.peer, *session);

@@ -14,13 +14,13 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/peer_lines.h"
 #include "service/base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
 #include "service/shard/api/disk_room.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/peer_transport.h"
-#include "service/shard/peers/fetch_sizes.h"
 #include "service/shard/peers/follower_session.h"
 #include "service/shard/peers/peer_outbox.h"
 #include "service/shard/peers/replica_timers.h"
@@ -42,8 +42,7 @@ class PeerLinks {
         cache_(cache),
         writer_(writer),
         sessions_(*sessions),
-        timers_(*timers),
-        fetch_sizes_(context.config.fetch_bytes_max, context.config.raft.fetch_timeout) {}
+        timers_(*timers) {}
 
   // Sends a message of a replica. `has_readers` means that somebody reads the partition here, so
   // the leader should announce each rise of the watermark at once.
@@ -82,10 +81,7 @@ class PeerLinks {
   struct SentFetch {
     LinkKey link;
     SessionRequestPlace place;
-    // How many bytes the link was trusted with (fetch_sizes.h). The Fetch has asked for less if
-    // this node's own disk was behind.
-    size_t trusted_bytes = 0;
-    MonoTime at;
+    PeerLines::Grant grant;
     // The leader may hold the request for long, so the time to its answer says nothing about the
     // link.
     bool idle = false;
@@ -96,11 +92,10 @@ class PeerLinks {
   void SendBatch(PeerOutbox::Batch batch, bool may_vote);
   Envelope MakeEnvelope(const ReplicaKey& to, Lane lane,
                         std::optional<Incarnation> to_incarnation) const;
-  size_t FetchBytes(size_t trusted_bytes) const;
+  size_t RoomForFetched() const;
 
   PeerResult Judge(const ReplicaKey& asked, PeerResult result) const;
   void OnFetchResult(const SentFetch& sent, const PeerResult& result, Steps& steps);
-  void NoteFetchSize(const SentFetch& sent, const std::optional<LaneResponse>& response);
   void DeliverAll(const std::vector<FollowerSession::Delivery>& deliveries, MonoTime heard,
                   raft::PeerFailure failure, Steps& steps);
   void Deliver(const HostedReplica& hosted, const FollowerSession::Delivery& delivery,
@@ -118,8 +113,6 @@ class PeerLinks {
   ReplicaTimers& timers_;
 
   PeerOutbox outbox_;
-  // Outlives the sessions.
-  FetchSizes fetch_sizes_;
   // The peer to which the last Fetch of each partition goes.
   std::map<PartitionId, ReplicaKey> fetch_peers_;
   // When FindSilentLeaders must look for silent leaders next.

@@ -27,7 +27,6 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/raft/event.h"
-#include "service/shard/peers/fetch_sizes.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/deadline_set.h"
 #include "service/shard/state/hosted_replica.h"

@@ -16,13 +16,22 @@
 #include "service/base/time.h"
 #include "service/raft/event.h"
 #include "service/raft/replica.h"
-#include "service/shard/peers/fetch_sizes.h"
 #include "service/shard/peers/follower_session.h"
 #include "service/shard/peers/leader_session.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"
 
 namespace quorum::shard {
+
+// The peer and the lane of a follower's session. The peer is named by its replica key, because a
+// node with a new data directory is another peer.
+struct LinkKey {
+  ReplicaKey peer;
+  Lane lane;
+  friend bool operator<(const LinkKey& a, const LinkKey& b) {
+    return a.peer != b.peer ? a.peer < b.peer : a.lane < b.lane;
+  }
+};
 
 // The follower and the lane of a leader's session. Two data directories of one node id may run at
 // the same time, by mistake or because a replaced one has returned. Each has its own session, so

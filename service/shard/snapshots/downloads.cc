@@ -22,8 +22,6 @@ namespace {
 
 // At a low rate the pieces are smaller, so that a download is not silent for long.
 constexpr uint64_t kPiecesASecondMin = 4;
-// Over a link that loses answers, pieces shrink to this size.
-constexpr size_t kPieceBytesMin = 4 << 10;
 // During kLiveFor after new records of clients, the cost of a download is multiplied by
 // kLiveCostFactor. With half of this factor, the p99 of their appends rose by 60 %
 // (docs/benchmarks.md).
@@ -123,7 +121,6 @@ void Downloads::BeginAttempt(const HostedReplica& hosted, Download* download) {
     download->start.reset();
     download->failures = turn = 0;
   }
-  if (download->piece_bytes == 0) download->piece_bytes = PieceBytesMax();
   download->attempt = ++attempts_;
   download->peer = sources[turn];
   Peer& peer = peers_[sources[turn]];
@@ -210,7 +207,7 @@ void Downloads::SendRequests() {
   waits_for_rate_ = false;
   while (const std::optional<PartitionId> id = NextToAsk()) {
     Download& download = downloads_.at(*id);
-    if (bytes_out_ > 0 && bytes_out_ + download.piece_bytes > context_.config.snapshots.memory) {
+    if (bytes_out_ > 0 && bytes_out_ + PieceBytesMax() > context_.config.snapshots.memory) {
       return;
     }
     waits_for_rate_ = next_request_at_ > context_.now;
@@ -222,7 +219,11 @@ void Downloads::SendRequests() {
 void Downloads::Ask(PartitionId partition, Download* download) {
   const ShardConfig& config = context_.config;
   SnapshotEntry entry{partition, download->need, download->head.size()};
-  size_t bytes = download->piece_bytes;
+  const ReplicaKey peer = *download->peer;
+  const PeerLines::Grant grant =
+      context_.seams.lines.Ask(config.LineRules(), peer, partition, PieceBytesMax(), context_.now);
+  download->piece_bytes = grant.bytes;
+  size_t bytes = grant.bytes;
   // The size of a head is not known before, so its bytes are charged when they come.
   if (download->start.has_value()) {
     entry = SnapshotEntry{partition, download->start->image, *download->position};
@@ -234,11 +235,12 @@ void Downloads::Ask(PartitionId partition, Download* download) {
   download->asked_at = context_.now;
   bytes_out_ += bytes;
 
-  const ReplicaKey peer = *download->peer;
   const Envelope envelope{config.cluster_id, OwnIdentity(context_, true),
                           PeerIdentity{peer, std::nullopt}, replicas_.Find(partition)->lane};
-  const auto ended = [this, partition, peer, bytes, attempt = download->attempt](PeerResult result,
-                                                                                 Steps&) {
+  const auto ended = [this, partition, peer, bytes, grant, attempt = download->attempt](
+                         PeerResult result, Steps&) {
+    context_.seams.lines.End(context_.config.LineRules(), grant,
+                             ArrivalOf(result.response, /*may_have_waited=*/false), context_.now);
     bytes_out_ -= bytes;
     Download* asked = Find(partition, attempt);
     if (asked == nullptr) return;
@@ -254,9 +256,6 @@ void Downloads::OnAnswer(PartitionId partition, Download* download,
   download->busy = false;
   auto* answer = response.has_value() ? std::get_if<SnapshotAnswer>(&response->body) : nullptr;
   if (answer == nullptr || answer->entries.size() != 1) {
-    // The link may be too slow for a piece of this size.
-    download->piece_bytes =
-        std::min(PieceBytesMax(), std::max(kPieceBytesMin, download->piece_bytes / 2));
     Fail(partition, download);
     return;
   }
@@ -280,10 +279,6 @@ void Downloads::OnAnswer(PartitionId partition, Download* download,
     return;
   }
   context_.seams.observer.OnDownloaded(piece.bytes.size());
-  if (context_.now - download->asked_at < context_.config.raft.request_timeout / 4) {
-    download->piece_bytes =
-        std::min(PieceBytesMax(), std::max(download->piece_bytes, 2 * piece.bytes.size()));
-  }
   if (of_image) {
     Store(partition, download, std::move(piece.bytes));
   } else {

@@ -71,6 +71,7 @@ class Downloads {
     // A request or a write has not ended yet.
     bool busy = false;
     MonoTime asked_at = MonoTime::min();
+    // The most bytes that the last request has asked for.
     size_t piece_bytes = 0;
     // The bytes of the head so far, and the digest that its pieces name.
     std::string head = {};

@@ -229,6 +229,14 @@ grpc::ByteBuffer EncodeFetchAnswer(const shard::PeerIdentity& responder, const F
     // The wire says "complete", because the answer of an older leader must not confirm anything.
     session->set_complete(!answer.session->incomplete);
   }
+  if (answer.piece.has_value()) {
+    v1::FetchResponse::BatchPiece* piece = head.mutable_piece();
+    piece->set_topic_id(answer.piece->partition.topic.value());
+    piece->set_partition(answer.piece->partition.index);
+    piece->set_position(answer.piece->position);
+    piece->set_size(answer.piece->size);
+    piece->set_bytes(answer.piece->bytes);
+  }
   WireRope rope;
   rope.AddBytes(head.SerializeAsString());
   for (const EncodedTopic& topic : EncodeTopics(answer)) {
@@ -259,6 +267,12 @@ absl::StatusOr<LaneResponse> DecodeFetchAnswer(absl::string_view bytes) {
     answer.session = shard::SessionAnswerPlace{
         session.session_id(), session.answer_number(), session.request_number(),
         ToSessionError(session.error()), !session.complete()};
+  }
+  if (head.has_piece()) {
+    v1::FetchResponse::BatchPiece& piece = *head.mutable_piece();
+    answer.piece =
+        shard::BatchPiece{PartitionId{TopicId(piece.topic_id()), piece.partition()},
+                          piece.position(), piece.size(), std::move(*piece.mutable_bytes())};
   }
   for (absl::string_view topic : topics) {
     status = DecodeTopic(topic, &answer);

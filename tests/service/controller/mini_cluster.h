@@ -17,6 +17,7 @@
 
 #include "service/base/check.h"
 #include "service/base/ids.h"
+#include "service/base/peer_lines.h"
 #include "service/base/time.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/controller/node_controller.h"
@@ -112,6 +113,7 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
   storage::MemoryDisk disk_;
   std::shared_ptr<KnownStarts> starts_;
   PeerPulse pulse_;
+  PeerLines lines_;
   shard::ShardObserver observer_;
   std::unique_ptr<shard::Shard> shard_;
   std::unique_ptr<shard::ShardApi> watched_shard_;

@@ -346,7 +346,9 @@ TEST_F(LeaderSessionTest, AnAnsweredPartitionNeedsNoWithdrawal) {
 TEST_F(LeaderSessionTest, TheNextAnswerBeginsWhereAFullOneEnded) {
   std::map<std::string, int> served;
   raft::Token token = 0;
-  for (const PartitionId& id : {kA, kB, kC}) Serve(id, ++token, Records(id));
+  // Not kA, which is the catalog and comes first.
+  cached_[Id(4)] = true;
+  for (const PartitionId& id : {kB, kC, Id(4)}) Serve(id, ++token, Records(id));
   for (uint64_t round = 1; round <= 30; ++round) {
     (void)Execute(round, At(0), 2 * kBatchSize);
     const auto answer = Flush();
@@ -358,7 +360,7 @@ TEST_F(LeaderSessionTest, TheNextAnswerBeginsWhereAFullOneEnded) {
     }
   }
   EXPECT_THAT(served,
-              UnorderedElementsAre(std::pair("1", 20), std::pair("2", 20), std::pair("3", 20)));
+              UnorderedElementsAre(std::pair("2", 20), std::pair("3", 20), std::pair("4", 20)));
 }
 
 TEST_F(LeaderSessionTest, AFullAnswerStillCarriesWithdrawals) {

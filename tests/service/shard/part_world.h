@@ -79,6 +79,7 @@ class PartWorld : public storage::LogWriter,
   storage::MemoryDisk disk{&clock};
   KnownStarts starts;
   PeerPulse pulse;
+  PeerLines lines;
   Mailbox<MailboxItem> mailbox;
   TokenSource tokens;
   ShardContext context;

@@ -7,6 +7,7 @@
 
 #include "gtest/gtest.h"
 #include "service/base/mailbox.h"
+#include "service/base/peer_lines.h"
 #include "service/base/plant.h"
 #include "service/shard/peers/read_rounds.h"
 #include "service/shard/peers/session_tables.h"
@@ -58,12 +59,14 @@ class ReadRoundsPlantTest : public testing::TestWithParam<bool> {
 
   ShardHarness seams_;
   PeerPulse pulse_;
+  PeerLines lines_;
   Mailbox<MailboxItem> mailbox_{1, [] {}};
   TokenSource tokens_;
-  ShardContext context_{seams_.config(),
-                        ShardSeams{seams_.clock(), seams_.disk(), seams_, seams_, seams_,
-                                   *seams_.recovered().starts, pulse_, seams_.disk().images()},
-                        mailbox_, tokens_};
+  ShardContext context_{
+      seams_.config(),
+      ShardSeams{seams_.clock(), seams_.disk(), seams_, seams_, seams_, *seams_.recovered().starts,
+                 pulse_, lines_, seams_.disk().images()},
+      mailbox_, tokens_};
   LeaderSessions sessions_{context_};
   std::map<int32_t, uint64_t> requests_;
 };

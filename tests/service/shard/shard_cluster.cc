@@ -43,11 +43,13 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
     due = true;
     seen.alarms.clear();
     pulse.emplace();
+    lines.emplace();
     CHECK(!disk.Recover({kCluster, config.self.id}, &store).has_value());
     config.incarnation = store.node.incarnation;
     config.format_level = store.format_level;
     shard = std::make_unique<Shard>(
-        config, ShardSeams{*this, disk, disk, *this, *this, *store.starts, *pulse, disk.images()},
+        config,
+        ShardSeams{*this, disk, disk, *this, *this, *store.starts, *pulse, *lines, disk.images()},
         [this] { due = true; });
     shard->Open(store.replicas);
   }
@@ -82,6 +84,17 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
     if (text.empty()) seen.alarms.erase(alarm);
   }
 
+  // How long the answer takes on the line to this node.
+  Duration Carry(const LaneResponse& response) {
+    if (bytes_per_second == 0) return Duration::zero();
+    const uint64_t bytes = 300 + CarriedBytes(response);
+    carried += bytes;
+    line_free_at = std::max(line_free_at, Now()) + Duration(std::chrono::seconds(1)) *
+                                                       static_cast<int64_t>(bytes) /
+                                                       static_cast<int64_t>(bytes_per_second);
+    return line_free_at - Now();
+  }
+
   bool MayRead() const { return !holds_reads && disk.HasPendingReads(); }
   bool IsBusy() const { return due || disk.HasPending() || MayRead(); }
 
@@ -102,6 +115,10 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
   storage::MemoryDisk disk;
   storage::RecoveredStore store;
   std::optional<PeerPulse> pulse;
+  std::optional<PeerLines> lines;
+  uint64_t bytes_per_second = 0;
+  uint64_t carried = 0;
+  MonoTime line_free_at;
   Duration clock_error = {};
   Seen seen;
   bool holds_reads = false;
@@ -146,6 +163,12 @@ void ShardCluster::SetClockError(int32_t node, Duration error) {
   Machine(node).clock_error = error;
 }
 
+void ShardCluster::LimitLine(int32_t node, uint64_t bytes_per_second) {
+  Machine(node).bytes_per_second = bytes_per_second;
+}
+
+uint64_t ShardCluster::Carried(int32_t node) const { return Machine(node).carried; }
+
 void ShardCluster::HoldReads(int32_t node, bool hold) { Machine(node).holds_reads = hold; }
 
 void ShardCluster::Send(int32_t from, LaneRequest request, Duration timeout, PeerDone done) {
@@ -186,13 +209,15 @@ void ShardCluster::Arrive(uint64_t call, LaneRequest request) {
   if (refusing_.count(to) > 0) return EndSoon(call, raft::PeerFailure::kRefused);
   if (Find(to) == nullptr) return;
   PeerReply reply = [this, call, request](LaneResponse response) {
-    if (tap_ == nullptr || tap_(request, &response)) EndSoon(call, std::move(response));
+    if (tap_ != nullptr && !tap_(request, &response)) return;
+    const Duration wait = Machine(request.envelope.from.key.id.value()).Carry(response);
+    EndSoon(call, std::move(response), wait);
   };
   CHECK(shard(to).Post(std::move(request), std::move(reply)));
 }
 
-void ShardCluster::EndSoon(uint64_t call, PeerResult result) {
-  net_.emplace(clock_.Now() + kLatency,
+void ShardCluster::EndSoon(uint64_t call, PeerResult result, Duration wait) {
+  net_.emplace(clock_.Now() + wait + kLatency,
                [this, call, result = std::move(result)] { End(call, result); });
 }
 

@@ -108,6 +108,11 @@ class ShardCluster {
   // still answers the requests of that node.
   void Cut(int32_t from, int32_t to) { cuts_.emplace(from, to); }
   void Heal() { cuts_.clear(); }
+  // From now on all answers to the node share a line of this rate. It also carries the answers
+  // whose callers have given up. Each answer has 300 bytes of headers.
+  void LimitLine(int32_t node, uint64_t bytes_per_second);
+  // The bytes that were put on the limited line.
+  uint64_t Carried(int32_t node) const;
 
   // The node that is a ready leader by its own state; 0 if there is none.
   int32_t LeaderOf(PartitionId partition) const;
@@ -136,8 +141,8 @@ class ShardCluster {
   void Send(int32_t from, LaneRequest request, Duration timeout, PeerDone done);
   void DialBack(int32_t from, int32_t voter, Duration timeout, std::function<void(bool)> done);
   void Arrive(uint64_t call, LaneRequest request);
-  // Ends the call after one latency, unless it has ended by then.
-  void EndSoon(uint64_t call, PeerResult result);
+  // Ends the call one latency after `wait`, unless it has ended by then.
+  void EndSoon(uint64_t call, PeerResult result, Duration wait = Duration::zero());
   void End(uint64_t call, const PeerResult& result);
   void RunDue();
   // The next time at which something happens.

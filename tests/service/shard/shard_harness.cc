@@ -54,10 +54,10 @@ void ShardHarness::Start() {
   CHECK(!disk_.Recover({config_.cluster_id, config_.self.id}, &recovered_).has_value());
   config_.incarnation = recovered_.node.incarnation;
   config_.format_level = recovered_.format_level;
-  shard_ = std::make_unique<Shard>(
-      config_,
-      ShardSeams{clock_, disk_, *this, *this, *this, *recovered_.starts, pulse_, disk_.images()},
-      [] {});
+  shard_ = std::make_unique<Shard>(config_,
+                                   ShardSeams{clock_, disk_, *this, *this, *this,
+                                              *recovered_.starts, pulse_, lines_, disk_.images()},
+                                   [] {});
   shard_->Open(recovered_.replicas);
 }
 

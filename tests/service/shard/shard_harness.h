@@ -25,6 +25,7 @@
 
 #include "absl/status/status.h"
 #include "service/base/ids.h"
+#include "service/base/peer_lines.h"
 #include "service/base/time.h"
 #include "service/base/voter_set.h"
 #include "service/raft/replica.h"
@@ -180,6 +181,7 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
   ShardConfig config_;
   storage::RecoveredStore recovered_;
   PeerPulse pulse_;
+  PeerLines lines_;
   std::unique_ptr<Shard> shard_;
   std::vector<SentRequest> sent_;
   bool answers_questions_ = true;

@@ -62,11 +62,11 @@ ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters,
   config.lane_count = 1;
   config.snapshots.retry = std::chrono::milliseconds(50);
   config.seed = static_cast<uint64_t>(node);
-  shard_ =
-      std::make_unique<shard::Shard>(config,
-                                     shard::ShardSeams{clock_, disk_, disk_, transport_, keeper_,
-                                                       *recovered.starts, pulse_, disk_.images()},
-                                     [] {});
+  shard_ = std::make_unique<shard::Shard>(
+      config,
+      shard::ShardSeams{clock_, disk_, disk_, transport_, keeper_, *recovered.starts, pulse_,
+                        lines_, disk_.images()},
+      [] {});
   shard_->Open({});
   observer_service_ = std::make_unique<ObserverService>(
       parts_.self, config.incarnation,

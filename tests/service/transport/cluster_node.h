@@ -15,6 +15,7 @@
 
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
+#include "service/base/peer_lines.h"
 #include "service/shard/shard.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/peers/grpc_peer_transport.h"
@@ -77,6 +78,7 @@ class ClusterNode : public shard::ShardDirectory {
   GrpcClock clock_;
   storage::MemoryDisk disk_{&clock_};
   PeerPulse pulse_;
+  PeerLines lines_;
   std::unique_ptr<shard::Shard> shard_;
   ClientParts parts_;
   VoterService voter_service_;

@@ -97,6 +97,7 @@ shard::FetchBatch RandomFetch(Prng* prng) {
                                                static_cast<uint32_t>(prng->Next()),
                                                static_cast<shard::DiskRoom>(prng->Below(3))};
     if (prng->Chance(500'000)) batch.session->wall_time_ms = RandomPosition(prng);
+    batch.session->piece_bytes = prng->Below(10'000'000);
   }
   batch.max_wait = std::chrono::milliseconds(prng->Below(10'000));
   batch.max_bytes = prng->Below(10'000'000);
@@ -160,7 +161,7 @@ void PrintFetch(const shard::FetchBatch& batch, std::ostream& out) {
     out << " session " << batch.session->session_id << " " << batch.session->request_number << " "
         << batch.session->newest_answer_seen << " " << batch.session->lane_count << " "
         << static_cast<int>(batch.session->disk_room) << " "
-        << batch.session->wall_time_ms.value_or(-1);
+        << batch.session->wall_time_ms.value_or(-1) << " " << batch.session->piece_bytes;
   }
   for (const shard::FetchEntry& entry : batch.entries) {
     out << "\n"
@@ -181,6 +182,10 @@ void PrintFetchAnswer(const shard::FetchAnswer& answer, std::ostream& out) {
     out << "session " << answer.session->session_id << " " << answer.session->answer_number << " "
         << answer.session->request_number << " " << static_cast<int>(answer.session->error) << " "
         << answer.session->incomplete;
+  }
+  if (answer.piece.has_value()) {
+    out << " piece " << answer.piece->partition << " " << answer.piece->position << " "
+        << answer.piece->size << " " << answer.piece->bytes;
   }
   for (const shard::FetchAnswerEntry& entry : answer.entries) {
     out << "\n"
@@ -269,6 +274,10 @@ shard::FetchAnswer RandomFetchAnswer(Prng* prng) {
     answer.session = shard::SessionAnswerPlace{prng->Next(), prng->Next(), prng->Next(),
                                                static_cast<shard::SessionError>(prng->Below(5)),
                                                prng->Chance(500'000)};
+  }
+  if (prng->Chance(200'000)) {
+    answer.piece = shard::BatchPiece{RandomPartition(prng), prng->Next(), prng->Next(),
+                                     std::string(prng->Below(300), '\xff')};
   }
   for (uint64_t i = prng->Below(6); i > 0; --i) {
     shard::FetchAnswerEntry entry;

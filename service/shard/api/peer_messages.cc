@@ -1,0 +1,28 @@
+#include "service/shard/api/peer_messages.h"
+
+namespace quorum::shard {
+
+size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> only) {
+  size_t carried = 0;
+  const auto add = [&](PartitionId partition, size_t bytes) {
+    if (only.value_or(partition) == partition) carried += bytes;
+  };
+  if (const auto* fetched = std::get_if<FetchAnswer>(&response.body)) {
+    for (const FetchAnswerEntry& entry : fetched->entries) {
+      for (const RecordBatch& batch : entry.batches) add(entry.partition, batch.size());
+    }
+    if (fetched->piece.has_value()) add(fetched->piece->partition, fetched->piece->bytes.size());
+  } else if (const auto* loaded = std::get_if<SnapshotAnswer>(&response.body)) {
+    for (const SnapshotPiece& piece : loaded->entries) add(piece.partition, piece.bytes.size());
+  }
+  return carried;
+}
+
+std::optional<PeerLines::Arrival> ArrivalOf(const std::optional<LaneResponse>& response,
+                                            bool may_have_waited) {
+  if (!response.has_value()) return std::nullopt;
+  return PeerLines::Arrival{CarriedBytes(*response),
+                            CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited};
+}
+
+}  // namespace quorum::shard
