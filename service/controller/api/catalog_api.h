@@ -99,6 +99,14 @@ struct CatalogCounts {
   uint32_t moving = 0;
 };
 
+// A state of this node's copy for which a caller can wait.
+struct CatalogGoal {
+  // Reached when CatalogView::Position is at least this offset.
+  Offset position;
+  // Also reached when CatalogView::CaughtUp is true.
+  bool or_caught_up = false;
+};
+
 class CatalogView {
  public:
   virtual ~CatalogView() = default;
@@ -118,6 +126,9 @@ class CatalogView {
   virtual CatalogCounts Counts() const = 0;
   // This copy shows all records of `__metadata` below this offset. Control records count.
   virtual Offset Position() const = 0;
+  // Calls `*done` once when this copy has reached `goal`. The caller gives up the wait by
+  // destroying the function, for which it needs neither this view nor a lock.
+  virtual void Await(CatalogGoal goal, std::weak_ptr<const std::function<void()>> done) const = 0;
 
   // False until this copy holds everything that was committed when this process started. Until then
   // it may lack topics that exist, so nobody may be told that there is no such topic. False

@@ -64,6 +64,15 @@ CatalogViews::CatalogViews() {
 }
 
 void CatalogViews::Update(const Catalog& catalog, const std::set<TopicId>& changed) {
+  Copy(catalog, changed);
+  Wake();
+}
+
+void CatalogViews::SetCaughtUp(bool caught_up) {
+  if (!caught_up_.exchange(caught_up) && caught_up) Wake();
+}
+
+void CatalogViews::Copy(const Catalog& catalog, const std::set<TopicId>& changed) {
   // The views are made before the lock is taken, because readers wait for it.
   std::vector<std::shared_ptr<const TopicView>> made;
   for (const TopicId id : changed) {
@@ -193,6 +202,37 @@ CatalogCounts CatalogViews::Counts() const {
 Offset CatalogViews::Position() const {
   MutexLock lock(&mutex_);
   return position_;
+}
+
+void CatalogViews::Await(CatalogGoal goal, std::weak_ptr<const std::function<void()>> done) const {
+  {
+    MutexLock lock(&mutex_);
+    waiters_.push_back({goal, std::move(done)});
+    if (!HasReached(goal) && waiters_.size() <= 2 * waiters_after_wake_) return;
+  }
+  Wake();
+}
+
+bool CatalogViews::HasReached(const CatalogGoal& goal) const {
+  return position_ >= goal.position || (goal.or_caught_up && caught_up_.load());
+}
+
+void CatalogViews::Wake() const {
+  std::vector<Waiter> due;
+  {
+    MutexLock lock(&mutex_);
+    for (Waiter& waiter : std::exchange(waiters_, {})) {
+      if (HasReached(waiter.goal)) {
+        due.push_back(std::move(waiter));
+      } else if (!waiter.done.expired()) {
+        waiters_.push_back(std::move(waiter));
+      }
+    }
+    waiters_after_wake_ = waiters_.size();
+  }
+  for (const Waiter& waiter : due) {
+    if (const auto done = waiter.done.lock()) (*done)();
+  }
 }
 
 }  // namespace quorum::controller

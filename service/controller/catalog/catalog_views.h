@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -37,7 +38,7 @@ class CatalogViews : public CatalogView {
   // See NodeView::hold.
   void SetHolds(std::map<NodeId, std::string> holds);
   void SetMetadataPolicy(const CleanupPolicy& policy);
-  void SetCaughtUp(bool caught_up) { caught_up_.store(caught_up); }
+  void SetCaughtUp(bool caught_up);
 
   std::shared_ptr<const TopicView> FindTopic(const std::string& name) const override;
   std::shared_ptr<const TopicView> FindTopic(TopicId id) const override;
@@ -48,8 +49,18 @@ class CatalogViews : public CatalogView {
   bool CaughtUp() const override { return caught_up_.load(); }
   uint32_t FormatLevel() const override { return format_level_.load(); }
   Offset Position() const override;
+  void Await(CatalogGoal goal, std::weak_ptr<const std::function<void()>> done) const override;
 
  private:
+  struct Waiter {
+    CatalogGoal goal;
+    std::weak_ptr<const std::function<void()>> done;
+  };
+
+  void Copy(const Catalog& catalog, const std::set<TopicId>& changed) ABSL_LOCKS_EXCLUDED(mutex_);
+  bool HasReached(const CatalogGoal& goal) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Completes the waiters whose goal is reached, and forgets those that have given up.
+  void Wake() const ABSL_LOCKS_EXCLUDED(mutex_);
   void Remove(TopicId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Add(std::shared_ptr<const TopicView> view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void ShowMetadata(PartitionView partition) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -72,6 +83,9 @@ class CatalogViews : public CatalogView {
   bool has_metadata_plan_ ABSL_GUARDED_BY(mutex_) = false;
   CatalogCounts counts_ ABSL_GUARDED_BY(mutex_);
   Offset position_ ABSL_GUARDED_BY(mutex_);
+  // Bounded by twice the calls that wait, because Await calls Wake when the list has doubled.
+  mutable std::vector<Waiter> waiters_ ABSL_GUARDED_BY(mutex_);
+  mutable size_t waiters_after_wake_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 // Makes the view of one topic.
