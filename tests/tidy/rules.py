@@ -12,10 +12,11 @@ FUNCTION_LINES_MAX = 70
 FILE_BYTES_MAX = 256 * 1024
 
 # What each part of service/transport may see beside itself.
-_TRANSPORT = [
+_COMMON = [
     "service/base/", "service/raft/", "service/shard/api/", "service/controller/api/",
     "service/transport/common/", "quorum/v1/",
 ]
+_TRANSPORT = _COMMON + ["service/transport/entrance/"]
 _ROUTING = _TRANSPORT + ["service/transport/routing/"]
 
 # Layer -> prefixes of the includes of ours that it may see (docs/architecture.md, section 2).
@@ -40,7 +41,8 @@ LAYERS = {
     "service/controller/": [
         "service/base/", "service/raft/", "service/shard/api/", "service/controller/", "quorum/",
     ],
-    "service/transport/common/": _TRANSPORT,
+    "service/transport/common/": _COMMON,
+    "service/transport/entrance/": _TRANSPORT,
     "service/transport/routing/": _ROUTING,
     "service/transport/log/": _ROUTING + ["service/transport/log/"],
     "service/transport/admin/": _ROUTING + ["service/transport/log/", "service/transport/admin/"],

@@ -161,6 +161,12 @@ QUORUM_NUMBER_FLAG(memory_max, 0, 0, 1099511627776,
                    "THROTTLED. At least 67108864. 0: an eighth of the memory of the control "
                    "group or the machine, because caches, tables and other nodes need the rest, "
                    "and more appends at a time are not faster.");
+DEFINE_bool(
+    grow_windows, false,
+    "[advanced] Lets the HTTP/2 windows of incoming connections grow with the line. Without "
+    "it, one connection carries 64 KiB of small requests in each round trip, which limits "
+    "distant clients that do not batch. Default: off, because clients can then send "
+    "requests before the node has memory for them, and --memory-max does not count these.");
 QUORUM_NUMBER_FLAG(fetch_bytes_max, 8388608, 65536, 24117248,
                    "[advanced] Largest size of the records in one Fetch between nodes. 8 MiB fit "
                    "into the largest message with room to spare.");
@@ -429,6 +435,7 @@ std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
   config->unsynced_bytes_max = static_cast<size_t>(FLAGS_unsynced_bytes_max);
   config->disk_free_min = static_cast<uint64_t>(FLAGS_disk_free_min_bytes);
   config->memory_max = MemoryMax();
+  config->grow_windows = FLAGS_grow_windows;
   config->snapshot_rate = static_cast<uint64_t>(FLAGS_snapshot_rate);
   config->snapshot_memory = static_cast<size_t>(FLAGS_snapshot_memory);
   config->fold_memory = static_cast<size_t>(FLAGS_fold_memory);

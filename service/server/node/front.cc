@@ -6,9 +6,11 @@
 #include "service/server/health/node_health.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/loop_thread.h"
+#include "service/server/process/memory_limit.h"
 #include "service/transport/admin/admin_service.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/receiver.h"
+#include "service/transport/entrance/methods.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
 #include "service/transport/listener/reflection_service.h"
@@ -21,18 +23,6 @@
 
 namespace quorum::server {
 namespace {
-
-// The services that reflection lists: all that are registered below.
-std::vector<std::string> ServiceNames() {
-  return {"grpc.health.v1.Health",
-          "grpc.reflection.v1.ServerReflection",
-          "grpc.reflection.v1alpha.ServerReflection",
-          "quorum.v1.AdminService",
-          "quorum.v1.LogService",
-          "quorum.v1.NodeService",
-          "quorum.v1.ObserverService",
-          "quorum.v1.VoterService"};
-}
 
 transport::Receiver ReceiverOf(const Front::Parts& parts) {
   return transport::Receiver{parts.node.cluster_id, parts.node.key(), parts.node.lanes,
@@ -56,16 +46,18 @@ struct Front::Impl {
   Impl(const ServeConfig& config, const Parts& parts)
       : client_parts{ReceiverOf(parts), parts.shards, parts.catalog, parts.controller, parts.hints,
                      parts.channels,    forwarded,    parts.clock,   LimitsOf(config)},
-        voter_service(ReceiverOf(parts), parts.shards, parts.channels.addresses()),
+        voter_service(ReceiverOf(parts), parts.shards, parts.channels.addresses(),
+                      config.memory_max),
         observer_service(ReceiverOf(parts), parts.node.incarnation,
                          {parts.shards, parts.catalog, parts.controller, parts.hints, parts.clock,
-                          parts.channels.addresses()}),
+                          parts.channels.addresses()},
+                         config.memory_max),
         node_service(parts.node.cluster_id, parts.node.node, parts.margins, parts.controller),
         log_service(client_parts),
         admin_service(client_parts),
         health_service(NodeHealth::Names()),
-        reflection_v1(ServiceNames()),
-        reflection_v1alpha(ServiceNames()) {}
+        reflection_v1(transport::ServiceNames()),
+        reflection_v1alpha(transport::ServiceNames()) {}
 
   transport::ErrorCounts errors;
   transport::OutstandingCalls forwarded;
@@ -87,9 +79,8 @@ std::optional<FatalError> Front::Start(const ServeConfig& config, const Parts& p
   transport::GrpcServerOptions options;
   options.address = config.listen_address;
   options.errors = &impl->errors;
-  // gRPC ends any call above this limit, also calls of peers. So it must be far above the budget,
-  // at which new calls of clients are refused.
-  options.memory_max = 2 * config.memory_max + options.memory_max;
+  options.memory_max = transport::GrpcMemoryMax(config.memory_max, MemoryLimit());
+  options.grow_windows = config.grow_windows;
   auto server = transport::GrpcServer::Start(
       options, {&impl->voter_service, &impl->observer_service, &impl->node_service,
                 &impl->log_service, &impl->admin_service, &impl->health_service,

@@ -43,6 +43,8 @@ struct ServeConfig {
   size_t unsynced_bytes_max = 0;
   // For all calls of clients together, in bytes of memory.
   size_t memory_max = 0;
+  // See GrpcServerOptions::grow_windows.
+  bool grow_windows = false;
   // For one Fetch.
   size_t fetch_bytes_max = 0;
   // For records that clients append.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "quorum/v1/admin.pb.h"
 #include "service/base/format_level.h"
 #include "service/controller/api/topic_config.h"
 #include "service/transport/admin/alter_quorum.h"
@@ -35,11 +36,6 @@ constexpr int32_t kPageSizeMax = 1000;
 constexpr size_t kSettingsMax = 100;
 constexpr uint32_t kOriginsMax = 10'000;
 constexpr int kLostNodesMax = 1000;
-
-grpc::ServerUnaryReactor* Finish(grpc::ServerUnaryReactor* reactor, const grpc::Status& status) {
-  reactor->Finish(status);
-  return reactor;
-}
 
 void EncodeTopic(const controller::TopicView& view, v1::TopicDescription* topic) {
   topic->set_topic_id(view.id.value());
@@ -115,14 +111,6 @@ std::optional<CallError> DecodeAlteration(const v1::AlterTopicRequest& request,
   return std::nullopt;
 }
 
-// True if this node's catalog has the settings of `altered`, or has not the topic at all.
-bool ShowsSettings(const controller::CatalogView& catalog, const v1::TopicDescription& altered) {
-  const auto view = catalog.FindTopic(TopicId(altered.topic_id()));
-  controller::TopicConfig config;
-  for (const auto& [name, value] : altered.config()) config[name] = value;
-  return view == nullptr || controller::FormatTopicConfig(view->policy) == config;
-}
-
 // As CheckTopics, for calls that must name each of their partitions.
 template <typename Request>
 std::optional<CallError> CheckNamedPartitions(const ClientParts& parts, const Request& request) {
@@ -158,340 +146,219 @@ void ListPage(const controller::CatalogView& catalog, const v1::ListTopicsReques
   }
 }
 
+// Fills the response of a change with the topic as it is now. A response without a topic means that
+// the topic was deleted before it could be described.
 template <typename Response>
-auto FinishWith(grpc::ServerUnaryReactor* reactor, Response* response) {
-  return [reactor, response](const grpc::Status& status, Response result) {
-    *response = std::move(result);
-    reactor->Finish(status);
+auto TopicEncoder(const LeaderHints& hints) {
+  return [&hints](const controller::ControllerResult& result, Response* made) {
+    if (result.topic == nullptr) return;
+    EncodeTopic(*result.topic, made->mutable_topic());
+    EncodePartitions(*result.topic, hints, made->mutable_topic());
   };
 }
 
-// Serves a call with a function such as AlterQuorum of alter_quorum.h.
-template <typename Request, typename Response, typename Change>
-grpc::ServerUnaryReactor* Serve(ClientParts& parts, grpc::CallbackServerContext* context,
-                                const Request& request, Response* response, Change change) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  const std::optional<CallError> error = ReadOptions(parts, *context, request, &options);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
-  change(parts, request, options, FinishWith(reactor, response));
-  return reactor;
-}
-
-// As Serve, for AddVoter and RemoveVoter. Their timeout of 0 means that they do not wait for the
-// voters. They still need time to change the catalog.
-template <typename Request, typename Response, typename Change>
-grpc::ServerUnaryReactor* ServeVoters(ClientParts& parts, grpc::CallbackServerContext* context,
-                                      const Request& request, Response* response, Change change) {
-  const bool wait = !request.has_timeout() || DecodeDuration(request.timeout()) != Duration::zero();
-  return Serve(parts, context, request, response,
-               [&](ClientParts&, const Request&, CallOptions options, auto done) {
-                 if (!wait) options.deadline = DeadlineOf(parts, *context, std::nullopt);
-                 change(parts, request, options, wait, std::move(done));
-               });
-}
-
-}  // namespace
-
-grpc::ServerUnaryReactor* AdminService::CreateTopic(grpc::CallbackServerContext* context,
-                                                    const v1::CreateTopicRequest* request,
-                                                    v1::CreateTopicResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
+void ServeCreateTopic(const ClientCall<v1::CreateTopicRequest, v1::CreateTopicResponse>& call) {
   controller::TopicCreation creation;
-  if (!error.has_value()) error = DecodeCreation(*request, &creation);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
-  creation.deadline = options.deadline;
+  if (const auto error = DecodeCreation(call.request, &creation)) return call.Fail(*error);
+  creation.deadline = call.options.deadline;
   using Change = CatalogChange<v1::CreateTopicRequest, v1::CreateTopicResponse>;
   Change::Steps steps;
-  steps.topic = request->name();
+  steps.topic = call.request.name();
   steps.method = "/quorum.v1.AdminService/CreateTopic";
   if (!creation.config.empty() || !creation.origins.empty() || creation.replaces.has_value()) {
     steps.level = kLevelOfPoints;
   }
-  steps.ask = [this, creation](controller::ControllerDone done) {
-    parts_.controller.CreateTopic(creation, std::move(done));
+  steps.ask = [&parts = call.parts, creation](controller::ControllerDone done) {
+    parts.controller.CreateTopic(creation, std::move(done));
   };
-  steps.shown = [this](const v1::CreateTopicResponse& made) {
-    // A response without a topic means that the topic was deleted before it could be described.
-    return !made.has_topic() ||
-           parts_.catalog.FindTopic(TopicId(made.topic().topic_id())) != nullptr;
-  };
-  steps.encode = [this](const controller::ControllerResult& result, v1::CreateTopicResponse* made) {
-    if (result.topic == nullptr) return;
-    EncodeTopic(*result.topic, made->mutable_topic());
-    EncodePartitions(*result.topic, parts_.hints, made->mutable_topic());
-  };
-  steps.done = FinishWith(reactor, response);
-  Change::Run(parts_, *request, options, std::move(steps));
-  return reactor;
+  steps.encode = TopicEncoder<v1::CreateTopicResponse>(call.parts.hints);
+  steps.done = call.Reply();
+  Change::Run(call.parts, call.request, call.options, std::move(steps));
 }
 
-grpc::ServerUnaryReactor* AdminService::DeleteTopic(grpc::CallbackServerContext* context,
-                                                    const v1::DeleteTopicRequest* request,
-                                                    v1::DeleteTopicResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  const std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicResponse>& call) {
   controller::TopicRemoval removal;
-  removal.name = request->name();
-  if (request->has_topic_id()) removal.id = TopicId(request->topic_id());
-  removal.deadline = options.deadline;
+  removal.name = call.request.name();
+  if (call.request.has_topic_id()) removal.id = TopicId(call.request.topic_id());
+  removal.deadline = call.options.deadline;
   using Change = CatalogChange<v1::DeleteTopicRequest, v1::DeleteTopicResponse>;
   Change::Steps steps;
-  steps.topic = request->name();
+  steps.topic = call.request.name();
   steps.method = "/quorum.v1.AdminService/DeleteTopic";
-  steps.ask = [this, removal](controller::ControllerDone done) {
-    parts_.controller.DeleteTopic(removal, std::move(done));
-  };
-  steps.shown = [this](const v1::DeleteTopicResponse& made) {
-    return parts_.catalog.FindTopic(TopicId(made.topic_id())) == nullptr;
+  steps.ask = [&parts = call.parts, removal](controller::ControllerDone done) {
+    parts.controller.DeleteTopic(removal, std::move(done));
   };
   steps.encode = [](const controller::ControllerResult& result, v1::DeleteTopicResponse* made) {
     made->set_topic_id(result.deleted.value());
   };
-  steps.done = FinishWith(reactor, response);
-  Change::Run(parts_, *request, options, std::move(steps));
-  return reactor;
+  steps.done = call.Reply();
+  Change::Run(call.parts, call.request, call.options, std::move(steps));
 }
 
-grpc::ServerUnaryReactor* AdminService::AlterTopic(grpc::CallbackServerContext* context,
-                                                   const v1::AlterTopicRequest* request,
-                                                   v1::AlterTopicResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
+void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicResponse>& call) {
   controller::TopicAlteration alteration;
-  if (!error.has_value()) error = DecodeAlteration(*request, &alteration);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
-  alteration.deadline = options.deadline;
-
+  if (const auto error = DecodeAlteration(call.request, &alteration)) return call.Fail(*error);
+  alteration.deadline = call.options.deadline;
   using Change = CatalogChange<v1::AlterTopicRequest, v1::AlterTopicResponse>;
   Change::Steps steps;
+  steps.topic = call.request.name();
   steps.method = "/quorum.v1.AdminService/AlterTopic";
   steps.level = kLevelOfPoints;
-  steps.ask = [this, alteration](controller::ControllerDone done) {
-    parts_.controller.AlterTopic(alteration, std::move(done));
+  steps.ask = [&parts = call.parts, alteration](controller::ControllerDone done) {
+    parts.controller.AlterTopic(alteration, std::move(done));
   };
-  steps.topic = request->name();
-  steps.shown = [this](const v1::AlterTopicResponse& made) {
-    return ShowsSettings(parts_.catalog, made.topic());
-  };
-  steps.encode = [this](const controller::ControllerResult& result, v1::AlterTopicResponse* made) {
-    if (result.topic == nullptr) return;
-    EncodeTopic(*result.topic, made->mutable_topic());
-    EncodePartitions(*result.topic, parts_.hints, made->mutable_topic());
-  };
-  steps.done = FinishWith(reactor, response);
-  Change::Run(parts_, *request, options, std::move(steps));
-  return reactor;
+  steps.encode = TopicEncoder<v1::AlterTopicResponse>(call.parts.hints);
+  steps.done = call.Reply();
+  Change::Run(call.parts, call.request, call.options, std::move(steps));
 }
 
-grpc::ServerUnaryReactor* AdminService::TrimTopic(grpc::CallbackServerContext* context,
-                                                  const v1::TrimTopicRequest* request,
-                                                  v1::TrimTopicResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (!error.has_value()) error = CheckNamedPartitions(parts_, *request);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
-  transport::TrimTopic(parts_, *request, options, response,
-                       [reactor] { reactor->Finish(grpc::Status::OK); });
-  return reactor;
+void ServeTrimTopic(const ClientCall<v1::TrimTopicRequest, v1::TrimTopicResponse>& call) {
+  if (const auto error = CheckNamedPartitions(call.parts, call.request)) return call.Fail(*error);
+  TrimTopic(call.parts, call.request, call.options, call.response, call.Filled());
 }
 
-grpc::ServerUnaryReactor* AdminService::ListTopics(grpc::CallbackServerContext* context,
-                                                   const v1::ListTopicsRequest* request,
-                                                   v1::ListTopicsResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  std::optional<CallError> error = RefuseCall(parts_, request->cluster_id());
-  if (!error.has_value() && request->page_size() < 0) {
-    error = InvalidField("page_size", "must not be negative");
+void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsResponse>& call) {
+  if (call.request.page_size() < 0) {
+    return call.Fail(InvalidField("page_size", "must not be negative"));
   }
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
   // A list that lacks some topics would say that they do not exist, so this waits for the catalog.
   AwaitCatalog(
-      parts_, OptionsOf(parts_, *context), [] { return false; },
-      [this, reactor, request, response] {
-        if (!parts_.catalog.CaughtUp()) {
-          reactor->Finish(CatalogNotRead().ToGrpc());
-          return;
-        }
-        ListPage(parts_.catalog, *request, response);
-        reactor->Finish(grpc::Status::OK);
+      call.parts, call.options, [] { return false; },
+      [call] {
+        if (!call.parts.catalog.CaughtUp()) return call.Fail(CatalogNotRead());
+        ListPage(call.parts.catalog, call.request, call.response);
+        call.Finish(grpc::Status::OK);
       });
-  return reactor;
 }
 
-grpc::ServerUnaryReactor* AdminService::DescribeTopic(grpc::CallbackServerContext* context,
-                                                      const v1::DescribeTopicRequest* request,
-                                                      v1::DescribeTopicResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  const std::optional<CallError> error = RefuseCall(parts_, request->cluster_id());
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+void ServeDescribeTopic(
+    const ClientCall<v1::DescribeTopicRequest, v1::DescribeTopicResponse>& call) {
   AwaitCatalog(
-      parts_, OptionsOf(parts_, *context),
-      [this, request] { return parts_.catalog.FindTopic(request->name()) != nullptr; },
-      [this, reactor, request, response] {
+      call.parts, call.options,
+      [call] { return call.parts.catalog.FindTopic(call.request.name()) != nullptr; },
+      [call] {
         const std::shared_ptr<const controller::TopicView> view =
-            parts_.catalog.FindTopic(request->name());
-        if (view == nullptr) {
-          reactor->Finish(UnknownTopic(parts_, request->name()).ToGrpc());
-          return;
-        }
-        EncodeTopic(*view, response->mutable_topic());
-        EncodePartitions(*view, parts_.hints, response->mutable_topic());
-        reactor->Finish(grpc::Status::OK);
+            call.parts.catalog.FindTopic(call.request.name());
+        if (view == nullptr) return call.Fail(UnknownTopic(call.parts, call.request.name()));
+        EncodeTopic(*view, call.response->mutable_topic());
+        EncodePartitions(*view, call.parts.hints, call.response->mutable_topic());
+        call.Finish(grpc::Status::OK);
       });
-  return reactor;
 }
 
-grpc::ServerUnaryReactor* AdminService::DescribeQuorum(grpc::CallbackServerContext* context,
-                                                       const v1::DescribeQuorumRequest* request,
-                                                       v1::DescribeQuorumResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (!error.has_value()) error = CheckTopics(parts_, *request);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
-  ReadPartitions<DescribeQuorumTraits>(parts_, *request, options, response,
-                                       [reactor] { reactor->Finish(grpc::Status::OK); });
-  return reactor;
+void ServeDescribeQuorum(
+    const ClientCall<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>& call) {
+  if (const auto error = CheckTopics(call.parts, call.request)) return call.Fail(*error);
+  ReadPartitions<DescribeQuorumTraits>(call.parts, call.request, call.options, call.response,
+                                       call.Filled());
 }
 
-grpc::ServerUnaryReactor* AdminService::AlterQuorum(grpc::CallbackServerContext* context,
-                                                    const v1::AlterQuorumRequest* request,
-                                                    v1::AlterQuorumResponse* response) {
-  return Serve(parts_, context, *request, response, transport::AlterQuorum);
+// For AddVoter and RemoveVoter. Their timeout of 0 means that they do not wait for the voters. They
+// still need time to change the catalog.
+template <typename Request, typename Response, typename Change>
+void ServeVoters(const ClientCall<Request, Response>& call, Change change) {
+  const Request& request = call.request;
+  const bool wait = !request.has_timeout() || DecodeDuration(request.timeout()) != Duration::zero();
+  CallOptions options = call.options;
+  if (!wait) options.deadline = LongestWait(call.parts, options);
+  change(call.parts, request, options, wait, call.Reply());
 }
 
-grpc::ServerUnaryReactor* AdminService::AddVoter(grpc::CallbackServerContext* context,
-                                                 const v1::AddVoterRequest* request,
-                                                 v1::AddVoterResponse* response) {
-  return ServeVoters(parts_, context, *request, response, transport::AddVoter);
+void ServeAddVoter(const ClientCall<v1::AddVoterRequest, v1::AddVoterResponse>& call) {
+  ServeVoters(call, AddVoter);
 }
 
-grpc::ServerUnaryReactor* AdminService::RemoveVoter(grpc::CallbackServerContext* context,
-                                                    const v1::RemoveVoterRequest* request,
-                                                    v1::RemoveVoterResponse* response) {
-  return ServeVoters(parts_, context, *request, response, transport::RemoveVoter);
+void ServeRemoveVoter(const ClientCall<v1::RemoveVoterRequest, v1::RemoveVoterResponse>& call) {
+  ServeVoters(call, RemoveVoter);
 }
 
-grpc::ServerUnaryReactor* AdminService::DrainNode(grpc::CallbackServerContext* context,
-                                                  const v1::DrainNodeRequest* request,
-                                                  v1::DrainNodeResponse* response) {
-  return Serve(parts_, context, *request, response, transport::DrainNode);
-}
-
-grpc::ServerUnaryReactor* AdminService::RemoveNode(grpc::CallbackServerContext* context,
-                                                   const v1::RemoveNodeRequest* request,
-                                                   v1::RemoveNodeResponse* response) {
-  return Serve(parts_, context, *request, response, transport::RemoveNode);
-}
-
-grpc::ServerUnaryReactor* AdminService::ElectLeader(grpc::CallbackServerContext* context,
-                                                    const v1::ElectLeaderRequest* request,
-                                                    v1::ElectLeaderResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (!error.has_value()) error = CheckNamedPartitions(parts_, *request);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
+void ServeElectLeader(const ClientCall<v1::ElectLeaderRequest, v1::ElectLeaderResponse>& call) {
+  ClientParts& parts = call.parts;
+  const v1::ElectLeaderRequest& request = call.request;
+  if (const auto error = CheckNamedPartitions(parts, request)) return call.Fail(*error);
   // All entries are added to the response before the first one can be filled. Other threads fill
   // them, and a message must not grow meanwhile.
-  for (const v1::ElectLeaderRequest::Topic& asked : request->topics()) {
-    v1::ElectLeaderResponse::Topic* topic = response->add_topics();
+  for (const v1::ElectLeaderRequest::Topic& asked : request.topics()) {
+    v1::ElectLeaderResponse::Topic* topic = call.response->add_topics();
     topic->set_topic(asked.topic());
     for (int i = 0; i < asked.partitions_size(); ++i) topic->add_partitions();
   }
-  using transport::ElectLeader;
   const auto forwarder = std::make_shared<ElectLeader::Forwarder>(
-      parts_, "/quorum.v1.AdminService/ElectLeader", options.deadline);
+      parts, "/quorum.v1.AdminService/ElectLeader", call.options.deadline);
   const ElectLeader::Forwarder::Gathering gathering(forwarder);
   const auto countdown = std::make_shared<EntryCountdown>(
-      [this, reactor] { parts_.workers.Post([reactor] { reactor->Finish(grpc::Status::OK); }); });
-  for (int i = 0; i < request->topics_size(); ++i) {
-    const v1::ElectLeaderRequest::Topic& asked = request->topics(i);
+      [&parts, filled = call.Filled()] { parts.workers.Post(filled); });
+  for (int i = 0; i < request.topics_size(); ++i) {
+    const v1::ElectLeaderRequest::Topic& asked = request.topics(i);
     for (int j = 0; j < asked.partitions_size(); ++j) {
       countdown->Add();
-      ElectLeader::Run(parts_, asked.topic(), asked.partitions(j), options, forwarder,
-                       response->mutable_topics(i)->mutable_partitions(j),
+      ElectLeader::Run(parts, asked.topic(), asked.partitions(j), call.options, forwarder,
+                       call.response->mutable_topics(i)->mutable_partitions(j),
                        [countdown] { countdown->End(); });
     }
   }
   countdown->End();
-  return reactor;
 }
 
-grpc::ServerUnaryReactor* AdminService::DescribeCluster(grpc::CallbackServerContext* context,
-                                                        const v1::DescribeClusterRequest* request,
-                                                        v1::DescribeClusterResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  const std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
-  transport::DescribeCluster(parts_, options.may_forward, options.deadline, response,
-                             [reactor] { reactor->Finish(grpc::Status::OK); });
-  return reactor;
+void ServeDescribeCluster(
+    const ClientCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>& call) {
+  DescribeCluster(call.parts, call.options.may_forward, call.options.deadline, call.response,
+                  call.Filled());
 }
 
-grpc::ServerUnaryReactor* AdminService::UpgradeCluster(grpc::CallbackServerContext* context,
-                                                       const v1::UpgradeClusterRequest* request,
-                                                       v1::UpgradeClusterResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (!error.has_value() && request->without_node_ids_size() > kLostNodesMax) {
-    error = InvalidField("without_node_ids", absl::StrCat("at most ", kLostNodesMax, " nodes"));
+void ServeUpgradeCluster(
+    const ClientCall<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>& call) {
+  const v1::UpgradeClusterRequest& request = call.request;
+  if (request.without_node_ids_size() > kLostNodesMax) {
+    return call.Fail(
+        InvalidField("without_node_ids", absl::StrCat("at most ", kLostNodesMax, " nodes")));
   }
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
   controller::ClusterUpgrade upgrade;
-  if (request->has_format_level()) upgrade.level = request->format_level();
-  for (const int32_t node : request->without_node_ids()) upgrade.without.emplace_back(node);
-  upgrade.deadline = options.deadline;
+  if (request.has_format_level()) upgrade.level = request.format_level();
+  for (const int32_t node : request.without_node_ids()) upgrade.without.emplace_back(node);
+  upgrade.deadline = call.options.deadline;
 
   using Change = CatalogChange<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>;
   Change::Steps steps;
   steps.method = "/quorum.v1.AdminService/UpgradeCluster";
   steps.level = kLevelOfPoints;
-  steps.ask = [this, upgrade](controller::ControllerDone done) {
-    parts_.controller.UpgradeCluster(upgrade, std::move(done));
-  };
-  steps.shown = [this](const v1::UpgradeClusterResponse& made) {
-    return parts_.catalog.FormatLevel() >= made.format_level();
+  steps.ask = [&parts = call.parts, upgrade](controller::ControllerDone done) {
+    parts.controller.UpgradeCluster(upgrade, std::move(done));
   };
   steps.encode = [](const controller::ControllerResult& result, v1::UpgradeClusterResponse* made) {
     made->set_format_level(result.format_level);
     made->set_previous_format_level(result.previous_format_level);
   };
-  steps.done = FinishWith(reactor, response);
-  Change::Run(parts_, *request, options, std::move(steps));
-  return reactor;
+  steps.done = call.Reply();
+  Change::Run(call.parts, request, call.options, std::move(steps));
 }
 
-grpc::ServerUnaryReactor* AdminService::RefillReplica(grpc::CallbackServerContext* context,
-                                                      const v1::RefillReplicaRequest* request,
-                                                      v1::RefillReplicaResponse* /*response*/) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  const std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
-  transport::RefillReplica(parts_, *request, options,
-                           [reactor](const grpc::Status& status) { reactor->Finish(status); });
-  return reactor;
+void ServeRefillReplica(
+    const ClientCall<v1::RefillReplicaRequest, v1::RefillReplicaResponse>& call) {
+  RefillReplica(call.parts, call.request, call.options,
+                [call](const grpc::Status& status) { call.Finish(status); });
 }
 
-grpc::ServerUnaryReactor* AdminService::AllocateProducerIds(
-    grpc::CallbackServerContext* context, const v1::AllocateProducerIdsRequest* request,
-    v1::AllocateProducerIdsResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  const std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (error.has_value()) return Finish(reactor, error->ToGrpc());
-  transport::AllocateProducerIds(parts_, *request, options, FinishWith(reactor, response));
-  return reactor;
+}  // namespace
+
+AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminService", parts) {
+  Add("CreateTopic", ServeCreateTopic);
+  Add("DeleteTopic", ServeDeleteTopic);
+  Add("AlterTopic", ServeAlterTopic);
+  Add("TrimTopic", ServeTrimTopic);
+  Add("ListTopics", ServeListTopics);
+  Add("DescribeTopic", ServeDescribeTopic);
+  Add("DescribeQuorum", ServeDescribeQuorum);
+  Add("AlterQuorum", AlterQuorum);
+  Add("AddVoter", ServeAddVoter);
+  Add("RemoveVoter", ServeRemoveVoter);
+  Add("DrainNode", DrainNode);
+  Add("RemoveNode", RemoveNode);
+  Add("ElectLeader", ServeElectLeader);
+  Add("DescribeCluster", ServeDescribeCluster);
+  Add("UpgradeCluster", ServeUpgradeCluster);
+  Add("RefillReplica", ServeRefillReplica);
+  Add("AllocateProducerIds", AllocateProducerIds);
 }
 
 }  // namespace quorum::transport

@@ -159,17 +159,6 @@ void Ask(ClientParts& parts, const NamedChanges& changes, controller::QuorumAlte
   parts.controller.AlterQuorum(std::move(alteration), std::move(done));
 }
 
-// Whether this node's catalog shows a call whose highest plan version is `version`. One partition
-// proves that, because the call is one batch of records.
-bool Shows(const ClientParts& parts, const NamedChanges& changes, int64_t version) {
-  return std::any_of(changes.begin(), changes.end(), [&](const NamedChange& named) {
-    const auto view = parts.catalog.FindTopic(named.topic);
-    const uint32_t index = named.change.partition.index;
-    return view != nullptr && index < view->partitions.size() &&
-           view->partitions[index].plan_version >= Offset(version);
-  });
-}
-
 // The steps that all three calls share.
 template <typename Request, typename Response>
 typename CatalogChange<Request, Response>::Steps StepsOf(
@@ -180,7 +169,7 @@ typename CatalogChange<Request, Response>::Steps StepsOf(
   const auto same = [&topic](const NamedChange& named) { return named.topic == topic; };
   if (std::all_of(changes->begin(), changes->end(), same)) steps.topic = topic;
   steps.level = kLevelOfVoterChanges;
-  steps.may_repeat = validate_only;
+  steps.validate_only = validate_only;
   steps.ask = [&parts, changes, validate_only, deadline](controller::ControllerDone done) {
     Ask(parts, *changes, {{}, validate_only, deadline}, std::move(done));
   };
@@ -260,9 +249,6 @@ void ChangeVoters(ClientParts& parts, const Request& request, const CallOptions&
   steps.encode = [changes](const controller::ControllerResult& result, Response* made) {
     EncodeResults(*changes, result, made->mutable_results());
   };
-  steps.shown = [&parts, changes](const Response& made) {
-    return made.results().empty() || Shows(parts, *changes, made.results(0).plan_version());
-  };
   const VotersDone answer = [done, batch = !request.changes().empty()](const grpc::Status& status,
                                                                        VoterResults results) {
     done(status, ResponseOf<Response>(std::move(results), batch));
@@ -292,9 +278,6 @@ void AlterQuorum(ClientParts& parts, const v1::AlterQuorumRequest& request,
   steps.method = "/quorum.v1.AdminService/AlterQuorum";
   steps.encode = [request](const controller::ControllerResult& result, Response* made) {
     EncodeAltered(request, result, made);
-  };
-  steps.shown = [&parts, changes](const Response& made) {
-    return Shows(parts, *changes, made.plan_version());
   };
   steps.done = std::move(done);
   CatalogChange<Request, Response>::Run(parts, request, options, std::move(steps));

@@ -31,7 +31,10 @@ ElectLeader::ElectLeader(ClientParts& parts, std::string topic, const Asked& ask
                          const CallOptions& options, std::shared_ptr<Forwarder> forwarder,
                          Outcome* outcome, Done done)
     : RoutedCall(parts, options,
-                 RouteRules{{}, true, /*may_wait=*/options.may_forward, /*may_repeat=*/true}),
+                 RouteRules{{},
+                            true,
+                            /*may_wait=*/options.may_forward,
+                            MayRepeat(MethodAt("/quorum.v1.AdminService/ElectLeader"))}),
       topic_(std::move(topic)),
       asked_(asked),
       forwarder_(std::move(forwarder)),

@@ -1,27 +1,17 @@
 #include "service/transport/admin/node_changes.h"
 
-#include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/routing/catalog_change.h"
-#include "service/transport/routing/partition_lookup.h"
 
 namespace quorum::transport {
 namespace {
 
 grpc::Status NoNodeId() {
   return InvalidField("node_id", "is required, and must be in [1, 2^31)").ToGrpc();
-}
-
-bool IsDraining(const controller::CatalogView& catalog, NodeId node) {
-  const std::vector<controller::NodeView> nodes = catalog.Nodes();
-  return std::any_of(nodes.begin(), nodes.end(), [node](const controller::NodeView& view) {
-    return view.key.id == node && view.draining;
-  });
 }
 
 }  // namespace
@@ -40,13 +30,9 @@ void DrainNode(ClientParts& parts, const v1::DrainNodeRequest& request, const Ca
   using Change = CatalogChange<v1::DrainNodeRequest, v1::DrainNodeResponse>;
   Change::Steps steps;
   steps.method = "/quorum.v1.AdminService/DrainNode";
-  steps.may_repeat = true;
   steps.level = kLevelOfVoterChanges;
   steps.ask = [&parts, drain](controller::ControllerDone answered) {
     parts.controller.DrainNode(drain, std::move(answered));
-  };
-  steps.shown = [&parts, drain](const v1::DrainNodeResponse& /*made*/) {
-    return IsDraining(parts.catalog, drain.node) == (drain.kind != Kind::kCancel);
   };
   steps.encode = [](const controller::ControllerResult& result, v1::DrainNodeResponse* made) {
     made->set_replica_count(result.replicas_left);
@@ -67,9 +53,6 @@ void RemoveNode(ClientParts& parts, const v1::RemoveNodeRequest& request,
   steps.level = kLevelOfVoterChanges;
   steps.ask = [&parts, removal](controller::ControllerDone answered) {
     parts.controller.RemoveNode(removal, std::move(answered));
-  };
-  steps.shown = [&parts, removal](const v1::RemoveNodeResponse& /*made*/) {
-    return !KeyOfNode(parts.catalog, removal.node).has_value();
   };
   steps.encode = [](const controller::ControllerResult&, v1::RemoveNodeResponse*) {};
   steps.done = std::move(done);

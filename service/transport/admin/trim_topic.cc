@@ -41,7 +41,10 @@ class PartitionTrim : public RoutedCall {
   PartitionTrim(ClientParts& parts, const CallOptions& options, Shared shared,
                 const std::string& topic, const Asked& asked, Outcome* outcome)
       : RoutedCall(parts, options,
-                   RouteRules{{}, true, /*may_wait=*/!options.forwarded, /*may_repeat=*/true}),
+                   RouteRules{{},
+                              true,
+                              /*may_wait=*/!options.forwarded,
+                              MayRepeat(MethodAt("/quorum.v1.AdminService/TrimTopic"))}),
         shared_(std::move(shared)),
         topic_(topic),
         asked_(asked),

@@ -5,6 +5,7 @@
 #include <grpcpp/security/server_credentials.h>
 #include <grpcpp/server_builder.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -22,8 +23,9 @@ void Bound(const GrpcServerOptions& options, grpc::ServerBuilder* builder) {
   builder->AddChannelArgument(GRPC_ARG_MAX_METADATA_SIZE, 16 << 10);
   // With this probe, gRPC lets the window of each stream grow to megabytes. Clients would fill it
   // with messages that the server has not asked for yet (budgeted_call.h). A message that the
-  // server reads gets a window of its own size anyway.
-  builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
+  // server reads gets a window of its own size anyway. Without the probe, a connection carries
+  // 64 KiB of small messages in each round trip, and gRPC has no setting for that window alone.
+  builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, options.grow_windows ? 1 : 0);
   builder->AddChannelArgument(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES,
                               static_cast<int>(kStreamWindowBytes));
   builder->SetResourceQuota(grpc::ResourceQuota("quorum").Resize(options.memory_max));
@@ -44,6 +46,15 @@ void Listen(const GrpcServerOptions& options, grpc::ServerBuilder* builder, int*
 }
 
 }  // namespace
+
+// gRPC ends any call above its limit, also calls of other nodes. So the limit should be far above
+// the budget, at which calls of clients are refused. It must also be reached before the kernel's,
+// while caches and tables use the other half of the memory. Only a budget that leaves no room for
+// both wins over the second rule.
+size_t GrpcMemoryMax(size_t budget, size_t process_max) {
+  const size_t ample = 2 * budget + (size_t{1} << 30);
+  return std::max(budget, std::min(ample, process_max / 2));
+}
 
 absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(
     const GrpcServerOptions& options, const std::vector<grpc::Service*>& services) {

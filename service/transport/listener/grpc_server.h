@@ -31,9 +31,16 @@ struct GrpcServerOptions {
   // defence: above the limit gRPC ends any call, even those of other nodes. So MemoryBudget must
   // refuse calls of clients long before.
   size_t memory_max = size_t{1} << 30;
+  // Lets gRPC grow the windows of connections and streams to the line. Clients can then send whole
+  // messages that the server has not asked for, and only `memory_max` bounds these.
+  bool grow_windows = false;
   // Counts the calls that are answered with an error. May be null. Must outlive the server.
   ErrorCounts* errors = nullptr;
 };
+
+// Returns GrpcServerOptions::memory_max for a node with `budget` bytes for the calls of clients, in
+// a process that the kernel ends above `process_max` bytes.
+size_t GrpcMemoryMax(size_t budget, size_t process_max);
 
 class GrpcServer {
  public:

@@ -10,18 +10,14 @@ namespace quorum::transport {
 using grpc::health::v1::HealthCheckRequest;
 using grpc::health::v1::HealthCheckResponse;
 
-namespace {
-
-// The number of streams that may watch at the same time.
-constexpr size_t kWatchersMax = 1'000;
-
-}  // namespace
-
 // One call of Watch. Sends the newest status if it differs from the last one that was sent.
 class HealthService::Watcher : public grpc::ServerWriteReactor<HealthCheckResponse>,
                                public std::enable_shared_from_this<Watcher> {
  public:
-  Watcher(HealthService& service, std::string name) : service_(service), name_(std::move(name)) {}
+  Watcher(HealthService& service, std::string watched)
+      : service_(service), name_(std::move(watched)) {}
+
+  const std::string& name() const { return name_; }
 
   void Refresh() {
     {
@@ -35,27 +31,27 @@ class HealthService::Watcher : public grpc::ServerWriteReactor<HealthCheckRespon
     StartWrite(&message_);
   }
 
-  void End(const grpc::Status& status) {
-    {
-      MutexLock lock(&mutex_);
-      if (ended_) return;
-      ended_ = true;
-    }
-    Finish(status);
-  }
-
   void OnWriteDone(bool ok) override {
+    bool ended = false;
     {
       MutexLock lock(&mutex_);
       writing_ = false;
+      ended_ = ended_ || !ok;
+      ended = ended_;
     }
-    if (ok) {
-      Refresh();
-    } else {
-      End(grpc::Status::CANCELLED);
-    }
+    ended ? Finish(grpc::Status::CANCELLED) : Refresh();
   }
-  void OnCancel() override { End(grpc::Status::CANCELLED); }
+
+  // gRPC destroys the stream after Finish, and Refresh starts its write outside of the lock. So
+  // during a write, OnWriteDone finishes the call.
+  void OnCancel() override {
+    {
+      MutexLock lock(&mutex_);
+      if (std::exchange(ended_, true) || writing_) return;
+    }
+    Finish(grpc::Status::CANCELLED);
+  }
+
   void OnDone() override { service_.Remove(shared_from_this()); }
 
  private:
@@ -68,17 +64,25 @@ class HealthService::Watcher : public grpc::ServerWriteReactor<HealthCheckRespon
   std::optional<ServingStatus> told_ ABSL_GUARDED_BY(mutex_);
 };
 
-HealthService::HealthService(const std::vector<std::string>& names) {
+HealthService::HealthService(const std::vector<std::string>& names)
+    : Service("grpc.health.v1.Health") {
   for (const std::string& name : names) statuses_[name] = HealthCheckResponse::NOT_SERVING;
+  AddUnary("Check", this, &HealthService::Check);
+  AddResponseStream<HealthCheckRequest, HealthCheckResponse>(
+      "Watch", [this](Context* context, Arrival<HealthCheckRequest>& arrival) {
+        return Watch(context, &arrival.request);
+      });
 }
 HealthService::~HealthService() = default;
 
 void HealthService::Set(const std::string& name, bool serving) {
+  const ServingStatus status =
+      serving ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
   {
     MutexLock lock(&mutex_);
-    statuses_[name] = serving ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
+    if (std::exchange(statuses_[name], status) == status) return;
   }
-  for (const std::shared_ptr<Watcher>& watcher : Watchers()) watcher->Refresh();
+  for (const std::shared_ptr<Watcher>& watcher : WatchersOf(name)) watcher->Refresh();
 }
 
 grpc::ServerUnaryReactor* HealthService::Check(grpc::CallbackServerContext* context,
@@ -98,12 +102,8 @@ grpc::ServerUnaryReactor* HealthService::Check(grpc::CallbackServerContext* cont
 grpc::ServerWriteReactor<HealthCheckResponse>* HealthService::Watch(
     grpc::CallbackServerContext* /*context*/, const HealthCheckRequest* request) {
   const auto watcher = std::make_shared<Watcher>(*this, request->service());
-  const bool taken = Add(watcher);
-  if (taken) {
-    watcher->Refresh();
-  } else {
-    watcher->End(grpc::Status(grpc::StatusCode::RESOURCE_EXHAUSTED, "too many callers of Watch"));
-  }
+  Add(watcher);
+  watcher->Refresh();
   return watcher.get();
 }
 
@@ -113,17 +113,19 @@ HealthService::ServingStatus HealthService::Find(const std::string& name) const 
   return found == statuses_.end() ? HealthCheckResponse::SERVICE_UNKNOWN : found->second;
 }
 
-std::set<std::shared_ptr<HealthService::Watcher>> HealthService::Watchers() const {
+std::vector<std::shared_ptr<HealthService::Watcher>> HealthService::WatchersOf(
+    const std::string& name) const {
+  std::vector<std::shared_ptr<Watcher>> found;
   MutexLock lock(&mutex_);
-  return watchers_;
+  for (const std::shared_ptr<Watcher>& watcher : watchers_) {
+    if (watcher->name() == name) found.push_back(watcher);
+  }
+  return found;
 }
 
-// Adds the watcher even if there are too many: gRPC holds a plain pointer to it until OnDone, so it
-// must live until then.
-bool HealthService::Add(const std::shared_ptr<Watcher>& watcher) {
+void HealthService::Add(const std::shared_ptr<Watcher>& watcher) {
   MutexLock lock(&mutex_);
   watchers_.insert(watcher);
-  return watchers_.size() <= kWatchersMax;
 }
 
 void HealthService::Remove(const std::shared_ptr<Watcher>& watcher) {

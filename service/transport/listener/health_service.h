@@ -13,12 +13,13 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "grpc/health/v1/health.grpc.pb.h"
+#include "grpc/health/v1/health.pb.h"
 #include "service/base/mutex.h"
+#include "service/transport/entrance/service.h"
 
 namespace quorum::transport {
 
-class HealthService : public grpc::health::v1::Health::CallbackService {
+class HealthService : public Service {
  public:
   // The status of `names` is NOT_SERVING until Set changes it. Without these names, a caller that
   // asks right after the start would be told that the name does not exist.
@@ -31,11 +32,10 @@ class HealthService : public grpc::health::v1::Health::CallbackService {
   // Answers NOT_FOUND for an unknown name.
   grpc::ServerUnaryReactor* Check(grpc::CallbackServerContext* context,
                                   const grpc::health::v1::HealthCheckRequest* request,
-                                  grpc::health::v1::HealthCheckResponse* response) override;
+                                  grpc::health::v1::HealthCheckResponse* response);
   // Sends the status now and after each change; SERVICE_UNKNOWN for an unknown name.
   grpc::ServerWriteReactor<grpc::health::v1::HealthCheckResponse>* Watch(
-      grpc::CallbackServerContext* context,
-      const grpc::health::v1::HealthCheckRequest* request) override;
+      grpc::CallbackServerContext* context, const grpc::health::v1::HealthCheckRequest* request);
 
  private:
   using ServingStatus = grpc::health::v1::HealthCheckResponse::ServingStatus;
@@ -43,13 +43,14 @@ class HealthService : public grpc::health::v1::Health::CallbackService {
 
   // Returns SERVICE_UNKNOWN for an unknown name.
   ServingStatus Find(const std::string& name) const;
-  std::set<std::shared_ptr<Watcher>> Watchers() const;
-  // Returns false if there are too many watchers.
-  bool Add(const std::shared_ptr<Watcher>& watcher);
+  std::vector<std::shared_ptr<Watcher>> WatchersOf(const std::string& name) const;
+  void Add(const std::shared_ptr<Watcher>& watcher);
   void Remove(const std::shared_ptr<Watcher>& watcher);
 
   mutable Mutex mutex_;
   std::map<std::string, ServingStatus> statuses_ ABSL_GUARDED_BY(mutex_);
+  // Bounded only by the connections and their streams. A client with our service config watches
+  // each node, and sends no call to a node that refuses its Watch.
   std::set<std::shared_ptr<Watcher>> watchers_ ABSL_GUARDED_BY(mutex_);
 };
 

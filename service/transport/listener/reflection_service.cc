@@ -4,8 +4,12 @@
 #include <google/protobuf/descriptor.pb.h>
 
 #include <set>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "grpc/reflection/v1/reflection.pb.h"
+#include "grpc/reflection/v1alpha/reflection.pb.h"
+#include "service/transport/common/workers.h"
 
 namespace quorum::transport {
 namespace {
@@ -113,10 +117,11 @@ void Answer(const std::vector<std::string>& services, const Request& request, Re
 
 // Answers one request after the other, until the caller closes the stream.
 template <typename Request, typename Response>
-class Reactor : public grpc::ServerBidiReactor<Request, Response> {
+class Reactor : public grpc::ServerBidiReactor<grpc::ByteBuffer, Response> {
  public:
-  explicit Reactor(const std::vector<std::string>& services) : services_(services) {
-    this->StartRead(&request_);
+  Reactor(const std::vector<std::string>& services, const RequestParser& parser)
+      : services_(services), parser_(parser) {
+    this->StartRead(&wire_);
   }
 
   void OnReadDone(bool ok) override {
@@ -124,12 +129,14 @@ class Reactor : public grpc::ServerBidiReactor<Request, Response> {
       End(grpc::Status::OK);
       return;
     }
-    Answer(services_, request_, &response_);
+    Request request;
+    if (const auto error = parser_.Parse(&wire_, &request)) return End(error->ToGrpc());
+    Answer(services_, request, &response_);
     this->StartWrite(&response_);
   }
   void OnWriteDone(bool ok) override {
     if (ok) {
-      this->StartRead(&request_);
+      this->StartRead(&wire_);
     } else {
       End(grpc::Status::CANCELLED);
     }
@@ -141,24 +148,33 @@ class Reactor : public grpc::ServerBidiReactor<Request, Response> {
   void End(const grpc::Status& status) { this->Finish(status); }
 
   const std::vector<std::string>& services_;
-  Request request_;
+  const RequestParser& parser_;
+  grpc::ByteBuffer wire_;
   Response response_;
 };
 
 }  // namespace
 
-grpc::ServerBidiReactor<grpc::reflection::v1::ServerReflectionRequest,
-                        grpc::reflection::v1::ServerReflectionResponse>*
-ReflectionV1::ServerReflectionInfo(grpc::CallbackServerContext* /*context*/) {
-  return new Reactor<grpc::reflection::v1::ServerReflectionRequest,
-                     grpc::reflection::v1::ServerReflectionResponse>(services_);
+ReflectionV1::ReflectionV1(std::vector<std::string> services)
+    : Service("grpc.reflection.v1.ServerReflection") {
+  using Request = grpc::reflection::v1::ServerReflectionRequest;
+  using Response = grpc::reflection::v1::ServerReflectionResponse;
+  AddTwoWayStream<Request, Response>(
+      "ServerReflectionInfo",
+      [names = Share(std::move(services))](Context*, const RequestParser& parser) {
+        return new Reactor<Request, Response>(*names, parser);
+      });
 }
 
-grpc::ServerBidiReactor<grpc::reflection::v1alpha::ServerReflectionRequest,
-                        grpc::reflection::v1alpha::ServerReflectionResponse>*
-ReflectionV1Alpha::ServerReflectionInfo(grpc::CallbackServerContext* /*context*/) {
-  return new Reactor<grpc::reflection::v1alpha::ServerReflectionRequest,
-                     grpc::reflection::v1alpha::ServerReflectionResponse>(services_);
+ReflectionV1Alpha::ReflectionV1Alpha(std::vector<std::string> services)
+    : Service("grpc.reflection.v1alpha.ServerReflection") {
+  using Request = grpc::reflection::v1alpha::ServerReflectionRequest;
+  using Response = grpc::reflection::v1alpha::ServerReflectionResponse;
+  AddTwoWayStream<Request, Response>(
+      "ServerReflectionInfo",
+      [names = Share(std::move(services))](Context*, const RequestParser& parser) {
+        return new Reactor<Request, Response>(*names, parser);
+      });
 }
 
 }  // namespace quorum::transport

@@ -7,37 +7,21 @@
 #pragma once
 
 #include <string>
-#include <utility>
 #include <vector>
 
-#include "grpc/reflection/v1/reflection.grpc.pb.h"
-#include "grpc/reflection/v1alpha/reflection.grpc.pb.h"
+#include "service/transport/entrance/service.h"
 
 namespace quorum::transport {
 
 // `services` are the full names with which list_services is answered.
-class ReflectionV1 : public grpc::reflection::v1::ServerReflection::CallbackService {
+class ReflectionV1 : public Service {
  public:
-  explicit ReflectionV1(std::vector<std::string> services) : services_(std::move(services)) {}
-
-  grpc::ServerBidiReactor<grpc::reflection::v1::ServerReflectionRequest,
-                          grpc::reflection::v1::ServerReflectionResponse>*
-  ServerReflectionInfo(grpc::CallbackServerContext* context) override;
-
- private:
-  const std::vector<std::string> services_;
+  explicit ReflectionV1(std::vector<std::string> services);
 };
 
-class ReflectionV1Alpha : public grpc::reflection::v1alpha::ServerReflection::CallbackService {
+class ReflectionV1Alpha : public Service {
  public:
-  explicit ReflectionV1Alpha(std::vector<std::string> services) : services_(std::move(services)) {}
-
-  grpc::ServerBidiReactor<grpc::reflection::v1alpha::ServerReflectionRequest,
-                          grpc::reflection::v1alpha::ServerReflectionResponse>*
-  ServerReflectionInfo(grpc::CallbackServerContext* context) override;
-
- private:
-  const std::vector<std::string> services_;
+  explicit ReflectionV1Alpha(std::vector<std::string> services);
 };
 
 }  // namespace quorum::transport

@@ -12,9 +12,15 @@
 #include "service/transport/routing/topic_ids.h"
 
 namespace quorum::transport {
+namespace {
+
+// A single append is forwarded as a batch too.
+constexpr char kForwardedAppend[] = "/quorum.v1.LogService/AppendBatch";
+
+}  // namespace
 
 std::shared_ptr<AppendForwarder> MakeAppendForwarder(ClientParts& parts, MonoTime deadline) {
-  return std::make_shared<AppendForwarder>(parts, "/quorum.v1.LogService/AppendBatch", deadline);
+  return std::make_shared<AppendForwarder>(parts, kForwardedAppend, deadline);
 }
 
 void AppendFlow::Run(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
@@ -32,7 +38,7 @@ AppendFlow::AppendFlow(ClientParts& parts, const AppendEntry& entry, const CallO
                  RouteRules{{},
                             true,
                             /*may_wait=*/!options.forwarded,
-                            /*may_repeat=*/entry.producer != nullptr}),
+                            MayRepeat(MethodAt(kForwardedAppend), entry.producer != nullptr)}),
       entry_(entry),
       forwarder_(std::move(forwarder)),
       done_(std::move(done)) {}
@@ -43,11 +49,8 @@ std::variant<FoundPartition, CallError> AppendFlow::Find() const {
 }
 
 void AppendFlow::TryHere() {
-  if (partition().policy == CleanupPolicy::Kind::kCompact) {
-    const std::optional<CallError> keyless = CheckKeys(entry_);
-    if (keyless.has_value()) return Refuse(*keyless);
-  }
-  auto encoded = EncodeRecords(entry_, parts_.limits, parts_.clock.WallTimeMs());
+  const bool compacted = partition().policy == CleanupPolicy::Kind::kCompact;
+  auto encoded = EncodeRecords(entry_, compacted, parts_.limits, parts_.clock.WallTimeMs());
   if (auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
   shard::AppendCall call;
   call.partition = partition().id;

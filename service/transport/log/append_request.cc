@@ -5,6 +5,8 @@
 
 #include "service/transport/log/append_request.h"
 
+#include <google/protobuf/unknown_field_set.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -15,36 +17,7 @@
 namespace quorum::transport {
 namespace {
 
-RecordFields FieldsOf(const v1::Record& record) {
-  RecordFields fields;
-  if (record.has_key()) fields.key = record.key();
-  if (record.has_value()) fields.value = record.value();
-  for (const v1::Header& header : record.headers()) {
-    RecordHeader& added = fields.headers.emplace_back();
-    added.name = header.name();
-    if (header.has_value()) added.value = header.value();
-  }
-  if (record.has_timestamp_ms()) fields.timestamp_ms = record.timestamp_ms();
-  return fields;
-}
-
-bool HasNamelessHeader(const v1::Record& record) {
-  for (const v1::Header& header : record.headers()) {
-    if (header.name().empty()) return true;
-  }
-  return false;
-}
-
-CallError TooLarge(const std::string& what, size_t limit, size_t size) {
-  return CallError(v1::ERROR_REASON_RECORD_TOO_LARGE,
-                   absl::StrCat(what, " takes ", size, " bytes; the limit is ", limit))
-      .With("limit", static_cast<int64_t>(limit))
-      .With("size", static_cast<int64_t>(size))
-      .WithField("records", absl::StrCat("more than ", limit, " bytes"))
-      .Refused();
-}
-
-std::optional<CallError> CheckProducer(const v1::ProducerStamp& producer, int records) {
+std::optional<CallError> CheckProducer(const v1::ProducerStamp& producer, size_t records) {
   if (!producer.has_producer_id() || producer.producer_id() < 0) {
     return InvalidField("producer.producer_id", "is required, and at least 0").Refused();
   }
@@ -52,7 +25,7 @@ std::optional<CallError> CheckProducer(const v1::ProducerStamp& producer, int re
     return InvalidField("producer.producer_epoch", "is required, and at least 0").Refused();
   }
   if (!producer.has_base_sequence() || producer.base_sequence() < 0 ||
-      producer.base_sequence() > kSequenceLimit - records) {
+      producer.base_sequence() > kSequenceLimit - static_cast<int64_t>(records)) {
     return InvalidField("producer.base_sequence",
                         "is required; all sequence numbers must be in [0, 2^62)")
         .Refused();
@@ -62,8 +35,8 @@ std::optional<CallError> CheckProducer(const v1::ProducerStamp& producer, int re
 
 }  // namespace
 
-AppendEntry EntryOf(const v1::AppendRequest& request) {
-  AppendEntry entry{request.topic(), {}, request.records(), {}, {}};
+AppendEntry EntryOf(const v1::AppendRequest& request, const WireRecords& records) {
+  AppendEntry entry{request.topic(), {}, records, {}, {}};
   if (request.has_partition()) entry.partition = request.partition();
   if (request.has_leader_epoch()) entry.leader_epoch = request.leader_epoch();
   if (request.has_expected_offset()) entry.expected_offset = request.expected_offset();
@@ -73,8 +46,9 @@ AppendEntry EntryOf(const v1::AppendRequest& request) {
 }
 
 AppendEntry EntryOf(const v1::AppendBatchRequest::Topic& topic,
-                    const v1::AppendBatchRequest::Partition& partition) {
-  AppendEntry entry{topic.topic(), {}, partition.records(), {}, {}};
+                    const v1::AppendBatchRequest::Partition& partition,
+                    const WireRecords& records) {
+  AppendEntry entry{topic.topic(), {}, records, {}, {}};
   if (partition.has_partition()) entry.partition = partition.partition();
   if (partition.has_leader_epoch()) entry.leader_epoch = partition.leader_epoch();
   if (partition.has_expected_offset()) entry.expected_offset = partition.expected_offset();
@@ -90,12 +64,17 @@ void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic) {
     topic->set_topic_id(
         std::min(*entry.topic_id, TopicIdIn(*topic).value_or(*entry.topic_id)).value());
   }
-  v1::AppendBatchRequest::Partition* partition = topic->add_partitions();
-  partition->set_partition(*entry.partition);
-  *partition->mutable_records() = entry.records;
-  if (entry.leader_epoch.has_value()) partition->set_leader_epoch(*entry.leader_epoch);
-  if (entry.expected_offset.has_value()) partition->set_expected_offset(*entry.expected_offset);
-  if (entry.producer != nullptr) *partition->mutable_producer() = *entry.producer;
+  v1::AppendBatchRequest::Partition partition;
+  partition.set_partition(*entry.partition);
+  if (entry.leader_epoch.has_value()) partition.set_leader_epoch(*entry.leader_epoch);
+  if (entry.expected_offset.has_value()) partition.set_expected_offset(*entry.expected_offset);
+  if (entry.producer != nullptr) *partition.mutable_producer() = *entry.producer;
+  // protobuf sends an unknown field as it is, so the records need not be parsed. The receiver sees
+  // an element of `partitions`.
+  std::string* encoded = topic->GetReflection()->MutableUnknownFields(topic)->AddLengthDelimited(
+      v1::AppendBatchRequest::Topic::kPartitionsFieldNumber);
+  *encoded = partition.SerializeAsString();
+  entry.records.AppendTo(encoded);
 }
 
 std::optional<CallError> CheckEntry(const AppendEntry& entry) {
@@ -103,7 +82,11 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry) {
   if (!entry.partition.has_value()) {
     return InvalidField("partition", "is required, also when it is 0").Refused();
   }
-  if (entry.records.empty()) return InvalidField("records", "at least one is required").Refused();
+  if (entry.records.size() == 0)
+    return InvalidField("records", "at least one is required").Refused();
+  if (entry.records.has_both_kinds()) {
+    return InvalidField("text_records", "records are given already: use one of the two").Refused();
+  }
   if (entry.leader_epoch.has_value() &&
       (*entry.leader_epoch < 1 || Epoch(*entry.leader_epoch) >= kEpochLimit)) {
     return InvalidField("leader_epoch", "must be in [1, 2^62)").Refused();
@@ -116,36 +99,30 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry) {
   return std::nullopt;
 }
 
-std::optional<CallError> CheckKeys(const AppendEntry& entry) {
-  for (const v1::Record& record : entry.records) {
-    if (record.has_key()) continue;
-    return InvalidField("records.key", absl::StrCat("is required, because the topic ", entry.topic,
-                                                    " has cleanup.policy=compact"))
-        .Refused();
-  }
-  return std::nullopt;
-}
-
-std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
+std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool compacted,
                                                   const ClientLimits& limits, int64_t now_ms) {
-  if (static_cast<size_t>(entry.records.size()) > limits.batch_records_max) {
+  if (entry.records.size() > limits.batch_records_max) {
     return InvalidField("records", absl::StrCat("at most ", limits.batch_records_max)).Refused();
   }
   RecordsBuilder builder;
-  for (const v1::Record& record : entry.records) {
-    if (HasNamelessHeader(record)) {
-      return InvalidField("records.headers.name", "must not be empty").Refused();
+  const auto add = [&](const RecordFields& record) -> std::optional<CallError> {
+    if (compacted && !record.key.has_value()) {
+      return InvalidField("records.key", absl::StrCat("is required, because the topic ",
+                                                      entry.topic, " has cleanup.policy=compact"))
+          .Refused();
     }
     const size_t before = builder.size_bytes();
-    builder.Add(FieldsOf(record));
+    builder.Add(record);
     const size_t size = builder.size_bytes() - before;
     if (size > limits.record_bytes_max) {
-      return TooLarge("a record", limits.record_bytes_max, size);
+      return RecordsTooLarge("a record", limits.record_bytes_max, size);
     }
     if (builder.size_bytes() > limits.batch_bytes_max) {
-      return TooLarge("the batch", limits.batch_bytes_max, builder.size_bytes());
+      return RecordsTooLarge("the batch", limits.batch_bytes_max, builder.size_bytes());
     }
-  }
+    return std::nullopt;
+  };
+  if (const auto error = entry.records.ForEach(limits.record_bytes_max, add)) return *error;
   BatchDraft draft = builder.Finish(now_ms);
   if (entry.producer != nullptr) {
     draft.producer = ProducerStamp{entry.producer->producer_id(), entry.producer->producer_epoch(),

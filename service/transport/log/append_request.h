@@ -15,6 +15,7 @@
 #include "service/base/record_batch.h"
 #include "service/base/time.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/log/wire_records.h"
 #include "service/transport/routing/client_parts.h"
 
 namespace quorum::transport {
@@ -23,7 +24,7 @@ namespace quorum::transport {
 struct AppendEntry {
   const std::string& topic;
   std::optional<uint32_t> partition;
-  const google::protobuf::RepeatedPtrField<v1::Record>& records;
+  const WireRecords& records;
   std::optional<int64_t> leader_epoch;
   std::optional<int64_t> expected_offset;
   // Null if the client sent none. Then the log cannot recognize a batch that is sent twice.
@@ -31,9 +32,9 @@ struct AppendEntry {
   std::optional<TopicId> topic_id = std::nullopt;
 };
 
-AppendEntry EntryOf(const v1::AppendRequest& request);
+AppendEntry EntryOf(const v1::AppendRequest& request, const WireRecords& records);
 AppendEntry EntryOf(const v1::AppendBatchRequest::Topic& topic,
-                    const v1::AppendBatchRequest::Partition& partition);
+                    const v1::AppendBatchRequest::Partition& partition, const WireRecords& records);
 
 // Writes the entry into a request to another node.
 void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic);
@@ -41,12 +42,10 @@ void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic);
 // Returns an error if a field is missing or out of range. EncodeRecords checks the sizes.
 std::optional<CallError> CheckEntry(const AppendEntry& entry);
 
-// For a compacted topic: returns an error if a record has no key.
-std::optional<CallError> CheckKeys(const AppendEntry& entry);
-
 // Encodes the records as one batch with the time `now_ms` and the producer's stamp. Returns an
-// error if a record or the batch is too large, or if a header has no name.
-std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
+// error if a record is malformed, if a record or the batch is too large, or if a record of a
+// `compacted` topic has no key.
+std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool compacted,
                                                   const ClientLimits& limits, int64_t now_ms);
 
 }  // namespace quorum::transport

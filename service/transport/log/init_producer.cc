@@ -168,7 +168,7 @@ void AllocateProducerIds(ClientParts& parts, const v1::AllocateProducerIdsReques
   allocation.deadline = options.deadline;
   using Change = CatalogChange<v1::AllocateProducerIdsRequest, v1::AllocateProducerIdsResponse>;
   Change::Steps steps;
-  steps.may_repeat = true;
+  steps.visible = false;
   steps.method = "/quorum.v1.AdminService/AllocateProducerIds";
   steps.ask = [&parts, allocation](controller::ControllerDone answered) {
     parts.controller.AllocateProducerIds(allocation, std::move(answered));

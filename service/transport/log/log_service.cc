@@ -9,14 +9,17 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/string_view.h"
+#include "quorum/v1/log.pb.h"
+#include "service/base/check.h"
 #include "service/transport/log/append_flow.h"
 #include "service/transport/log/init_producer.h"
 #include "service/transport/log/list_offsets.h"
 #include "service/transport/log/range_read.h"
 #include "service/transport/log/tail_stream.h"
-#include "service/transport/log/text_records.h"
 #include "service/transport/log/unencoded_text.h"
 #include "service/transport/log/upload_stream.h"
+#include "service/transport/log/wire_records.h"
 #include "service/transport/routing/budgeted_call.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/current_catalog.h"
@@ -28,13 +31,21 @@
 namespace quorum::transport {
 namespace {
 
-grpc::ServerUnaryReactor* Finish(grpc::ServerUnaryReactor* reactor, const grpc::Status& status) {
-  reactor->Finish(status);
-  return reactor;
-}
-
 using BatchRequest = v1::AppendBatchRequest;
 using BatchResponse = v1::AppendBatchResponse;
+
+// A request whose records are not parsed.
+template <typename Message>
+struct WithRecords {
+  std::optional<CallError> Parse(const RequestParser& parser, absl::string_view wire,
+                                 size_t* parsed_bytes) {
+    return ParseAppend(parser, wire, &message, &records, parsed_bytes);
+  }
+
+  Message message;
+  // One for each batch, in the order of `message`.
+  std::vector<WireRecords> records;
+};
 
 void EncodeCommitted(const BatchResponse::Committed& from, v1::AppendResponse* response) {
   response->set_base_offset(from.base_offset());
@@ -71,20 +82,23 @@ std::map<std::pair<std::string, uint32_t>, int> CountNames(const BatchRequest& r
 
 struct BatchEntry {
   const BatchRequest::Topic* topic;
-  BatchRequest::Partition* partition;
+  const BatchRequest::Partition* partition;
+  const WireRecords* records;
   BatchResponse::Partition* answer;
 };
 
 // Adds an empty entry to the response for each entry of the request.
-std::vector<BatchEntry> MirrorEntries(BatchRequest* request, BatchResponse* response) {
+std::vector<BatchEntry> MirrorEntries(const WithRecords<BatchRequest>& request,
+                                      BatchResponse* response) {
   std::vector<BatchEntry> entries;
-  for (BatchRequest::Topic& asked : *request->mutable_topics()) {
+  for (const BatchRequest::Topic& asked : request.message.topics()) {
     BatchResponse::Topic* topic = response->add_topics();
     topic->set_topic(asked.topic());
-    for (BatchRequest::Partition& partition : *asked.mutable_partitions()) {
+    for (const BatchRequest::Partition& partition : asked.partitions()) {
       BatchResponse::Partition* answer = topic->add_partitions();
       if (partition.has_partition()) answer->set_partition(partition.partition());
-      entries.push_back({&asked, &partition, answer});
+      CHECK_LT(entries.size(), request.records.size());
+      entries.push_back({&asked, &partition, &request.records[entries.size()], answer});
     }
   }
   return entries;
@@ -92,30 +106,19 @@ std::vector<BatchEntry> MirrorEntries(BatchRequest* request, BatchResponse* resp
 
 using Answer = std::function<void(const grpc::Status&)>;
 
-// Turns the text records of an entry into records, so that the code behind this function only has
-// to handle one kind. `Entry` has the fields `records` and `text_records`.
-template <typename Entry>
-std::optional<CallError> ReadRecords(const grpc::CallbackServerContext& context, Entry* entry) {
-  if (!entry->text_records().empty()) {
-    return TakeTextRecords(entry->mutable_text_records(), entry->mutable_records());
-  }
-  return RefuseUnencodedText(context, entry->records());
-}
-
-void ServeAppend(ClientParts& parts, const grpc::CallbackServerContext& context,
-                 v1::AppendRequest& request, v1::AppendResponse* response, const Answer& answer) {
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts, context, request, &options);
-  if (!error.has_value()) error = ReadRecords(context, &request);
-  if (error.has_value()) return answer(error->Refused().ToGrpc());
+void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& request,
+                 const CallOptions& options, v1::AppendResponse* response, const Answer& answer) {
+  const auto error = RefuseUnencodedText(*options.context, request.records[0].ParseIfShort());
+  if (error.has_value()) return answer(error->ToGrpc());
   auto done = [answer, response](const AppendOutcome& outcome) {
     if (outcome.kind != AppendOutcome::Kind::kCommitted) return answer(StatusOf(outcome.error));
     EncodeCommitted(outcome.committed, response);
     answer(grpc::Status::OK);
   };
-  SettleTopicIds(parts, options, IsAheadOfCatalog(parts, request.topic(), TopicIdIn(request)),
-                 [&parts, &request, done = std::move(done)](const CallOptions& settled) {
-                   AppendFlow::Run(parts, EntryOf(request), settled, /*forwarder=*/nullptr, done);
+  const AppendEntry entry = EntryOf(request.message, request.records[0]);
+  SettleTopicIds(parts, options, IsAheadOfCatalog(parts, entry.topic, entry.topic_id),
+                 [&parts, entry, done = std::move(done)](const CallOptions& settled) {
+                   AppendFlow::Run(parts, entry, settled, /*forwarder=*/nullptr, done);
                  });
 }
 
@@ -126,11 +129,10 @@ bool IsAnyAheadOfCatalog(const ClientParts& parts, const Request& request) {
   });
 }
 
-void AppendEntries(ClientParts& parts, const grpc::CallbackServerContext& context,
-                   const CallOptions& options, BatchRequest& request, BatchResponse* response,
-                   const Answer& answer) {
-  const std::vector<BatchEntry> entries = MirrorEntries(&request, response);
-  const auto named = CountNames(request);
+void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
+                   const CallOptions& options, BatchResponse* response, const Answer& answer) {
+  const std::vector<BatchEntry> entries = MirrorEntries(request, response);
+  const auto named = CountNames(request.message);
   const auto forwarder = MakeAppendForwarder(parts, options.deadline);
   const AppendForwarder::Gathering gathering(forwarder);
   const auto countdown = std::make_shared<EntryCountdown>([&parts, count = entries.size(), answer] {
@@ -143,14 +145,15 @@ void AppendEntries(ClientParts& parts, const grpc::CallbackServerContext& contex
           InvalidField("partition", "is named twice").Refused().ToRpc();
       continue;
     }
-    const std::optional<CallError> unread = ReadRecords(context, entry.partition);
+    const std::optional<CallError> unread =
+        RefuseUnencodedText(*options.context, entry.records->ParseIfShort());
     if (unread.has_value()) {
       *entry.answer->mutable_refused() = unread->ToRpc();
       continue;
     }
     countdown->Add();
-    AppendFlow::Run(parts, EntryOf(*entry.topic, *entry.partition), options, forwarder,
-                    [countdown, into = entry.answer](AppendOutcome outcome) {
+    AppendFlow::Run(parts, EntryOf(*entry.topic, *entry.partition, *entry.records), options,
+                    forwarder, [countdown, into = entry.answer](AppendOutcome outcome) {
                       EncodeOutcome(std::move(outcome), into);
                       countdown->End();
                     });
@@ -158,98 +161,62 @@ void AppendEntries(ClientParts& parts, const grpc::CallbackServerContext& contex
   countdown->End();
 }
 
-void ServeAppendBatch(ClientParts& parts, const grpc::CallbackServerContext& context,
-                      BatchRequest& request, BatchResponse* response, const Answer& answer) {
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts, context, request, &options);
-  if (!error.has_value()) error = CheckTopics(parts, request);
+void ServeAppendBatch(ClientParts& parts, const WithRecords<BatchRequest>& request,
+                      const CallOptions& options, BatchResponse* response, const Answer& answer) {
+  std::optional<CallError> error = CheckTopics(parts, request.message);
   if (error.has_value()) return answer(error->Refused().ToGrpc());
-  SettleTopicIds(parts, options, IsAnyAheadOfCatalog(parts, request),
-                 [&parts, &context, &request, response, answer](const CallOptions& settled) {
-                   AppendEntries(parts, context, settled, request, response, answer);
+  SettleTopicIds(parts, options, IsAnyAheadOfCatalog(parts, request.message),
+                 [&parts, &request, response, answer](const CallOptions& settled) {
+                   AppendEntries(parts, request, settled, response, answer);
                  });
 }
 
-// The positions of the methods in the schema of the service, by which gRPC finds them.
-constexpr int kAppendIndex = 0;
-constexpr int kAppendBatchIndex = 1;
+void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsResponse>& call) {
+  const v1::ListOffsetsRequest& request = call.request;
+  std::optional<CallError> error = CheckTopics(call.parts, request);
+  if (!error.has_value() && request.linearizable() && request.stale_ok()) {
+    error = InvalidField("linearizable", "excludes stale_ok: choose one of the two");
+  }
+  if (!error.has_value() && request.timestamp_ms() < 0) {
+    error = InvalidField("timestamp_ms", "must be at least 0");
+  }
+  if (error.has_value()) return call.Fail(error->Refused());
+  SettleTopicIds(call.parts, call.options, IsAnyAheadOfCatalog(call.parts, request),
+                 [call](const CallOptions& settled) {
+                   ReadPartitions<ListOffsetsTraits>(call.parts, call.request, settled,
+                                                     call.response, call.Filled());
+                 });
+}
+
 // For the parts of a request that are not records, such as names and producer stamps.
 constexpr size_t kRequestBesideRecords = 64 << 10;
 
-// Serves a unary method as a stream of one message each way.
-template <typename Request, typename Response, typename Serve>
-grpc::internal::MethodHandler* Budgeted(ClientParts& parts, Serve serve) {
-  // An AppendBatch may be larger, but most are smaller, above all single appends that another node
-  // has forwarded. If each one held room for the largest, a small node would take one at a time.
-  const size_t usual_max = parts.limits.batch_bytes_max + kRequestBesideRecords;
-  return new grpc::internal::CallbackBidiHandler<grpc::ByteBuffer, grpc::ByteBuffer>(
-      [&parts, usual_max, serve](grpc::CallbackServerContext* context) {
-        return BudgetedCall<Request, Response>::Start(parts, context, usual_max, serve);
-      });
-}
-
 }  // namespace
 
-LogService::LogService(ClientParts& parts) : parts_(parts) {
-  MarkMethodStreamed(kAppendIndex,
-                     Budgeted<v1::AppendRequest, v1::AppendResponse>(parts, ServeAppend));
-  MarkMethodStreamed(kAppendBatchIndex,
-                     Budgeted<BatchRequest, BatchResponse>(parts, ServeAppendBatch));
-}
-
-grpc::ServerWriteReactor<grpc::ByteBuffer>* LogService::Tail(
-    grpc::CallbackServerContext* /*context*/, const grpc::ByteBuffer* request) {
-  return TailStream::Start(parts_, *request);
-}
-
-grpc::ServerUnaryReactor* LogService::ListOffsets(grpc::CallbackServerContext* context,
-                                                  const v1::ListOffsetsRequest* request,
-                                                  v1::ListOffsetsResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (!error.has_value()) error = CheckTopics(parts_, *request);
-  if (!error.has_value() && request->linearizable() && request->stale_ok()) {
-    error = InvalidField("linearizable", "excludes stale_ok: choose one of the two");
-  }
-  if (!error.has_value() && request->timestamp_ms() < 0) {
-    error = InvalidField("timestamp_ms", "must be at least 0");
-  }
-  if (error.has_value()) return Finish(reactor, error->Refused().ToGrpc());
-  SettleTopicIds(parts_, options, IsAnyAheadOfCatalog(parts_, *request),
-                 [this, request, response, reactor](const CallOptions& settled) {
-                   ReadPartitions<ListOffsetsTraits>(
-                       parts_, *request, settled, response,
-                       [reactor] { reactor->Finish(grpc::Status::OK); });
-                 });
-  return reactor;
-}
-
-grpc::ServerUnaryReactor* LogService::InitProducer(grpc::CallbackServerContext* context,
-                                                   const v1::InitProducerRequest* request,
-                                                   v1::InitProducerResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, *context, *request, &options);
-  if (error.has_value()) return Finish(reactor, error->Refused().ToGrpc());
-  transport::InitProducer(
-      parts_, *request, options,
-      [reactor, response](const grpc::Status& status, v1::InitProducerResponse given) {
-        *response = std::move(given);
-        reactor->Finish(status);
+template <typename Request, typename Response, typename Serve>
+void LogService::AddAppend(const char* name, Serve serve) {
+  // An AppendBatch may be larger, but most are smaller, above all single appends that another node
+  // has forwarded. If each one held room for the largest, a small node would take one at a time.
+  const size_t usual_max = parts_.limits.batch_bytes_max + kRequestBesideRecords;
+  AddTwoWayStream<Request, grpc::ByteBuffer>(
+      name, [this, usual_max, serve](Context* context, const RequestParser& parser) {
+        return BudgetedCall<WithRecords<Request>, Response>::Start(parts_, context, parser,
+                                                                   usual_max, serve);
       });
-  return reactor;
 }
 
-grpc::ServerUnaryReactor* LogService::Read(grpc::CallbackServerContext* context,
-                                           const v1::ReadRequest* request,
-                                           v1::ReadResponse* response) {
-  return ServeRead(parts_, *context, *request, response);
-}
-
-grpc::ServerReadReactor<v1::UploadSnapshotRequest>* LogService::UploadSnapshot(
-    grpc::CallbackServerContext* context, v1::UploadSnapshotResponse* response) {
-  return ServeUpload(parts_, restore_checks_, *context, response);
+LogService::LogService(ClientParts& parts) : ClientService("quorum.v1.LogService", parts) {
+  AddAppend<v1::AppendRequest, v1::AppendResponse>("Append", ServeAppend);
+  AddAppend<BatchRequest, BatchResponse>("AppendBatch", ServeAppendBatch);
+  AddStream("Tail", TailStream::Start);
+  Add("Read", ServeRead);
+  Add("ListOffsets", ServeListOffsets);
+  Add("InitProducer", InitProducer);
+  AddRequestStream<v1::UploadSnapshotRequest, v1::UploadSnapshotResponse>(
+      "UploadSnapshot",
+      [this](Context* context, const RequestParser& parser, v1::UploadSnapshotResponse* response) {
+        return ServeUpload(parts_, restore_checks_, *context, parser, response);
+      });
 }
 
 }  // namespace quorum::transport

@@ -8,40 +8,22 @@
 
 #pragma once
 
-#include "quorum/v1/log.grpc.pb.h"
 #include "service/transport/log/restore_checks.h"
 #include "service/transport/routing/client_parts.h"
+#include "service/transport/routing/client_service.h"
 
 namespace quorum::transport {
 
-// gRPC hands Append, AppendBatch and Tail over as bytes, and the other requests as parsed messages.
-using LogServiceBase =
-    v1::LogService::WithRawCallbackMethod_Append<v1::LogService::WithRawCallbackMethod_AppendBatch<
-        v1::LogService::WithRawCallbackMethod_Tail<v1::LogService::WithCallbackMethod_ListOffsets<
-            v1::LogService::WithCallbackMethod_InitProducer<v1::LogService::WithCallbackMethod_Read<
-                v1::LogService::WithCallbackMethod_UploadSnapshot<v1::LogService::Service>>>>>>>;
-
-class LogService : public LogServiceBase {
+class LogService : public ClientService {
  public:
   // `parts` must outlive the gRPC server.
   explicit LogService(ClientParts& parts);
 
-  grpc::ServerWriteReactor<grpc::ByteBuffer>* Tail(grpc::CallbackServerContext* context,
-                                                   const grpc::ByteBuffer* request) override;
-  grpc::ServerUnaryReactor* ListOffsets(grpc::CallbackServerContext* context,
-                                        const v1::ListOffsetsRequest* request,
-                                        v1::ListOffsetsResponse* response) override;
-  grpc::ServerUnaryReactor* InitProducer(grpc::CallbackServerContext* context,
-                                         const v1::InitProducerRequest* request,
-                                         v1::InitProducerResponse* response) override;
-  grpc::ServerUnaryReactor* Read(grpc::CallbackServerContext* context,
-                                 const v1::ReadRequest* request,
-                                 v1::ReadResponse* response) override;
-  grpc::ServerReadReactor<v1::UploadSnapshotRequest>* UploadSnapshot(
-      grpc::CallbackServerContext* context, v1::UploadSnapshotResponse* response) override;
-
  private:
-  ClientParts& parts_;
+  // Serves a unary method with records as a stream of one message each way.
+  template <typename Request, typename Response, typename Serve>
+  void AddAppend(const char* name, Serve serve);
+
   RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
 };
 

@@ -73,7 +73,7 @@ class RangeRead : public RoutedCall {
                    RouteRules{{},
                               true,
                               /*may_wait=*/options.may_forward,
-                              /*may_repeat=*/true,
+                              MayRepeat(MethodAt("/quorum.v1.LogService/Read")),
                               /*any_replica=*/true}),
         call_(call),
         start_(start) {}
@@ -332,14 +332,12 @@ void Begin(ClientParts& parts, const CallOptions& options, RangeRead::Call call,
 
 }  // namespace
 
-grpc::ServerUnaryReactor* ServeRead(ClientParts& parts, const grpc::CallbackServerContext& context,
-                                    const v1::ReadRequest& request, v1::ReadResponse* response) {
+grpc::ServerUnaryReactor* ServeRead(ClientParts& parts, const v1::ReadRequest& request,
+                                    const CallOptions& options, v1::ReadResponse* response) {
   auto* reactor = new ReadReactor;
   reactor->charge = parts.memory.Take(MemoryUse::kRecords, request.SpaceUsedLong());
-  CallOptions options;
   TailStart start;
-  std::optional<CallError> error = ReadOptions(parts, context, request, &options);
-  if (!error.has_value()) error = CheckRead(request, &start);
+  std::optional<CallError> error = CheckRead(request, &start);
   if (!error.has_value() && !reactor->charge) error = NoMemoryForReaders();
   if (error.has_value()) {
     reactor->Finish(error->ToGrpc());

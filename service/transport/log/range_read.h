@@ -9,16 +9,16 @@
 
 #pragma once
 
-#include <grpcpp/server_context.h>
 #include <grpcpp/support/server_callback.h>
 
 #include "quorum/v1/log.pb.h"
+#include "service/transport/routing/call_options.h"
 #include "service/transport/routing/client_parts.h"
 
 namespace quorum::transport {
 
-// Returns the reactor for gRPC. The other arguments live until that reactor is done.
-grpc::ServerUnaryReactor* ServeRead(ClientParts& parts, const grpc::CallbackServerContext& context,
-                                    const v1::ReadRequest& request, v1::ReadResponse* response);
+// Returns the reactor for gRPC. `request` and `response` live until that reactor is done.
+grpc::ServerUnaryReactor* ServeRead(ClientParts& parts, const v1::ReadRequest& request,
+                                    const CallOptions& options, v1::ReadResponse* response);
 
 }  // namespace quorum::transport

@@ -58,24 +58,24 @@ shard::ReadResult StandingOf(const shard::PartitionDescription& description) {
 
 }  // namespace
 
-TailStream* TailStream::Start(ClientParts& parts, const grpc::ByteBuffer& request) {
+TailStream* TailStream::Start(ClientParts& parts, const v1::TailRequest& request,
+                              const CallOptions& options) {
   const std::shared_ptr<TailStream> stream(new TailStream(parts));
   stream->self_ = stream;
-  stream->Open(request);
+  stream->request_ = request;
+  stream->entered_ = options;
+  // Completions of the stream may outlive the call.
+  stream->entered_.context = nullptr;
+  stream->entered_.cancelled = nullptr;
+  stream->Open();
   return stream.get();
 }
 
-void TailStream::Open(const grpc::ByteBuffer& request) {
-  grpc::ByteBuffer bytes = request;
-  if (!grpc::SerializationTraits<v1::TailRequest>::Deserialize(&bytes, &request_).ok()) {
-    End(CallError(v1::ERROR_REASON_INVALID_REQUEST, "the message cannot be parsed").ToGrpc());
-    return;
-  }
+void TailStream::Open() {
   as_text_ = request_.as_text();
   request_.clear_as_text();
-  std::optional<CallError> error = RefuseCall(parts_, request_.cluster_id());
-  std::optional<TailStart> start;
-  if (!error.has_value()) start = CheckTail(request_, &error);
+  std::optional<CallError> error;
+  std::optional<TailStart> start = CheckTail(request_, &error);
   if (error.has_value()) {
     End(error->ToGrpc());
     return;
@@ -95,8 +95,11 @@ void TailStream::Open(const grpc::ByteBuffer& request) {
 }
 
 CallOptions TailStream::Options() {
-  return CallOptions{true, request_.has_forwarded_by(), parts_.clock.Now() + parts_.limits.wait_max,
-                     [self = shared_from_this()] { return self->HasEnded(); }};
+  CallOptions options = entered_;
+  options.may_forward = true;
+  options.deadline = LongestWait(parts_, entered_);
+  options.cancelled = [self = shared_from_this()] { return self->HasEnded(); };
+  return options;
 }
 
 void TailStream::SettleTopicId() {

@@ -40,7 +40,8 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
                    public std::enable_shared_from_this<TailStream> {
  public:
   // Begins at once. gRPC keeps the returned pointer until OnDone. `parts` must outlive the server.
-  static TailStream* Start(ClientParts& parts, const grpc::ByteBuffer& request);
+  static TailStream* Start(ClientParts& parts, const v1::TailRequest& request,
+                           const CallOptions& options);
 
   void OnWriteDone(bool ok) override;
   void OnCancel() override;
@@ -49,7 +50,7 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
  private:
   explicit TailStream(ClientParts& parts) : parts_(parts) {}
 
-  void Open(const grpc::ByteBuffer& request);
+  void Open();
   std::variant<FoundPartition, CallError> Find(const CallOptions& options) const;
   // For the waits before the stream begins.
   CallOptions Options();
@@ -99,6 +100,8 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
 
   ClientParts& parts_;
   std::shared_ptr<TailStream> self_;
+  // The options of the call, without the parts that refer to gRPC's context.
+  CallOptions entered_;
   // The client's request without `as_text`. This node makes the text itself, even from messages
   // that another node sends.
   v1::TailRequest request_;

@@ -11,12 +11,6 @@ namespace quorum::transport {
 namespace {
 
 // For headers and records, because both have a value that is text or bytes.
-template <typename Text, typename Plain>
-void TakeValue(Text* text, Plain* plain) {
-  if (text->has_value()) plain->set_value(std::move(*text->mutable_value()));
-  if (text->has_binary_value()) plain->set_value(std::move(*text->mutable_binary_value()));
-}
-
 template <typename Plain, typename Text>
 void GiveValue(Plain* plain, Text* text) {
   if (!plain->has_value()) return;
@@ -27,31 +21,7 @@ void GiveValue(Plain* plain, Text* text) {
   }
 }
 
-void TakeRecord(v1::TextRecord* text, v1::Record* record) {
-  if (text->has_key()) record->set_key(std::move(*text->mutable_key()));
-  if (text->has_binary_key()) record->set_key(std::move(*text->mutable_binary_key()));
-  TakeValue(text, record);
-  for (v1::TextHeader& header : *text->mutable_headers()) {
-    v1::Header* taken = record->add_headers();
-    taken->set_name(std::move(*header.mutable_name()));
-    TakeValue(&header, taken);
-  }
-  if (text->has_timestamp_ms()) record->set_timestamp_ms(text->timestamp_ms());
-}
-
 }  // namespace
-
-std::optional<CallError> TakeTextRecords(google::protobuf::RepeatedPtrField<v1::TextRecord>* texts,
-                                         google::protobuf::RepeatedPtrField<v1::Record>* records) {
-  if (texts->empty()) return std::nullopt;
-  if (!records->empty()) {
-    return InvalidField("text_records", "records are given already: use one of the two").Refused();
-  }
-  records->Reserve(texts->size());
-  for (v1::TextRecord& text : *texts) TakeRecord(&text, records->Add());
-  texts->Clear();
-  return std::nullopt;
-}
 
 v1::TextRecord TextRecordOf(const v1::RecordBatch& batch, v1::Record record) {
   v1::TextRecord text;

@@ -1,7 +1,6 @@
 // In JSON, protobuf writes bytes as base64, which is hard to read and write for people. So a caller
-// may append records as text, and may ask for text when it reads. These functions convert between
-// the two forms. Only the node that the client has called converts: other nodes and the log only
-// see `records`.
+// may append records as text, and may ask for text when it reads. These functions turn records into
+// text, on the node that the client has called. wire_records.h reads the text of an append.
 //
 // Thread: pure functions.
 
@@ -12,14 +11,8 @@
 #include <optional>
 
 #include "quorum/v1/log.pb.h"
-#include "service/transport/common/call_error.h"
 
 namespace quorum::transport {
-
-// Turns `texts` into `records`, and leaves `texts` empty. Returns an error if the append has both
-// kinds.
-std::optional<CallError> TakeTextRecords(google::protobuf::RepeatedPtrField<v1::TextRecord>* texts,
-                                         google::protobuf::RepeatedPtrField<v1::Record>* records);
 
 // Returns the record as text, with its offset and its leader epoch. Keys and values that are not
 // UTF-8 stay bytes.

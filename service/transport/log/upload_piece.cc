@@ -22,7 +22,10 @@ class PieceUpload : public RoutedCall {
   PieceUpload(ClientParts& parts, RestoreChecks& checks, const CallOptions& options,
               v1::UploadSnapshotRequest piece, PieceDone done)
       : RoutedCall(parts, options,
-                   RouteRules{{}, true, /*may_wait=*/!options.forwarded, /*may_repeat=*/true}),
+                   RouteRules{{},
+                              true,
+                              /*may_wait=*/!options.forwarded,
+                              MayRepeat(MethodAt("/quorum.v1.LogService/UploadSnapshot"))}),
         checks_(checks),
         piece_(std::move(piece)),
         done_(std::move(done)) {}

@@ -68,12 +68,12 @@ std::optional<CallError> CheckHeader(const Header& header) {
 
 // At any time the stream either waits for a message or stores a piece. Other threads end it only
 // while it waits, so a piece never outlives the context of its call.
-class UploadStream final : public grpc::ServerReadReactor<v1::UploadSnapshotRequest>,
+class UploadStream final : public grpc::ServerReadReactor<grpc::ByteBuffer>,
                            public std::enable_shared_from_this<UploadStream> {
  public:
-  UploadStream(ClientParts& parts, RestoreChecks& checks,
-               const grpc::CallbackServerContext& context, v1::UploadSnapshotResponse* response)
-      : parts_(parts), checks_(checks), context_(context), response_(*response) {}
+  UploadStream(ClientParts& parts, RestoreChecks& checks, grpc::CallbackServerContext& context,
+               const RequestParser& parser, v1::UploadSnapshotResponse* response)
+      : parts_(parts), checks_(checks), context_(context), parser_(parser), response_(*response) {}
 
   void Start() {
     self_ = shared_from_this();
@@ -97,6 +97,7 @@ class UploadStream final : public grpc::ServerReadReactor<v1::UploadSnapshotRequ
     charge_.Release();
     // The timer may hold this object a little longer than the charge.
     std::string().swap(data_);
+    wire_.Clear();
     message_ = {};
     self_.reset();
   }
@@ -111,7 +112,7 @@ class UploadStream final : public grpc::ServerReadReactor<v1::UploadSnapshotRequ
     lingering_ = parts_.memory.Linger(now, [self = shared_from_this(), now] {
       self->EndWait(now, Throttled("the upload is slow, and other calls need its memory"));
     });
-    StartRead(&message_);
+    StartRead(&wire_);
   }
 
   // Ends the call if it has been waiting for a message since `since` or longer.
@@ -153,7 +154,8 @@ class UploadStream final : public grpc::ServerReadReactor<v1::UploadSnapshotRequ
   }
 
   void OnMessage() {
-    const std::optional<CallError> error = CheckMessage();
+    std::optional<CallError> error = parser_.Parse(&wire_, &message_);
+    if (!error.has_value()) error = CheckMessage();
     if (error.has_value()) return Fail(*error);
     const bool first = message_.has_header();
     if (first) header_ = message_.header();
@@ -232,12 +234,14 @@ class UploadStream final : public grpc::ServerReadReactor<v1::UploadSnapshotRequ
 
   ClientParts& parts_;
   RestoreChecks& checks_;
-  const grpc::CallbackServerContext& context_;
+  grpc::CallbackServerContext& context_;
+  const RequestParser& parser_;
   // The last answer of the leader.
   v1::UploadSnapshotResponse& response_;
   std::shared_ptr<UploadStream> self_;
   MemoryBudget::Charge charge_;
   uint64_t lingering_ = 0;
+  grpc::ByteBuffer wire_;
   v1::UploadSnapshotRequest message_;
   std::optional<Header> header_;
   // The data of the last message, and its position in the snapshot.
@@ -256,10 +260,11 @@ class UploadStream final : public grpc::ServerReadReactor<v1::UploadSnapshotRequ
 
 }  // namespace
 
-grpc::ServerReadReactor<v1::UploadSnapshotRequest>* ServeUpload(
-    ClientParts& parts, RestoreChecks& checks, const grpc::CallbackServerContext& context,
-    v1::UploadSnapshotResponse* response) {
-  const auto stream = std::make_shared<UploadStream>(parts, checks, context, response);
+grpc::ServerReadReactor<grpc::ByteBuffer>* ServeUpload(ClientParts& parts, RestoreChecks& checks,
+                                                       grpc::CallbackServerContext& context,
+                                                       const RequestParser& parser,
+                                                       v1::UploadSnapshotResponse* response) {
+  const auto stream = std::make_shared<UploadStream>(parts, checks, context, parser, response);
   stream->Start();
   return stream.get();
 }

@@ -17,6 +17,7 @@
 #include <cstddef>
 
 #include "quorum/v1/log.pb.h"
+#include "service/transport/entrance/request_parser.h"
 #include "service/transport/log/restore_checks.h"
 #include "service/transport/routing/client_parts.h"
 
@@ -26,8 +27,9 @@ namespace quorum::transport {
 inline constexpr size_t kUploadPieceBytesMax = size_t{1} << 20;
 
 // Returns the reactor for gRPC. The other arguments live until that reactor is done.
-grpc::ServerReadReactor<v1::UploadSnapshotRequest>* ServeUpload(
-    ClientParts& parts, RestoreChecks& checks, const grpc::CallbackServerContext& context,
-    v1::UploadSnapshotResponse* response);
+grpc::ServerReadReactor<grpc::ByteBuffer>* ServeUpload(ClientParts& parts, RestoreChecks& checks,
+                                                       grpc::CallbackServerContext& context,
+                                                       const RequestParser& parser,
+                                                       v1::UploadSnapshotResponse* response);
 
 }  // namespace quorum::transport

@@ -8,32 +8,37 @@
 #include <string>
 #include <utility>
 
-#include "quorum/v1/node.grpc.pb.h"
+#include "quorum/v1/node.pb.h"
 #include "service/base/ids.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/transport/entrance/service.h"
 #include "service/transport/peers/voter_margin.h"
 
 namespace quorum::transport {
 
-class NodeService : public v1::NodeService::CallbackService {
+class NodeService : public Service {
  public:
   // `margins` and `controller` must outlive the gRPC server.
   NodeService(std::string cluster_id, NodeId self, const VoterMarginBoard& margins,
               controller::ControllerApi& controller)
-      : cluster_id_(std::move(cluster_id)),
+      : Service("quorum.v1.NodeService"),
+        cluster_id_(std::move(cluster_id)),
         self_(self),
         margins_(margins),
-        controller_(controller) {}
+        controller_(controller) {
+    AddUnary("DescribeVoterMargin", this, &NodeService::DescribeVoterMargin);
+    AddUnary("ReportPlans", this, &NodeService::ReportPlans);
+  }
 
+ private:
   // Fails with UNAVAILABLE until this node has counted its partitions for the first time.
   grpc::ServerUnaryReactor* DescribeVoterMargin(grpc::CallbackServerContext* context,
                                                 const v1::DescribeVoterMarginRequest* request,
-                                                v1::DescribeVoterMarginResponse* response) override;
+                                                v1::DescribeVoterMarginResponse* response);
   grpc::ServerUnaryReactor* ReportPlans(grpc::CallbackServerContext* context,
                                         const v1::ReportPlansRequest* request,
-                                        v1::ReportPlansResponse* response) override;
+                                        v1::ReportPlansResponse* response);
 
- private:
   const std::string cluster_id_;
   const NodeId self_;
   const VoterMarginBoard& margins_;

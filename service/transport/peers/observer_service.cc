@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -126,18 +127,24 @@ size_t CountEntries(const shard::LaneResponse& response) {
 
 }  // namespace
 
+ObserverService::ObserverService(Receiver self, Incarnation incarnation, const Parts& parts,
+                                 size_t memory_max)
+    : Service("quorum.v1.ObserverService", memory_max),
+      self_(std::move(self)),
+      incarnation_(incarnation),
+      parts_(parts) {
+  AddUnary("Fetch", this, &ObserverService::Fetch);
+  AddUnary("FetchSnapshot", this, &ObserverService::FetchSnapshot);
+  AddUnary("Metadata", this, &ObserverService::Metadata);
+  AddUnary("DiscoverBrokers", this, &ObserverService::DiscoverBrokers);
+  AddUnary("RegisterBroker", this, &ObserverService::RegisterBroker);
+}
+
 grpc::ServerUnaryReactor* ObserverService::Fetch(grpc::CallbackServerContext* context,
-                                                 const grpc::ByteBuffer* request,
+                                                 const v1::FetchRequest* request,
                                                  grpc::ByteBuffer* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  v1::FetchRequest message;
-  // Deserialize empties its buffer, so it gets a copy, which shares the bytes.
-  grpc::ByteBuffer bytes = *request;
-  if (!grpc::SerializationTraits<v1::FetchRequest>::Deserialize(&bytes, &message).ok()) {
-    return Finish(reactor,
-                  RefusalOf(absl::InvalidArgumentError("the message cannot be parsed"), self_));
-  }
-  absl::StatusOr<shard::LaneRequest> decoded = Decode(message, self_);
+  absl::StatusOr<shard::LaneRequest> decoded = Decode(*request, self_);
   if (!decoded.ok()) return Finish(reactor, RefusalOf(decoded.status(), self_));
   shard::ShardApi& owner = parts_.shards.ForLane(decoded->envelope.lane);
   const bool taken = owner.Post(*std::move(decoded), [=](shard::LaneResponse answer) {

@@ -8,30 +8,23 @@
 
 #include <grpcpp/support/byte_buffer.h>
 
-#include <utility>
+#include <cstddef>
 
-#include "quorum/v1/observer.grpc.pb.h"
+#include "quorum/v1/observer.pb.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/leader_hints.h"
 #include "service/transport/common/workers.h"
+#include "service/transport/entrance/service.h"
 #include "service/transport/peers/dial_back.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/voter_margin.h"
 
 namespace quorum::transport {
 
-// gRPC passes requests and answers of Fetch as bytes, and all others as parsed messages.
-using ObserverServiceBase = v1::ObserverService::WithRawCallbackMethod_Fetch<
-    v1::ObserverService::WithCallbackMethod_FetchSnapshot<
-        v1::ObserverService::WithCallbackMethod_Metadata<
-            v1::ObserverService::WithCallbackMethod_DiscoverBrokers<
-                v1::ObserverService::WithCallbackMethod_RegisterBroker<
-                    v1::ObserverService::Service>>>>>;
-
-class ObserverService : public ObserverServiceBase {
+class ObserverService : public Service {
  public:
   struct Parts {
     shard::ShardDirectory& shards;
@@ -43,27 +36,26 @@ class ObserverService : public ObserverServiceBase {
   };
 
   // The objects that `parts` refer to must outlive the gRPC server. `incarnation` is that of this
-  // process.
-  ObserverService(Receiver self, Incarnation incarnation, const Parts& parts)
-      : self_(std::move(self)), incarnation_(incarnation), parts_(parts) {}
-
-  grpc::ServerUnaryReactor* Fetch(grpc::CallbackServerContext* context,
-                                  const grpc::ByteBuffer* request,
-                                  grpc::ByteBuffer* response) override;
-  grpc::ServerUnaryReactor* FetchSnapshot(grpc::CallbackServerContext* context,
-                                          const v1::FetchSnapshotRequest* request,
-                                          v1::FetchSnapshotResponse* response) override;
-  grpc::ServerUnaryReactor* Metadata(grpc::CallbackServerContext* context,
-                                     const v1::MetadataRequest* request,
-                                     v1::MetadataResponse* response) override;
-  grpc::ServerUnaryReactor* DiscoverBrokers(grpc::CallbackServerContext* context,
-                                            const v1::DiscoverBrokersRequest* request,
-                                            v1::DiscoverBrokersResponse* response) override;
-  grpc::ServerUnaryReactor* RegisterBroker(grpc::CallbackServerContext* context,
-                                           const v1::RegisterBrokerRequest* request,
-                                           v1::RegisterBrokerResponse* response) override;
+  // process. `memory_max` is the value of --memory-max.
+  ObserverService(Receiver self, Incarnation incarnation, const Parts& parts,
+                  size_t memory_max = kMemoryMaxDefault);
 
  private:
+  grpc::ServerUnaryReactor* Fetch(grpc::CallbackServerContext* context,
+                                  const v1::FetchRequest* request, grpc::ByteBuffer* response);
+  grpc::ServerUnaryReactor* FetchSnapshot(grpc::CallbackServerContext* context,
+                                          const v1::FetchSnapshotRequest* request,
+                                          v1::FetchSnapshotResponse* response);
+  grpc::ServerUnaryReactor* Metadata(grpc::CallbackServerContext* context,
+                                     const v1::MetadataRequest* request,
+                                     v1::MetadataResponse* response);
+  grpc::ServerUnaryReactor* DiscoverBrokers(grpc::CallbackServerContext* context,
+                                            const v1::DiscoverBrokersRequest* request,
+                                            v1::DiscoverBrokersResponse* response);
+  grpc::ServerUnaryReactor* RegisterBroker(grpc::CallbackServerContext* context,
+                                           const v1::RegisterBrokerRequest* request,
+                                           v1::RegisterBrokerResponse* response);
+
   const Receiver self_;
   const Incarnation incarnation_;
   const Parts parts_;

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 
 #include "absl/status/statusor.h"
@@ -27,9 +28,9 @@ grpc::ServerUnaryReactor* FinishWith(grpc::ServerUnaryReactor* reactor,
 
 template <typename Request, typename Response>
 grpc::ServerUnaryReactor* VoterService::Serve(grpc::CallbackServerContext* context,
-                                              const Request& request, Response* response) {
+                                              const Request* request, Response* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  absl::StatusOr<shard::LaneRequest> decoded = Decode(request, self_);
+  absl::StatusOr<shard::LaneRequest> decoded = Decode(*request, self_);
   if (!decoded.ok()) return FinishWith(reactor, RefusalOf(decoded.status(), self_));
   const shard::PeerIdentity& from = decoded->envelope.from;
   addresses_.Learn({from.key, from.incarnation.value_or(Incarnation(0)), decoded->sender_address});
@@ -52,22 +53,18 @@ grpc::ServerUnaryReactor* VoterService::Serve(grpc::CallbackServerContext* conte
   return reactor;
 }
 
-grpc::ServerUnaryReactor* VoterService::Vote(grpc::CallbackServerContext* context,
-                                             const v1::VoteRequest* request,
-                                             v1::VoteResponse* response) {
-  return Serve(context, *request, response);
-}
-
-grpc::ServerUnaryReactor* VoterService::BeginQuorumEpoch(grpc::CallbackServerContext* context,
-                                                         const v1::BeginQuorumEpochRequest* request,
-                                                         v1::BeginQuorumEpochResponse* response) {
-  return Serve(context, *request, response);
-}
-
-grpc::ServerUnaryReactor* VoterService::EndQuorumEpoch(grpc::CallbackServerContext* context,
-                                                       const v1::EndQuorumEpochRequest* request,
-                                                       v1::EndQuorumEpochResponse* response) {
-  return Serve(context, *request, response);
+VoterService::VoterService(Receiver self, shard::ShardDirectory& shards, AddressBook& addresses,
+                           size_t memory_max)
+    : Service("quorum.v1.VoterService", memory_max),
+      self_(std::move(self)),
+      shards_(shards),
+      addresses_(addresses) {
+  AddUnary("Vote", this, &VoterService::Serve<v1::VoteRequest, v1::VoteResponse>);
+  AddUnary("BeginQuorumEpoch", this,
+           &VoterService::Serve<v1::BeginQuorumEpochRequest, v1::BeginQuorumEpochResponse>);
+  AddUnary("EndQuorumEpoch", this,
+           &VoterService::Serve<v1::EndQuorumEpochRequest, v1::EndQuorumEpochResponse>);
+  AddUnary("UpdateVoter", this, &VoterService::UpdateVoter);
 }
 
 grpc::ServerUnaryReactor* VoterService::UpdateVoter(grpc::CallbackServerContext* context,

@@ -6,38 +6,31 @@
 
 #pragma once
 
-#include <utility>
+#include <cstddef>
 
-#include "quorum/v1/voter.grpc.pb.h"
+#include "quorum/v1/voter.pb.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/workers.h"
+#include "service/transport/entrance/service.h"
 #include "service/transport/peers/envelope_codec.h"
 
 namespace quorum::transport {
 
-class VoterService : public v1::VoterService::CallbackService {
+class VoterService : public Service {
  public:
-  // The objects behind the references must outlive the gRPC server.
-  VoterService(Receiver self, shard::ShardDirectory& shards, AddressBook& addresses)
-      : self_(std::move(self)), shards_(shards), addresses_(addresses) {}
-
-  grpc::ServerUnaryReactor* Vote(grpc::CallbackServerContext* context,
-                                 const v1::VoteRequest* request,
-                                 v1::VoteResponse* response) override;
-  grpc::ServerUnaryReactor* BeginQuorumEpoch(grpc::CallbackServerContext* context,
-                                             const v1::BeginQuorumEpochRequest* request,
-                                             v1::BeginQuorumEpochResponse* response) override;
-  grpc::ServerUnaryReactor* EndQuorumEpoch(grpc::CallbackServerContext* context,
-                                           const v1::EndQuorumEpochRequest* request,
-                                           v1::EndQuorumEpochResponse* response) override;
-  grpc::ServerUnaryReactor* UpdateVoter(grpc::CallbackServerContext* context,
-                                        const v1::UpdateVoterRequest* request,
-                                        v1::UpdateVoterResponse* response) override;
+  // The objects behind the references must outlive the gRPC server. `memory_max` is the value of
+  // --memory-max.
+  VoterService(Receiver self, shard::ShardDirectory& shards, AddressBook& addresses,
+               size_t memory_max = kMemoryMaxDefault);
 
  private:
+  grpc::ServerUnaryReactor* UpdateVoter(grpc::CallbackServerContext* context,
+                                        const v1::UpdateVoterRequest* request,
+                                        v1::UpdateVoterResponse* response);
+  // For the requests that the shard of a lane answers.
   template <typename Request, typename Response>
-  grpc::ServerUnaryReactor* Serve(grpc::CallbackServerContext* context, const Request& request,
+  grpc::ServerUnaryReactor* Serve(grpc::CallbackServerContext* context, const Request* request,
                                   Response* response);
 
   const Receiver self_;

@@ -20,11 +20,11 @@
 #include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/server_callback.h>
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
@@ -32,6 +32,8 @@
 #include "service/base/time.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/wire_limits.h"
+#include "service/transport/entrance/request_parser.h"
+#include "service/transport/routing/call_options.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/memory_budget.h"
 
@@ -45,24 +47,23 @@ inline constexpr size_t kUnreadCallBytes = kStreamWindowBytes + (8 << 10);
 inline constexpr Duration kMemoryWaitMax = std::chrono::milliseconds(500);
 // A call whose message takes longer to arrive is refused if other calls wait for memory.
 inline constexpr Duration kArrivalMax = std::chrono::seconds(5);
-// A request is in memory up to three times: parsed, encoded for the log, and sealed in its batch.
-inline constexpr size_t kRequestCopies = 3;
 
+// `Request` has the parsed request in its member `message`, and a function `Parse` that is like
+// RequestParser::Parse. It may refer to the bytes that it has parsed.
 template <typename Request, typename Response>
 class BudgetedCall final : public grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>,
                            public std::enable_shared_from_this<BudgetedCall<Request, Response>> {
  public:
   using Answer = std::function<void(const grpc::Status&)>;
-  // Fills the response, then calls `answer` once. Context, request and response live until then.
-  // The handler may change the request.
-  using Handler = std::function<void(ClientParts&, const grpc::CallbackServerContext&, Request&,
-                                     Response*, const Answer& answer)>;
+  // Fills the response, then calls `answer` once. Request and response live until then.
+  using Handler = void (*)(ClientParts&, const Request&, const CallOptions&, Response*,
+                           const Answer& answer);
 
   // The message is read when there is memory for one of `usual_max` bytes. Once it has arrived, its
   // real size is charged instead. gRPC keeps the returned pointer until OnDone.
   static BudgetedCall* Start(ClientParts& parts, grpc::CallbackServerContext* context,
-                             size_t usual_max, Handler handler) {
-    const std::shared_ptr<BudgetedCall> call(new BudgetedCall(parts, context, std::move(handler)));
+                             const RequestParser& parser, size_t usual_max, Handler handler) {
+    const std::shared_ptr<BudgetedCall> call(new BudgetedCall(parts, context, parser, handler));
     call->self_ = call;
     call->Begin(usual_max);
     return call.get();
@@ -79,17 +80,14 @@ class BudgetedCall final : public grpc::ServerBidiReactor<grpc::ByteBuffer, grpc
       End(grpc::Status(grpc::StatusCode::CANCELLED, "the client has gone"));
       return;
     }
-    const size_t size = message_.Length();
-    const bool parsed = grpc::SerializationTraits<Request>::Deserialize(&message_, &request_).ok();
-    message_.Clear();
-    charge_.Resize(kRequestCopies * std::max(size, request_.SpaceUsedLong()));
-    if (!parsed) {
-      End(CallError(v1::ERROR_REASON_INVALID_REQUEST, "the message cannot be parsed")
-              .Refused()
-              .ToGrpc());
-      return;
-    }
-    handler_(parts_, *context_, request_, &response_,
+    if (!flat_.Take(&message_)) return End(Unparsable().ToGrpc());
+    size_t bytes = flat_.bytes().size();
+    std::optional<CallError> error = request_.Parse(parser_, flat_.bytes(), &bytes);
+    charge_.Resize(kRequestCopies * bytes);
+    CallOptions options;
+    if (!error.has_value()) error = ReadOptions(parts_, *context_, request_.message, &options);
+    if (error.has_value()) return End(error->Refused().ToGrpc());
+    handler_(parts_, request_, options, &response_,
              [this](const grpc::Status& status) { End(status); });
   }
 
@@ -106,8 +104,9 @@ class BudgetedCall final : public grpc::ServerBidiReactor<grpc::ByteBuffer, grpc
   }
 
  private:
-  BudgetedCall(ClientParts& parts, grpc::CallbackServerContext* context, Handler handler)
-      : parts_(parts), context_(context), handler_(std::move(handler)) {}
+  BudgetedCall(ClientParts& parts, grpc::CallbackServerContext* context,
+               const RequestParser& parser, Handler handler)
+      : parts_(parts), context_(context), parser_(parser), handler_(handler) {}
 
   void Begin(size_t usual_max) {
     unread_ = parts_.memory.Take(MemoryUse::kUnread, kUnreadCallBytes);
@@ -199,12 +198,14 @@ class BudgetedCall final : public grpc::ServerBidiReactor<grpc::ByteBuffer, grpc
 
   ClientParts& parts_;
   grpc::CallbackServerContext* const context_;
+  const RequestParser& parser_;
   const Handler handler_;
   std::shared_ptr<BudgetedCall> self_;
   MemoryBudget::Charge unread_;
   MemoryBudget::Charge charge_;
   uint64_t lingering_ = 0;
   grpc::ByteBuffer message_;
+  FlatMessage flat_;
   Request request_;
   Response response_;
   grpc::ByteBuffer answer_;

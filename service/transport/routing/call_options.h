@@ -1,5 +1,5 @@
-// Reads the options that all requests of clients have in common: how long the call may take, and
-// whether this node may forward it.
+// CallOptions: the facts that all calls of clients have in common. ReadOptions reads them, once for
+// each call (client_service.h).
 //
 // Thread: any.
 
@@ -24,21 +24,25 @@ namespace quorum::transport {
 struct CallOptions {
   // False if another node has forwarded the call, or if the client forbids it.
   bool may_forward = true;
-  // Another node has forwarded the call. That node waits and tries again, not this one.
+  // The caller is another node, which has forwarded the call. That node waits and tries again, not
+  // this one. Any client can claim that, so it must never give a right: it only makes this node do
+  // less for the call.
   bool forwarded = false;
+  // The time by which the call must be answered.
   MonoTime deadline = kNever;
   // Returns true once the client has gone or this node stops. Then no further attempt begins.
   std::function<bool()> cancelled;
   // This node's catalog has every change that was committed before the call (topic_ids.h).
   bool catalog_current = false;
+  // The deadline of the gRPC call, without the time-outs of the request and of this node.
+  MonoTime caller_deadline = kNever;
+  // The call with its metadata. Null in options that may outlive their call.
+  grpc::CallbackServerContext* context = nullptr;
 };
 
-// Returns the time by which the call must be answered. `timeout` is the one of the request, if any.
-inline MonoTime DeadlineOf(const ClientParts& parts, const grpc::CallbackServerContext& context,
-                           std::optional<Duration> timeout) {
-  Duration wait = std::min(parts.limits.wait_max, TimeLeft(context));
-  if (timeout.has_value()) wait = std::min(wait, *timeout);
-  return parts.clock.Now() + wait;
+// Returns the end of a wait that begins now, and that the request's time-out does not limit.
+inline MonoTime LongestWait(const ClientParts& parts, const CallOptions& options) {
+  return std::min(options.caller_deadline, parts.clock.Now() + parts.limits.wait_max);
 }
 
 // Whether the type of request has a field `timeout`.
@@ -48,41 +52,39 @@ template <typename Request>
 struct HasTimeout<Request, std::void_t<decltype(std::declval<Request>().timeout())>>
     : std::true_type {};
 
-// Reads the field `timeout` of a request, or returns an error if it is malformed.
+// Whether the type of request has the fields `forwarded_by` and `no_forward`.
+template <typename Request, typename = void>
+struct IsForwardable : std::false_type {};
 template <typename Request>
-std::optional<CallError> ReadTimeout(const Request& request, std::optional<Duration>* timeout) {
-  if constexpr (HasTimeout<Request>::value) {
-    if (!request.has_timeout()) return std::nullopt;
-    *timeout = DecodeDuration(request.timeout());
-    if (!timeout->has_value()) {
-      return InvalidField("timeout", "must be a duration of at least 0s");
-    }
-  }
-  return std::nullopt;
-}
-
-// Returns the options of a call that this node answers itself. `parts` and `context` must outlive
-// them.
-inline CallOptions OptionsOf(const ClientParts& parts, const grpc::CallbackServerContext& context,
-                             std::optional<Duration> timeout = std::nullopt) {
-  return CallOptions{false, false, DeadlineOf(parts, context, timeout), [&parts, &context] {
-                       return parts.shutting_down.load() || context.IsCancelled();
-                     }};
-}
+struct IsForwardable<Request, std::void_t<decltype(std::declval<Request>().forwarded_by())>>
+    : std::true_type {};
 
 // Fills `options`, or returns the error with which the whole call is refused. `parts` and `context`
 // must outlive the options.
 template <typename Request>
-std::optional<CallError> ReadOptions(const ClientParts& parts,
-                                     const grpc::CallbackServerContext& context,
+std::optional<CallError> ReadOptions(const ClientParts& parts, grpc::CallbackServerContext& context,
                                      const Request& request, CallOptions* options) {
-  std::optional<CallError> error = RefuseCall(parts, request.cluster_id());
-  std::optional<Duration> timeout;
-  if (!error.has_value()) error = ReadTimeout(request, &timeout);
-  if (error.has_value()) return error;
-  *options = OptionsOf(parts, context, timeout);
-  options->may_forward = !request.no_forward() && !request.has_forwarded_by();
-  options->forwarded = request.has_forwarded_by();
+  if (std::optional<CallError> error = RefuseCall(parts, request.cluster_id())) return error;
+  const MonoTime now = parts.clock.Now();
+  const Duration left = TimeLeft(context);
+  options->caller_deadline = left == Duration::max() ? kNever : now + left;
+  options->deadline = LongestWait(parts, *options);
+  if constexpr (HasTimeout<Request>::value) {
+    if (request.has_timeout()) {
+      const std::optional<Duration> timeout = DecodeDuration(request.timeout());
+      if (!timeout.has_value()) return InvalidField("timeout", "must be a duration of at least 0s");
+      options->deadline = std::min(options->deadline, now + *timeout);
+    }
+  }
+  options->may_forward = false;
+  if constexpr (IsForwardable<Request>::value) {
+    options->forwarded = request.has_forwarded_by();
+    options->may_forward = !request.no_forward() && !options->forwarded;
+  }
+  options->context = &context;
+  options->cancelled = [&parts, &context] {
+    return parts.shutting_down.load() || context.IsCancelled();
+  };
   return std::nullopt;
 }
 

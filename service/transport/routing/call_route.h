@@ -20,19 +20,19 @@
 //   // Do what `next` says. After an attempt:
 //   next = route.After(AttemptResult::kElsewhere, leader, now);
 //
-// The kinds of calls differ only in these points:
+// The table of methods (entrance/methods.cc) says which calls are sent again after an unknown
+// outcome. The kinds of calls differ only in two more points:
 //
-//   call                  executed by           sent again after an      if it may not be forwarded
-//                                               unknown outcome          and no leader is known
-//   Append, AppendBatch   leader                with a producer stamp    waits (*)
-//   InitProducer (name)   leader                no                       waits (*)
-//   change of catalog     controller            only to allocate ids     waits (*)
-//   TrimTopic             leader                yes                      waits (*)
-//   RefillReplica         the named node        no                       fails at once
-//   ElectLeader           leader                yes                      fails at once
-//   ListOffsets,          leader, or any        yes                      fails at once
-//   DescribeQuorum          with stale_ok
-//   Tail                  any replica           before its 1st message   fails at once
+//   call                          executed by                    if it may not be forwarded
+//                                                                and no leader is known
+//   Append, AppendBatch           leader                         waits (*)
+//   InitProducer (name)           leader                         waits (*)
+//   change of catalog             controller                     waits (*)
+//   TrimTopic                     leader                         waits (*)
+//   RefillReplica                 the named node                 fails at once
+//   ElectLeader                   leader                         fails at once
+//   ListOffsets, DescribeQuorum   leader, or any with stale_ok   fails at once
+//   Tail                          any replica                    fails at once
 //
 // (*) Fails at once if another node has forwarded the call, because that node waits instead.
 //

@@ -1,14 +1,13 @@
 // CatalogChange has the controller change the catalog, for example create a topic. The controller
 // is on this node or on another one. If another node made the change, the client is answered only
 // after this node's own copy of the catalog shows it, so that the client's next call to this node
-// finds the new topic. It waits a second at most, because the copy may lag.
+// finds the new topic (shown_change.h).
 //
 // Lifecycle: Run makes one, which lives until `done` has run. Thread: as RoutedCall.
 
 #pragma once
 
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -18,11 +17,13 @@
 #include <vector>
 
 #include "service/transport/common/call_error.h"
+#include "service/transport/entrance/methods.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/controller_error.h"
 #include "service/transport/routing/forward_call.h"
 #include "service/transport/routing/partition_lookup.h"
 #include "service/transport/routing/routed_call.h"
+#include "service/transport/routing/shown_change.h"
 
 namespace quorum::transport {
 
@@ -34,16 +35,15 @@ class CatalogChange : public RoutedCall {
     std::string topic;
     // "/quorum.v1.AdminService/...".
     const char* method;
-    // Making the change twice is harmless.
-    bool may_repeat = false;
+    // The request changes nothing, and only asks whether the change would be made.
+    bool validate_only = false;
     // The format level that the program of the controller must support. An older one would ignore
     // the fields that it does not know, and make another change than the client has asked for.
     uint32_t level = 0;
     // Asks this node's controller.
     std::function<void(controller::ControllerDone)> ask;
-    // Returns whether this node's catalog shows the change. If empty, the call does not wait for
-    // it.
-    std::function<bool(const Response&)> shown;
+    // False for a change that no client can see in the catalog, so that no call waits for it.
+    bool visible = true;
     // Fills the response after the change was made.
     std::function<void(const controller::ControllerResult&, Response*)> encode;
     // Runs once. The response is valid only if the status is OK.
@@ -57,13 +57,12 @@ class CatalogChange : public RoutedCall {
   }
 
  private:
-  // Together a second at most.
-  static constexpr Duration kLookPause = std::chrono::milliseconds(5);
-  static constexpr int kLooksMax = 200;
-
   CatalogChange(ClientParts& parts, Request request, const CallOptions& options, Steps steps)
       : RoutedCall(parts, options,
-                   RouteRules{{}, true, /*may_wait=*/!options.forwarded, steps.may_repeat}),
+                   RouteRules{{},
+                              true,
+                              /*may_wait=*/!options.forwarded,
+                              MayRepeat(MethodAt(steps.method), steps.validate_only)}),
         request_(std::move(request)),
         steps_(std::move(steps)) {}
 
@@ -87,6 +86,7 @@ class CatalogChange : public RoutedCall {
     if (result.error == controller::ControllerError::kNone) {
       status_ = grpc::Status::OK;
       steps_.encode(result, &response_);
+      if (steps_.visible) TellCatalogPosition(parts_, options());
       return Ended(AttemptResult::kDone);
     }
     status_ = ErrorOf(result, steps_.topic).ToGrpc();
@@ -112,31 +112,30 @@ class CatalogChange : public RoutedCall {
                            leader == KeyOfNode(parts_.catalog, target);
       return certain ? Refuse(OlderController(target)) : Ended(AttemptResult::kNotSent);
     }
+    const auto context = std::make_shared<grpc::ClientContext>();
     ForwardCall<Response>(
         parts_, channel, steps_.method, request_, options().deadline,
-        [this, self = shared_from_this()](const grpc::Status& status, Response response) {
-          OnForwarded(status, std::move(response));
-        });
+        [this, self = shared_from_this(), context](const grpc::Status& status, Response response) {
+          OnForwarded(*context, status, std::move(response));
+        },
+        context);
   }
 
-  void OnForwarded(const grpc::Status& status, Response response) {
+  void OnForwarded(const grpc::ClientContext& context, const grpc::Status& status,
+                   Response response) {
     status_ = status;
     response_ = std::move(response);
-    if (status.ok()) return AwaitShown(kLooksMax);
+    if (status.ok()) {
+      if (!steps_.visible || steps_.validate_only) return Ended(AttemptResult::kDone);
+      return AwaitShown(parts_, options(), context,
+                        [this, self = shared_from_this()] { Ended(AttemptResult::kDone); });
+    }
     const google::rpc::Status error = RpcStatusOf(status);
     // The controller gives a reason with each change that it did not make. REQUEST_TIMED_OUT is the
     // exception: that change may have been made.
     const bool proven =
         ErrorInfoOf(error).has_value() && !HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT);
     Ended(ResultOf(error, proven));
-  }
-
-  void AwaitShown(int looks) {
-    const bool late = parts_.clock.Now() + kLookPause >= options().deadline;
-    if (looks == 0 || late || options().cancelled() || !steps_.shown || steps_.shown(response_)) {
-      return Ended(AttemptResult::kDone);
-    }
-    RunAfter(kLookPause, [this, self = shared_from_this(), looks] { AwaitShown(looks - 1); });
   }
 
   void Answer() override { steps_.done(status_, std::move(response_)); }

@@ -6,24 +6,15 @@
 #include <utility>
 
 #include "service/transport/common/run_after.h"
+#include "service/transport/routing/await_catalog.h"
 #include "service/transport/routing/leader_watermark.h"
 
 namespace quorum::transport {
 
 namespace {
 
-constexpr Duration kCatalogPause = std::chrono::milliseconds(10);
 // A catalog without a quorum must not use up the time of the other entries of a call.
 constexpr Duration kWaitMax = std::chrono::seconds(3);
-
-void AwaitPosition(ClientParts& parts, const CallOptions& options, Offset position,
-                   const std::function<void(bool)>& done) {
-  if (options.cancelled()) return done(false);
-  if (parts.catalog.Position() >= position) return done(true);
-  if (parts.clock.Now() + kCatalogPause >= options.deadline) return done(false);
-  RunAfter(kCatalogPause,
-           [&parts, options, position, done] { AwaitPosition(parts, options, position, done); });
-}
 
 }  // namespace
 
@@ -41,7 +32,7 @@ void AwaitCurrentCatalog(ClientParts& parts, const CallOptions& options,
   AskLeaderWatermark(parts, shorter, "__metadata", kMetadataPartition,
                      [&parts, shorter, done](const grpc::Status& status, Offset end) {
                        if (!status.ok()) return done(false);
-                       AwaitPosition(parts, shorter, end, done);
+                       AwaitGoal(parts, shorter, {end}, done);
                      });
 }
 

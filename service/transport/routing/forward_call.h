@@ -2,7 +2,7 @@
 // marked with this node's id, so that the receiver does not forward it again. Its time-out is set
 // to the time that is left.
 //
-// Thread: any. `done` runs exactly once, as with StartUnary.
+// Thread: any. `done` runs exactly once. It and `context` are as with StartUnary.
 
 #pragma once
 
@@ -18,14 +18,16 @@
 namespace quorum::transport {
 
 template <typename Response, typename Request>
-void ForwardCall(ClientParts& parts, const std::shared_ptr<grpc::Channel>& channel,
-                 const char* method, Request request, MonoTime deadline, UnaryDone<Response> done) {
+void ForwardCall(
+    ClientParts& parts, const std::shared_ptr<grpc::Channel>& channel, const char* method,
+    Request request, MonoTime deadline, UnaryDone<Response> done,
+    std::shared_ptr<grpc::ClientContext> context = std::make_shared<grpc::ClientContext>()) {
   request.set_forwarded_by(parts.self.self.id.value());
   request.set_cluster_id(parts.self.cluster_id);
   const Duration left = std::max<Duration>(deadline - parts.clock.Now(), Duration(1));
   if constexpr (HasTimeout<Request>::value) EncodeDuration(left, request.mutable_timeout());
   StartUnary<Request, Response>(parts.calls, channel, method, std::move(request), left + kHopSlack,
-                                std::move(done));
+                                std::move(done), std::move(context));
 }
 
 }  // namespace quorum::transport

@@ -68,7 +68,7 @@ class PartitionRead : public RoutedCall {
                    RouteRules{{},
                               true,
                               /*may_wait=*/options.may_forward,
-                              /*may_repeat=*/true,
+                              MayRepeat(MethodAt(Traits::Method())),
                               /*any_replica=*/shared.stale_ok}),
         shared_(std::move(shared)),
         topic_(std::move(topic)),

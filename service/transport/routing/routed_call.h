@@ -27,6 +27,7 @@
 #include <variant>
 
 #include "service/transport/common/call_error.h"
+#include "service/transport/entrance/methods.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/call_route.h"
 #include "service/transport/routing/client_parts.h"
@@ -44,7 +45,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   void Start();
 
  protected:
-  // `rules` without `self` and `may_forward`, which this class fills.
+  // `rules` without `self` and `may_forward`, which this class fills. `may_repeat` comes from
+  // the row of the method, by MayRepeat.
   RoutedCall(ClientParts& parts, CallOptions options, RouteRules rules);
 
   // Returns the partition whose leader must execute the call, or an error if there is no such

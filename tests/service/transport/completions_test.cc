@@ -19,6 +19,8 @@
 #include <vector>
 
 #include "quorum/v1/log.grpc.pb.h"
+#include "quorum/v1/observer.grpc.pb.h"
+#include "quorum/v1/voter.grpc.pb.h"
 #include "service/base/overloaded.h"
 #include "service/base/record_batch.h"
 #include "service/base/record_codec.h"

@@ -66,42 +66,67 @@ TEST_F(AdminTest, AChangeGoesOneHopToTheController) {
 TEST_F(AdminTest, AChangeOnAnotherNodeIsAnsweredWhenThisNodeShowsIt) {
   one_.controller.result.error = ControllerError::kNotController;
   one_.controller.result.hint = {KeyOf(2), Epoch(5)};
-  two_.catalog.Add(9, "new", 1, {2});
-  two_.controller.result.topic = two_.catalog.FindTopic("new");
-  two_.controller.result.deleted = TopicId(9);
-
-  one_.catalog.Lag(3);
-  one_.catalog.Add(9, "new", 1, {2});
+  one_.catalog.follows = true;
+  two_.catalog.position = 41;
   ASSERT_TRUE(Create(Request()).ok());
-  EXPECT_EQ(one_.catalog.lag(), 0);
+  EXPECT_EQ(one_.catalog.position.load(), 41);
 
-  one_.catalog.Lag(3);
-  one_.catalog.Remove("new");
+  two_.catalog.position = 43;
   v1::DeleteTopicRequest request;
   request.set_name("new");
   grpc::ClientContext context;
   v1::DeleteTopicResponse response;
   ASSERT_TRUE(one_.admin().DeleteTopic(&context, request, &response).ok());
-  EXPECT_EQ(one_.catalog.lag(), 0);
+  EXPECT_EQ(one_.catalog.position.load(), 43);
 }
 
 TEST_F(AdminTest, TheCallDoesNotWaitForACatalogThatLagsForLong) {
   one_.controller.result.error = ControllerError::kNotController;
   one_.controller.result.hint = {KeyOf(2), Epoch(5)};
-  two_.catalog.Add(9, "new", 1, {2});
-  two_.controller.result.topic = two_.catalog.FindTopic("new");
-  one_.catalog.Lag(1'000'000);
+  two_.catalog.position = 41;
   EXPECT_TRUE(Create(Request()).ok());
-  EXPECT_LT(one_.catalog.lag(), 999'999) << "it has not looked again";
+  EXPECT_EQ(one_.catalog.waits.load(), 1);
 }
 
-TEST_F(AdminTest, TheCallDoesNotWaitForATopicThatWasDeletedAgain) {
+TEST_F(AdminTest, TheCallDoesNotWaitForAChangeThatThisNodeShowsAlready) {
   one_.controller.result.error = ControllerError::kNotController;
   one_.controller.result.hint = {KeyOf(2), Epoch(5)};
-  one_.catalog.Lag(1'000'000);
+  one_.catalog.position = 41;
+  two_.catalog.position = 41;
   ASSERT_TRUE(Create(Request()).ok());
-  EXPECT_FALSE(created_.has_topic());
-  EXPECT_EQ(one_.catalog.lag(), 1'000'000);
+  EXPECT_EQ(one_.catalog.waits.load(), 0);
+}
+
+// A controller of an earlier release. It names no position with a change.
+class EarlierController : public v1::AdminService::Service {
+ public:
+  grpc::Status CreateTopic(grpc::ServerContext*, const v1::CreateTopicRequest*,
+                           v1::CreateTopicResponse*) override {
+    return grpc::Status::OK;
+  }
+};
+
+class EarlierCatalogLeader : public v1::LogService::Service {
+ public:
+  grpc::Status ListOffsets(grpc::ServerContext*, const v1::ListOffsetsRequest*,
+                           v1::ListOffsetsResponse* response) override {
+    response->add_topics()->add_partitions()->set_latest_offset(57);
+    return grpc::Status::OK;
+  }
+};
+
+TEST_F(AdminTest, AControllerThatNamesNoPositionIsAskedForItsHighWatermark) {
+  one_.catalog.follows = true;
+  EarlierController admin;
+  EarlierCatalogLeader log;
+  const auto earlier = GrpcServer::Start({"127.0.0.1:0"}, {&admin, &log});
+  ASSERT_TRUE(earlier.ok());
+  one_.addresses.Learn(At(2, "127.0.0.1:" + std::to_string((*earlier)->port()), 2));
+  one_.controller.result.error = ControllerError::kNotController;
+  one_.controller.result.hint = {KeyOf(2), Epoch(5)};
+  one_.hints.Note(kMetadataPartition, {KeyOf(2), Epoch(5)});
+  ASSERT_TRUE(Create(Request()).ok());
+  EXPECT_EQ(one_.catalog.position.load(), 57);
 }
 
 TEST_F(AdminTest, AChangeThatMayHaveBeenMadeIsNotRepeated) {

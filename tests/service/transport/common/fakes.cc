@@ -1,5 +1,7 @@
 #include "tests/service/transport/common/fakes.h"
 
+#include "service/transport/common/run_after.h"
+
 namespace quorum::transport {
 
 ReplicaKey KeyOf(int32_t node) {
@@ -48,17 +50,16 @@ void FakeCatalog::Remove(const std::string& name) {
   topics_.erase(name);
 }
 
-void FakeCatalog::Lag(int lookups) {
-  MutexLock lock(&mutex_);
-  lag_ = lookups;
-  shown_ = topics_;
-}
-
 void FakeCatalog::ReadSlowly(int lookups) { unread_.store(lookups); }
 
-int FakeCatalog::lag() const {
-  MutexLock lock(&mutex_);
-  return lag_;
+void FakeCatalog::Await(controller::CatalogGoal goal,
+                        std::weak_ptr<const std::function<void()>> done) const {
+  ++waits;
+  if (follows.load()) position = goal.position.value();
+  if (!goal.or_caught_up && Position() < goal.position) return;
+  RunAfter(std::chrono::milliseconds(1), [done = std::move(done)] {
+    if (const auto waiting = done.lock()) (*waiting)();
+  });
 }
 
 std::shared_ptr<const controller::TopicView> FakeCatalog::FindTopic(const std::string& name) const {
@@ -73,9 +74,7 @@ std::shared_ptr<const controller::TopicView> FakeCatalog::FindTopic(const std::s
 
 std::shared_ptr<const controller::TopicView> FakeCatalog::FindTopic(TopicId id) const {
   MutexLock lock(&mutex_);
-  const auto& shown = lag_ > 0 ? shown_ : topics_;
-  if (lag_ > 0) --lag_;
-  for (const auto& [name, topic] : shown) {
+  for (const auto& [name, topic] : topics_) {
     if (topic->id == id) return topic;
   }
   return nullptr;

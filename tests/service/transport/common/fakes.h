@@ -81,9 +81,6 @@ class FakeCatalog : public controller::CatalogView {
   // Gives one partition a new plan. It is moving if some nodes are leaving.
   void Replan(const std::string& name, uint32_t index, const std::vector<int32_t>& assigned,
               const std::vector<int32_t>& leaving, int64_t version);
-  // The next `lookups` lookups by id find only the topics that exist now.
-  void Lag(int lookups);
-  int lag() const;
   // Makes this the catalog of a node that has just started: the next `lookups` lookups by name find
   // nothing. After them the whole catalog has been read.
   void ReadSlowly(int lookups);
@@ -93,6 +90,10 @@ class FakeCatalog : public controller::CatalogView {
   std::vector<std::shared_ptr<const controller::TopicView>> ListTopics(const std::string& after,
                                                                        size_t count) const override;
   Offset Position() const override { return Offset(position.load()); }
+  // A catalog that is read slowly gets a record each millisecond. Any other one stays where it is,
+  // or jumps to the goal if it `follows`.
+  void Await(controller::CatalogGoal goal,
+             std::weak_ptr<const std::function<void()>> done) const override;
   std::vector<controller::NodeView> Nodes() const override { return nodes; }
   controller::CatalogCounts Counts() const override;
   bool CaughtUp() const override { return unread_.load() == 0; }
@@ -102,14 +103,15 @@ class FakeCatalog : public controller::CatalogView {
   std::atomic<uint32_t> format_level{1};
   // The name of a topic that ReadSlowly does not hide.
   std::string known;
-  std::atomic<int64_t> position{0};
+  mutable std::atomic<int64_t> position{0};
+  std::atomic<bool> follows{false};
+  // The number of calls of Await.
+  mutable std::atomic<int> waits{0};
 
  private:
   mutable Mutex mutex_;
   using Topics = std::map<std::string, std::shared_ptr<const controller::TopicView>>;
   Topics topics_ ABSL_GUARDED_BY(mutex_);
-  Topics shown_ ABSL_GUARDED_BY(mutex_);
-  mutable int lag_ ABSL_GUARDED_BY(mutex_) = 0;
   // The number of lookups by name that will still find nothing.
   mutable std::atomic<int> unread_{0};
 };

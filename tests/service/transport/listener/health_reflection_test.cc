@@ -121,6 +121,49 @@ TEST_F(HealthReflectionTest, AWatcherGetsEachChange) {
   EXPECT_EQ(reader->Finish().error_code(), grpc::StatusCode::CANCELLED);
 }
 
+// Stands for gRPC's side of one Watch.
+class WatchStream : public grpc::ServerCallbackWriter<HealthCheckResponse> {
+ public:
+  explicit WatchStream(grpc::ServerWriteReactor<HealthCheckResponse>* watcher) : watcher_(watcher) {
+    BindReactor(watcher);
+  }
+
+  void Write(const HealthCheckResponse*, grpc::WriteOptions) override {
+    if (cancel_before_write) watcher_->OnCancel();
+    calls += "write ";
+  }
+  void Finish(grpc::Status) override { calls += "finish "; }
+  void WriteAndFinish(const HealthCheckResponse*, grpc::WriteOptions, grpc::Status) override {
+    calls += "write finish ";
+  }
+  void SendInitialMetadata() override {}
+
+  // The caller cancels after the watcher has decided to write, and before gRPC gets the write.
+  bool cancel_before_write = false;
+  std::string calls;
+
+ private:
+  grpc::internal::ServerReactor* reactor() override { return watcher_; }
+  void CallOnDone() override {}
+
+  grpc::ServerWriteReactor<HealthCheckResponse>* const watcher_;
+};
+
+TEST_F(HealthReflectionTest, AWatcherThatIsCancelledDuringAWriteFinishesAfterIt) {
+  HealthCheckRequest request;
+  request.set_service("startup");
+  grpc::ServerWriteReactor<HealthCheckResponse>* watcher = health_.Watch(nullptr, &request);
+  WatchStream stream(watcher);
+  watcher->OnWriteDone(true);
+  stream.cancel_before_write = true;
+  health_.Set("startup", true);
+  EXPECT_EQ(stream.calls, "write write ");
+  watcher->OnWriteDone(false);
+  health_.Set("startup", false);
+  EXPECT_EQ(stream.calls, "write write finish ");
+  watcher->OnDone();
+}
+
 TEST_F(HealthReflectionTest, AWatcherDoesNotDelayTheShutdown) {
   const auto stub = grpc::health::v1::Health::NewStub(channel_);
   grpc::ClientContext context;

@@ -1,0 +1,72 @@
+// The table of all methods that a node serves (methods.cc). A new method needs a row there and a
+// handler in its service (service.h). A handler without a row ends the process when it is added.
+//
+// Thread: any; the table is constant.
+
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+
+namespace quorum::transport {
+
+// The callers for whom a method is meant. A connection without TLS does not prove who is calling,
+// so a node serves every method to every caller.
+enum class Audience {
+  // Everybody who uses the cluster.
+  kAnyUser,
+  // Everybody who uses or watches the topics that the request names.
+  kTopicUser,
+  kTopicReader,
+  kTopicWriter,
+  // Writers who may take over the name of a producer.
+  kTopicOwner,
+  // Callers who create, change and delete topics.
+  kTopicManager,
+  // Callers who move replicas and change the set of nodes.
+  kOperator,
+  // The other nodes of the cluster.
+  kNode,
+};
+
+// The memory that one request may take.
+struct RequestBudget {
+  // The most bytes of one parsed request. A small --memory-max lowers this (request_parser.h).
+  size_t parsed_bytes_max = 0;
+  // The request is not read before the node has memory for it (routing/budgeted_call.h).
+  bool awaits_memory = false;
+};
+
+// Whether a request may be sent again after an attempt whose outcome is unknown.
+enum class Repeat {
+  kNever,
+  kAlways,
+  // Only a request that says so: an append with a producer's stamp, or a change with validate_only.
+  kIfMarked,
+};
+
+struct Method {
+  // "/package.Service/Method", as on the wire.
+  const char* path;
+  Audience audience;
+  RequestBudget budget;
+  Repeat repeat;
+};
+
+const std::vector<Method>& AllMethods();
+
+// Returns the row of a method. CHECK-fails if there is none.
+const Method& MethodAt(absl::string_view path);
+
+// Returns the full names of all services, in alphabetical order.
+std::vector<std::string> ServiceNames();
+
+// Whether a request may be repeated. `marked` is the condition of Repeat::kIfMarked.
+inline bool MayRepeat(const Method& method, bool marked = false) {
+  return method.repeat == Repeat::kAlways || (method.repeat == Repeat::kIfMarked && marked);
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,62 @@
+#include "service/transport/entrance/request_parser.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorum::transport {
+
+bool FlatMessage::Take(grpc::ByteBuffer* message) {
+  const bool taken = message->Valid() && (message->TrySingleSlice(&slice_).ok() ||
+                                          message->DumpToSingleSlice(&slice_).ok());
+  message->Clear();
+  return taken;
+}
+
+CallError Unparsable() {
+  return CallError(v1::ERROR_REASON_INVALID_REQUEST, "the message cannot be parsed").Refused();
+}
+
+// One more part of `memory_max` is for the bytes on the wire. They take a quarter of the least
+// --memory-max.
+RequestParser::RequestParser(const Method& method, const google::protobuf::Descriptor& type,
+                             size_t memory_max)
+    : method_(method),
+      type_(type),
+      bytes_max_(std::min(method.budget.parsed_bytes_max, memory_max / (kRequestCopies + 1))),
+      size_(type) {}
+
+std::optional<CallError> RequestParser::Parse(absl::string_view wire,
+                                              google::protobuf::Message* request,
+                                              size_t* parsed_bytes) const {
+  const std::optional<ParsedSize::Estimate> estimate = size_.Of(wire, bytes_max_);
+  if (!estimate.has_value()) return Unparsable();
+  if (estimate->bytes > bytes_max_) return TooMuchMemory(estimate->stopped_at);
+  if (!request->ParseFromArray(wire.data(), static_cast<int>(wire.size()))) return Unparsable();
+  if (parsed_bytes != nullptr) *parsed_bytes += estimate->bytes;
+  return std::nullopt;
+}
+
+std::optional<CallError> RequestParser::Parse(grpc::ByteBuffer* wire,
+                                              google::protobuf::Message* request,
+                                              size_t* parsed_bytes) const {
+  FlatMessage flat;
+  if (!flat.Take(wire)) return Unparsable();
+  return Parse(flat.bytes(), request, parsed_bytes);
+}
+
+CallError RequestParser::TooMuchMemory(int field_number) const {
+  const google::protobuf::FieldDescriptor* field = type_.FindFieldByNumber(field_number);
+  const bool node_is_small = bytes_max_ < method_.budget.parsed_bytes_max;
+  CallError error(
+      v1::ERROR_REASON_INVALID_REQUEST,
+      absl::StrCat("the request would take more than ", bytes_max_, " bytes of memory, because ",
+                   field != nullptr ? field->name() + " is too long" : "it has unknown fields",
+                   ": send less in one call", node_is_small ? ", or raise --memory-max" : ""));
+  error.With("limit", static_cast<int64_t>(bytes_max_)).Refused();
+  if (field != nullptr) error.WithField(field->name(), "is too long");
+  return error;
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,68 @@
+// RequestParser parses the requests of one method. It counts first (parsed_size.h), and refuses a
+// request that would take more memory than the method's budget or than the node can give.
+//
+// Thread: any; an object is constant after its construction.
+
+#pragma once
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/slice.h>
+
+#include <cstddef>
+#include <optional>
+
+#include "absl/strings/string_view.h"
+#include "service/transport/common/call_error.h"
+#include "service/transport/entrance/methods.h"
+#include "service/transport/entrance/parsed_size.h"
+
+namespace quorum::transport {
+
+// A request is in memory up to three times, for example parsed, encoded for the log, and sealed in
+// its batch.
+inline constexpr size_t kRequestCopies = 3;
+
+// The bytes of one message in one piece of memory.
+class FlatMessage {
+ public:
+  // Takes the bytes out of `message`. Returns false if the caller has sent no message.
+  bool Take(grpc::ByteBuffer* message);
+  // Valid while this object lives and is not moved.
+  absl::string_view bytes() const {
+    return absl::string_view(reinterpret_cast<const char*>(slice_.begin()), slice_.size());
+  }
+
+ private:
+  grpc::Slice slice_;
+};
+
+// The refusal of bytes that are no message of the expected type.
+CallError Unparsable();
+
+class RequestParser {
+ public:
+  // `memory_max` is the value of --memory-max.
+  RequestParser(const Method& method, const google::protobuf::Descriptor& type, size_t memory_max);
+
+  // Fills `request`, and adds the memory that it takes to `*parsed_bytes` unless that is null. The
+  // error is INVALID_REQUEST, with the promise "refused".
+  std::optional<CallError> Parse(absl::string_view wire, google::protobuf::Message* request,
+                                 size_t* parsed_bytes = nullptr) const;
+  // The same for bytes from gRPC. Empties `wire`.
+  std::optional<CallError> Parse(grpc::ByteBuffer* wire, google::protobuf::Message* request,
+                                 size_t* parsed_bytes = nullptr) const;
+
+  const Method& method() const { return method_; }
+
+ private:
+  CallError TooMuchMemory(int field_number) const;
+
+  const Method& method_;
+  const google::protobuf::Descriptor& type_;
+  const size_t bytes_max_;
+  const ParsedSize size_;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,145 @@
+// ClientService is the base of the services for clients. In addition to the checks of Service, it
+// charges a large request to the memory budget, and reads the options of each call. So a handler
+// only checks the fields of its own request:
+//
+//   void ServeDescribeTopic(const ClientCall<v1::DescribeTopicRequest, ...>& call) {
+//     ...
+//     call.Finish(grpc::Status::OK);
+//   }
+//   Add("DescribeTopic", ServeDescribeTopic);
+//
+// Thread: as Service.
+
+#pragma once
+
+#include <grpcpp/server_context.h>
+#include <grpcpp/support/server_callback.h>
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "service/transport/common/call_error.h"
+#include "service/transport/entrance/service.h"
+#include "service/transport/routing/call_options.h"
+#include "service/transport/routing/client_parts.h"
+
+namespace quorum::transport {
+
+// One unary call that has passed the entrance. A completion may keep a copy. The references and
+// the pointers are valid until the call is finished.
+template <typename Request, typename Response>
+struct ClientCall {
+  // One of these must be called, once.
+  void Finish(const grpc::Status& status) const { reactor->Finish(status); }
+  void Fail(const CallError& error) const { reactor->Finish(error.ToGrpc()); }
+
+  // Returns a completion that finishes the call, after `response` has been filled.
+  std::function<void()> Filled() const {
+    return [to = reactor] { to->Finish(grpc::Status::OK); };
+  }
+  // Returns a completion that finishes the call with its arguments.
+  std::function<void(const grpc::Status&, Response)> Reply() const {
+    return [to = reactor, into = response](const grpc::Status& status, Response result) {
+      *into = std::move(result);
+      to->Finish(status);
+    };
+  }
+
+  ClientParts& parts;
+  const Request& request;
+  Response* response;
+  CallOptions options;
+  grpc::ServerUnaryReactor* reactor;
+};
+
+class ClientService : public Service {
+ protected:
+  // `parts` must outlive the gRPC server.
+  ClientService(std::string name, ClientParts& parts)
+      : Service(std::move(name), parts.limits.memory_max), parts_(parts) {}
+
+  template <typename Request, typename Response>
+  void Add(const char* name, void (*serve)(const ClientCall<Request, Response>&)) {
+    AddCall<Request, Response>(name, serve);
+  }
+
+  // For a handler that returns its response through a completion.
+  template <typename Request, typename Response>
+  void Add(const char* name, void (*serve)(ClientParts&, const Request&, const CallOptions&,
+                                           std::function<void(const grpc::Status&, Response)>)) {
+    AddCall<Request, Response>(name, [serve](const ClientCall<Request, Response>& call) {
+      serve(call.parts, call.request, call.options, call.Reply());
+    });
+  }
+
+  // For a handler with a reactor of its own.
+  template <typename Request, typename Response>
+  void Add(const char* name, grpc::ServerUnaryReactor* (*serve)(ClientParts&, const Request&,
+                                                                const CallOptions&, Response*)) {
+    AddEntered<Request, Response>(name, serve);
+  }
+
+  // For a method with a stream of responses. The handler encodes them itself.
+  template <typename Request, typename Stream>
+  void AddStream(const char* name,
+                 Stream* (*serve)(ClientParts&, const Request&, const CallOptions&)) {
+    using Reactor = grpc::ServerWriteReactor<grpc::ByteBuffer>;
+    AddResponseStream<Request, grpc::ByteBuffer>(
+        name, [this, serve](Context* context, Arrival<Request>& arrival) -> Reactor* {
+          CallOptions options;
+          const std::optional<CallError> error = this->Enter(*context, &arrival, &options);
+          if (error.has_value()) return Refusing<Reactor>(*error);
+          return serve(parts_, arrival.request, options);
+        });
+  }
+
+  ClientParts& parts_;
+
+ private:
+  // Smaller requests are not charged, so that operators are served while appends use all memory.
+  // gRPC holds about as much for each open call.
+  static constexpr size_t kFreeBytesMax = 64 << 10;
+
+  template <typename Request, typename Response, typename Serve>
+  void AddCall(const char* name, Serve serve) {
+    AddEntered<Request, Response>(name, [serve](ClientParts& parts, const Request& request,
+                                                const CallOptions& options, Response* response) {
+      grpc::ServerUnaryReactor* reactor = options.context->DefaultReactor();
+      serve(ClientCall<Request, Response>{parts, request, response, options, reactor});
+      return reactor;
+    });
+  }
+
+  template <typename Request, typename Response, typename Serve>
+  void AddEntered(const char* name, Serve serve) {
+    AddUnary<Request, Response>(name,
+                                [this, serve](Context* context, Arrival<Request>& arrival,
+                                              Response* response) -> grpc::ServerUnaryReactor* {
+                                  CallOptions options;
+                                  const std::optional<CallError> error =
+                                      this->Enter(*context, &arrival, &options);
+                                  if (error.has_value())
+                                    return Refusing<grpc::ServerUnaryReactor>(*error);
+                                  return serve(parts_, arrival.request, options, response);
+                                });
+  }
+
+  template <typename Request>
+  std::optional<CallError> Enter(Context& context, Arrival<Request>* arrival,
+                                 CallOptions* options) {
+    std::optional<CallError> error = ReadOptions(parts_, context, arrival->request, options);
+    if (error.has_value()) return error->Refused();
+    if (arrival->parsed_bytes <= kFreeBytesMax) return std::nullopt;
+    MemoryBudget::Charge charge =
+        parts_.memory.Take(MemoryUse::kRequests, kRequestCopies * arrival->parsed_bytes);
+    if (!charge) return Throttled("this node has no memory left for long requests").Refused();
+    arrival->kept = Share(std::move(charge));
+    return std::nullopt;
+  }
+};
+
+}  // namespace quorum::transport

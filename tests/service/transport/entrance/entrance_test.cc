@@ -1,0 +1,181 @@
+// The table of methods against the schemas, and the count before parsing against protobuf's own
+// count after it. tests/integration/entrance_test.py checks that each method has a handler.
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "grpc/health/v1/health.pb.h"
+#include "grpc/reflection/v1/reflection.pb.h"
+#include "grpc/reflection/v1alpha/reflection.pb.h"
+#include "quorum/v1/admin.pb.h"
+#include "quorum/v1/log.pb.h"
+#include "quorum/v1/node.pb.h"
+#include "quorum/v1/observer.pb.h"
+#include "quorum/v1/voter.pb.h"
+#include "service/transport/entrance/methods.h"
+#include "service/transport/entrance/parsed_size.h"
+#include "service/transport/entrance/request_parser.h"
+
+namespace quorum::transport {
+namespace {
+
+using google::protobuf::Descriptor;
+using google::protobuf::FieldDescriptor;
+using google::protobuf::MethodDescriptor;
+
+constexpr size_t kLeastMemory = size_t{64} << 20;
+
+std::vector<const MethodDescriptor*> DeclaredMethods() {
+  std::vector<const MethodDescriptor*> methods;
+  for (const Descriptor* message :
+       {v1::AppendRequest::descriptor(), v1::CreateTopicRequest::descriptor(),
+        v1::VoteRequest::descriptor(), v1::FetchRequest::descriptor(),
+        v1::ReportPlansRequest::descriptor(), grpc::health::v1::HealthCheckRequest::descriptor(),
+        grpc::reflection::v1::ServerReflectionRequest::descriptor(),
+        grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()}) {
+    for (int i = 0; i < message->file()->service_count(); ++i) {
+      const google::protobuf::ServiceDescriptor* service = message->file()->service(i);
+      for (int j = 0; j < service->method_count(); ++j) methods.push_back(service->method(j));
+    }
+  }
+  return methods;
+}
+
+std::string Varint(size_t value) {
+  std::string bytes;
+  for (; value >= 0x80; value >>= 7) bytes.push_back(static_cast<char>(value | 0x80));
+  bytes.push_back(static_cast<char>(value));
+  return bytes;
+}
+
+std::string Delimited(int number, const std::string& content) {
+  return Varint(static_cast<size_t>(number) * 8 + 2) + Varint(content.size()) + content;
+}
+
+std::string Times(size_t count, const std::string& bytes) {
+  std::string all;
+  for (size_t i = 0; i < count; ++i) all += bytes;
+  return all;
+}
+
+// Returns one message for each place in `type` that can hold `count` short elements.
+std::vector<std::string> LongMessages(const Descriptor& type, size_t count) {
+  constexpr int kUnknown = 1'000;
+  std::vector<std::string> messages = {Times(count, Delimited(kUnknown, "")),
+                                       Times(count, Varint(kUnknown * 8) + Varint(0))};
+  for (int i = 0; i < type.field_count(); ++i) {
+    const FieldDescriptor& field = *type.field(i);
+    if (field.is_map()) {
+      std::string& entries = messages.emplace_back();
+      for (size_t key = 0; key < count; ++key) {
+        entries += Delimited(field.number(), Delimited(1, absl::StrCat(key)));
+      }
+      continue;
+    }
+    if (field.is_packable()) {
+      messages.push_back(Delimited(field.number(), std::string(8 * count, '\0')));
+    } else if (field.is_repeated()) {
+      messages.push_back(Times(count, Delimited(field.number(), "")));
+    }
+    if (field.message_type() == nullptr) continue;
+    for (const std::string& inner : LongMessages(*field.message_type(), count)) {
+      messages.push_back(Delimited(field.number(), inner));
+    }
+  }
+  return messages;
+}
+
+template <typename Request>
+std::optional<CallError> ParseAt(const char* path, const std::string& wire) {
+  Request request;
+  return RequestParser(MethodAt(path), *Request::descriptor(), kLeastMemory).Parse(wire, &request);
+}
+
+TEST(MethodsTest, EachMethodOfTheSchemasHasOneRow) {
+  std::multiset<std::string> declared;
+  for (const MethodDescriptor* method : DeclaredMethods()) {
+    declared.insert(absl::StrCat("/", method->service()->full_name(), "/", method->name()));
+  }
+  std::multiset<std::string> rows;
+  for (const Method& method : AllMethods()) rows.insert(method.path);
+  EXPECT_EQ(rows, declared);
+}
+
+TEST(MethodsTest, OnlyMethodsForNodesTakeAnEnvelope) {
+  for (const MethodDescriptor* method : DeclaredMethods()) {
+    if (method->input_type()->FindFieldByName("envelope") == nullptr) continue;
+    // Clients call Metadata too, and name only the cluster in its envelope.
+    if (method->name() == "Metadata") continue;
+    const std::string path = absl::StrCat("/", method->service()->full_name(), "/", method->name());
+    EXPECT_TRUE(MethodAt(path).audience == Audience::kNode) << path;
+  }
+}
+
+TEST(MethodsDeathTest, AMethodWithoutARowEndsTheProcess) {
+  EXPECT_DEATH((void)MethodAt("/quorum.v1.LogService/Other"), "has no row");
+}
+
+TEST(ParsedSizeTest, TheEstimateCoversEachListOfEachRequest) {
+  for (const MethodDescriptor* method : DeclaredMethods()) {
+    const Descriptor& type = *method->input_type();
+    const ParsedSize size(type);
+    for (const std::string& wire : LongMessages(type, 1'025)) {
+      const std::unique_ptr<google::protobuf::Message> parsed(
+          google::protobuf::MessageFactory::generated_factory()->GetPrototype(&type)->New());
+      ASSERT_TRUE(parsed->ParseFromString(wire)) << type.full_name();
+      const std::optional<ParsedSize::Estimate> estimate = size.Of(wire, kLeastMemory);
+      ASSERT_TRUE(estimate.has_value()) << type.full_name();
+      EXPECT_GE(estimate->bytes, parsed->SpaceUsedLong()) << type.full_name();
+      EXPECT_LE(estimate->bytes, 10 * parsed->SpaceUsedLong()) << type.full_name();
+    }
+  }
+}
+
+TEST(RequestParserTest, ALongListIsRefusedByItsName) {
+  const auto error = ParseAt<v1::VoteRequest>("/quorum.v1.VoterService/Vote",
+                                              Delimited(2, Times(1'000'000, Delimited(2, ""))));
+  ASSERT_TRUE(error.has_value());
+  EXPECT_EQ(error->reason(), v1::ERROR_REASON_INVALID_REQUEST);
+  EXPECT_TRUE(IsRefused(error->ToRpc()));
+  EXPECT_NE(error->ToRpc().message().find("topics is too long"), std::string::npos);
+}
+
+TEST(RequestParserTest, ANameCountsForEachEntryNextToIt) {
+  const auto with_name_of = [](size_t bytes) {
+    const std::string topic =
+        Delimited(1, std::string(bytes, 'n')) + Times(20'000, Delimited(2, Varint(8) + Varint(1)));
+    return ParseAt<v1::ElectLeaderRequest>("/quorum.v1.AdminService/ElectLeader",
+                                           Delimited(1, topic));
+  };
+  EXPECT_FALSE(with_name_of(249).has_value());
+  EXPECT_TRUE(with_name_of(100'000).has_value());
+}
+
+TEST(RequestParserTest, UnknownFieldsOfEachTypeAreAccepted) {
+  const std::string group = Varint(90 * 8 + 3) + Delimited(1, "x") + Varint(90 * 8 + 4);
+  const std::string fixed = Varint(91 * 8 + 1) + "12345678" + Varint(92 * 8 + 5) + "1234";
+  EXPECT_FALSE(ParseAt<v1::TailRequest>("/quorum.v1.LogService/Tail", group + fixed).has_value());
+}
+
+TEST(RequestParserTest, EachCutOfARequestIsJudgedAsProtobufJudgesIt) {
+  v1::AlterQuorumRequest request;
+  request.set_cluster_id("cluster");
+  request.add_topics()->add_partitions()->add_target_replicas()->set_node_id(-1);
+  const std::string wire = request.SerializeAsString();
+  for (size_t size = 0; size <= wire.size(); ++size) {
+    const std::string cut = wire.substr(0, size);
+    const auto error = ParseAt<v1::AlterQuorumRequest>("/quorum.v1.AdminService/AlterQuorum", cut);
+    EXPECT_EQ(error.has_value(), !request.ParseFromString(cut)) << size;
+  }
+}
+
+}  // namespace
+}  // namespace quorum::transport
