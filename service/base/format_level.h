@@ -1,9 +1,15 @@
 // Format levels say which kinds of records a cluster may write. An older program cannot read newer
-// kinds. So the catalog holds a committed level, which rises only when every node supports the next
-// one. A data directory stores the level before it holds anything of that level, and an older
-// program refuses to open it.
+// kinds. So the catalog holds a committed level, which rises only when every node supports it. A
+// data directory stores the level before it holds anything of that level, and an older program
+// refuses to open it.
 //
-// Thread: constants.
+// A new cluster is born at the highest level of the program that has formatted its founders. Lower
+// levels exist only in clusters of earlier releases, until `quorumctl cluster upgrade`.
+//
+// LevelOf is the only place that knows what a level allows. Code that is about to write something
+// asks Catalog::Allows or RoundWriter::Allows, and compares no numbers.
+//
+// Thread: constants and pure functions.
 
 #pragma once
 
@@ -11,13 +17,55 @@
 
 namespace quorum {
 
-// Level 0 keeps every log whole. This level adds points, images, promised ends, the settings of
-// topics, and tombstones in the catalog.
+// Level 1. Level 0 keeps every log whole, and never changes its voters.
 inline constexpr uint32_t kLevelOfPoints = 1;
-// The level from which on voters may change. A replica that returns needs its promised end.
 inline constexpr uint32_t kLevelOfVoterChanges = kLevelOfPoints;
+// Level 2.
+inline constexpr uint32_t kLevelOfFoundingNumbers = 2;
 // The highest level that this program supports.
-inline constexpr uint32_t kFormatLevelMax = 1;
+inline constexpr uint32_t kFormatLevelMax = 2;
+
+// Something that the programs of some level cannot read.
+enum class Feature {
+  // Points in logs, images, and logs that begin above offset 0.
+  kPoints,
+  // The promised end of a replica that was deleted or is being refilled.
+  kPromisedEnds,
+  // Cleanup policies of topics, restored topics and replaced topics.
+  kTopicSettings,
+  // Tombstones for deleted topics in the catalog. The votes of such topics may then be forgotten.
+  kTopicTombstones,
+  // Plans, drains, and retired directories.
+  kVoterChanges,
+  // Directories that have a node id and have not registered.
+  kGeneratedNodeIds,
+  // Recoveries from a lost majority, and the replicas that they supersede.
+  kRecoveries,
+  // The number that tells the foundings of a cluster id apart (founding_number.h).
+  kFoundingNumber,
+};
+
+// The lowest level at which the feature may be written.
+inline constexpr uint32_t LevelOf(Feature feature) {
+  switch (feature) {
+    case Feature::kPoints:
+    case Feature::kPromisedEnds:
+    case Feature::kTopicSettings:
+    case Feature::kTopicTombstones:
+      return kLevelOfPoints;
+    case Feature::kVoterChanges:
+    case Feature::kGeneratedNodeIds:
+    case Feature::kRecoveries:
+      return kLevelOfVoterChanges;
+    case Feature::kFoundingNumber:
+      return kLevelOfFoundingNumbers;
+  }
+  return kFormatLevelMax;
+}
+
+inline constexpr bool LevelAllows(uint32_t level, Feature feature) {
+  return level >= LevelOf(feature);
+}
 
 // The rules by which replicas fold a log at kLevelOfPoints. Other rules give other bytes, so they
 // need another level.

@@ -93,6 +93,8 @@ struct RecoveredStore {
   uint32_t format_level = 0;
   // See PutRecoveries.
   RecoveryReport recoveries = {};
+  // See FormatPlan.
+  uint32_t founding_level = 0;
 };
 
 }  // namespace quorum::storage

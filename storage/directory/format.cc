@@ -6,6 +6,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
 #include "storage/directory/acked_floor.h"
 #include "storage/directory/data_directory.h"
 #include "storage/directory/read_only_store.h"
@@ -93,6 +94,7 @@ std::optional<FatalError> WriteFormat(const std::string& directory, const Format
   plan.identity.directory = request.directory;
   plan.identity.lanes = request.lanes;
   plan.initial_voters = request.initial_voters;
+  plan.founding_level = kFormatLevelMax;
 
   if (auto error = MakeDirectory(DatabasePath(directory))) return error;
   std::unique_ptr<Database> database;

@@ -2,6 +2,7 @@
 
 #include <limits>
 #include <memory>
+#include <set>
 #include <variant>
 #include <vector>
 
@@ -9,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "service/base/control_record.h"
+#include "service/base/founding_number.h"
 #include "service/base/record_image.h"
 #include "storage/layout/field_line.h"
 #include "storage/layout/key_codec.h"
@@ -175,8 +177,22 @@ std::optional<FatalError> DumpNode(const Image& image, DumpFormat format, const 
   line.AddNumber("catalog_position", found.store.catalog_position.value());
   line.AddNumber("synced_number", static_cast<int64_t>(found.synced_number));
   if (found.store.format_level > 0) line.AddNumber("format_level", found.store.format_level);
+  if (found.store.founding_level > 0) line.AddNumber("founding_level", found.store.founding_level);
   sink(line.Finish());
   return std::nullopt;
+}
+
+// Damage is not reported here, because the dump that follows meets it too.
+PartitionId ExpandShortForm(const Image& image, PartitionId asked) {
+  std::set<TopicId> matches;
+  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kQuorumState);
+  for (cursor->Seek(""); cursor->Valid(); cursor->Next()) {
+    const std::optional<PartitionId> held = ParsePartitionKey(cursor->key());
+    if (!held.has_value()) continue;
+    if (held->topic == asked.topic) return asked;
+    if (ShortFormOf(held->topic) == asked.topic) matches.insert(held->topic);
+  }
+  return matches.size() == 1 ? PartitionId{*matches.begin(), asked.index} : asked;
 }
 
 std::optional<FatalError> DumpQuorumState(const Image& image, std::optional<PartitionId> only,

@@ -29,6 +29,11 @@ using LineSink = std::function<void(const std::string&)>;
 // The node's identity, incarnation, catalog position and newest synced write: one line.
 std::optional<FatalError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink);
 
+// Returns the partition that a person means who names a topic by the short form of its id
+// (service/base/founding_number.h). Returns `asked` if the directory has a topic with exactly that
+// id, or if not exactly one of its topics has that short form.
+PartitionId ExpandShortForm(const Image& image, PartitionId asked);
+
 // The quorum state of the replica `only`, or of all replicas, one line for each.
 std::optional<FatalError> DumpQuorumState(const Image& image, std::optional<PartitionId> only,
                                           DumpFormat format, const LineSink& sink);

@@ -31,6 +31,7 @@ inline constexpr char kFormattedKey[] = "nformatted";
 inline constexpr char kIncarnationKey[] = "nincarnation";
 inline constexpr char kSyncedNumberKey[] = "nsynced_number";
 inline constexpr char kCatalogPositionKey[] = "ncatalog_position";
+inline constexpr char kFoundingLevelKey[] = "nfounding_level";
 inline constexpr char kStartChainKey[] = "nchain";
 inline constexpr char kRecoveriesKey[] = "nrecoveries";
 // Followed by the 16 bytes of a directory id.

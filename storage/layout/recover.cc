@@ -47,6 +47,19 @@ std::optional<FatalError> ReadRecord(const Image& image, absl::string_view key, 
   return std::nullopt;
 }
 
+// Only a founder has the record, and only if its program knew format level 2.
+std::optional<FatalError> ReadFoundingLevel(const Image& image, uint32_t* result) {
+  *result = 0;
+  std::string value;
+  if (absl::IsNotFound(image.Get(ColumnFamily::kDefault, kFoundingLevelKey, &value))) {
+    return std::nullopt;
+  }
+  int64_t level = 0;
+  if (auto error = ReadRecord(image, kFoundingLevelKey, DecodeNumber, &level)) return error;
+  *result = static_cast<uint32_t>(level);
+  return std::nullopt;
+}
+
 // Reads one replica record. A damaged bound or log start is damage of that replica only.
 std::optional<FatalError> TakeReplicaRecord(const Cursor& cursor, Births* births) {
   const std::optional<ParsedReplicaKey> key = ParseReplicaKey(cursor.key());
@@ -219,7 +232,8 @@ std::optional<FatalError> ReadNodeRecords(const Image& image, FoundStore* result
   result->synced_number = static_cast<uint64_t>(synced_number);
   result->store.catalog_position = Offset(catalog_position);
   if (auto error = ReadRecoveries(image, &result->store.recoveries)) return error;
-  return ReadStarts(image, &result->starts);
+  if (auto error = ReadFoundingLevel(image, &result->store.founding_level)) return error;
+  return ReadStarts(image, level, node.incarnation, &result->starts);
 }
 
 std::optional<FatalError> CheckIdentity(const NodeIdentity& found,

@@ -77,6 +77,24 @@ std::string DirectoryStartsKey(const DirectoryId& directory) {
   return absl::StrCat(kDirectoryStartsPrefix, directory.ToBytes());
 }
 
+std::optional<FatalError> ReadOthersStarts(const Image& image, StoredStarts* result) {
+  const absl::string_view prefix = kDirectoryStartsPrefix;
+  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kDefault);
+  for (cursor->Seek(prefix); cursor->Valid() && cursor->key().substr(0, prefix.size()) == prefix;
+       cursor->Next()) {
+    const auto directory = DirectoryId::FromBytes(cursor->key().substr(prefix.size()));
+    if (!directory.has_value()) {
+      return DamageError(kCorrupt, "A record of known starts has a malformed key.");
+    }
+    absl::StatusOr<DirectoryStarts> starts =
+        DecodeDirectoryStarts({ColumnFamily::kDefault, cursor->key()}, cursor->value());
+    if (!starts.ok()) return ErrorOfStatus(starts.status());
+    result->others[*directory] = *std::move(starts);
+  }
+  return cursor->status().ok() ? std::nullopt
+                               : std::optional<FatalError>(ErrorOfStatus(cursor->status()));
+}
+
 }  // namespace
 
 std::string EncodeOwnStarts(ValuePlace place, const OwnStarts& own) {
@@ -132,35 +150,28 @@ void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink) {
   }
 }
 
-std::optional<FatalError> ReadStarts(const Image& image, StoredStarts* result) {
+std::optional<FatalError> ReadStarts(const Image& image, uint32_t format_level,
+                                     Incarnation incarnation, StoredStarts* result) {
+  if (auto error = ReadOthersStarts(image, result)) return error;
   std::string value;
   const absl::Status found = image.Get(ColumnFamily::kDefault, kStartChainKey, &value);
   if (absl::IsNotFound(found)) {
-    return DamageError(kUnknownVersion,
-                       "The directory was formatted by an earlier version, which did not record "
-                       "the starts of a node. Go back to that version, or replace the disk.");
+    // Each program that raises the level or knows the starts of others also writes the chain.
+    if (format_level > 0 || !result->others.empty()) {
+      return DamageError(kCorrupt, "The node record chain is missing.");
+    }
+    // The first release has only counted its starts. The last one begins the chain, because peers
+    // ignore a later start that names no earlier one. No peer knows a nonce of it.
+    result->own = StartChain{{}, StartId{incarnation, 0}};
+    result->own_registered = incarnation > Incarnation(0);
+    return std::nullopt;
   }
   if (!found.ok()) return ErrorOfStatus(found);
   absl::StatusOr<OwnStarts> own = DecodeOwnStarts({ColumnFamily::kDefault, kStartChainKey}, value);
   if (!own.ok()) return ErrorOfStatus(own.status());
   result->own = std::move(own->chain);
   result->own_registered = own->registered;
-
-  const absl::string_view prefix = kDirectoryStartsPrefix;
-  const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kDefault);
-  for (cursor->Seek(prefix); cursor->Valid() && cursor->key().substr(0, prefix.size()) == prefix;
-       cursor->Next()) {
-    const auto directory = DirectoryId::FromBytes(cursor->key().substr(prefix.size()));
-    if (!directory.has_value()) {
-      return DamageError(kCorrupt, "A record of known starts has a malformed key.");
-    }
-    absl::StatusOr<DirectoryStarts> starts =
-        DecodeDirectoryStarts({ColumnFamily::kDefault, cursor->key()}, cursor->value());
-    if (!starts.ok()) return ErrorOfStatus(starts.status());
-    result->others[*directory] = *std::move(starts);
-  }
-  return cursor->status().ok() ? std::nullopt
-                               : std::optional<FatalError>(ErrorOfStatus(cursor->status()));
+  return std::nullopt;
 }
 
 void BeginOwnStart(Incarnation number, uint64_t nonce, uint64_t last_write, StoredStarts* starts) {

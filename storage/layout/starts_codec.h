@@ -6,6 +6,7 @@
 
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -35,8 +36,9 @@ absl::StatusOr<DirectoryStarts> DecodeDirectoryStarts(ValuePlace place, absl::st
 void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink);
 void EncodeOwnStarts(const OwnStarts& own, OperationSink* sink);
 
-// Reads all records about starts.
-std::optional<FatalError> ReadStarts(const Image& image, StoredStarts* result);
+// Reads all records about starts. `format_level` and `incarnation` are those of the directory.
+std::optional<FatalError> ReadStarts(const Image& image, uint32_t format_level,
+                                     Incarnation incarnation, StoredStarts* result);
 
 // Adds the new start of this node's directory after the newest one on disk. `last_write` is the
 // number of the newest synced write there.

@@ -211,6 +211,9 @@ void EncodeFormat(const FormatPlan& plan, OperationSink* sink) {
   EncodeOwnStarts(OwnStarts{}, sink);
   if (plan.initial_voters.has_value()) {
     Encode(BirthReplica{kMetadataPartition, plan.initial_voters, ElectionState{}}, sink);
+    if (plan.founding_level > 0) {
+      PutNumber(ColumnFamily::kDefault, kFoundingLevelKey, plan.founding_level, sink);
+    }
   }
   const ValuePlace marker{ColumnFamily::kDefault, kFormattedKey};
   sink->Put(marker.family, marker.key, EncodeIdentity(marker, plan.identity));

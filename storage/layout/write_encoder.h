@@ -23,6 +23,9 @@ struct FormatPlan {
   // The first voters of `__metadata`, with endpoints, to found a cluster. Absent to join one; the
   // directory then has no replica.
   std::optional<VoterSet> initial_voters;
+  // Only with `initial_voters`: the format level at which the cluster is born. The directory itself
+  // has level 0 until the catalog has committed another. Earlier releases wrote none, which is 0.
+  uint32_t founding_level = 0;
 };
 
 void EncodeWriteSet(const WriteSet& set, OperationSink* sink);

@@ -92,7 +92,7 @@ QUORUM_NUMBER_FLAG(lanes, 16, 1, 1024,
 // --- dump, verify ---
 DEFINE_string(partition, "",
               "[stable] dump: the partition as TOPICID:INDEX; required for dump log. The catalog "
-              "is 1:0.");
+              "is 1:0. The last seven digits of a topic id are enough, so the first topic is 2.");
 DEFINE_validator(partition, &quorum::server::IsPartitionOrEmpty);
 QUORUM_NUMBER_FLAG(from_offset, 0, 0, 4611686018427387904,
                    "[stable] dump log: start with the batch that contains this offset.");

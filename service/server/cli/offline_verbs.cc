@@ -25,15 +25,16 @@ std::optional<FatalError> Dump(const DumpConfig& config) {
   if (auto error = storage::ReadOnlyStore::Open(config.data_dir, storage::RocksEngine(), &store)) {
     return error;
   }
+  std::optional<PartitionId> partition = config.partition;
+  if (partition.has_value()) partition = storage::ExpandShortForm(store->database(), *partition);
   switch (config.subject) {
     case DumpSubject::kNode:
       return storage::DumpNode(store->database(), config.format, PrintLine);
     case DumpSubject::kQuorumState:
-      return storage::DumpQuorumState(store->database(), config.partition, config.format,
-                                      PrintLine);
+      return storage::DumpQuorumState(store->database(), partition, config.format, PrintLine);
     case DumpSubject::kLog: {
       storage::DumpLogRequest request;
-      request.partition = *config.partition;
+      request.partition = *partition;
       request.from = config.from;
       request.batches_max = config.batches_max;
       request.records = config.records;

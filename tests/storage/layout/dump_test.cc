@@ -50,6 +50,18 @@ TEST_F(DumpTest, Node) {
                           "\"synced_number\":1}"));
 }
 
+TEST_F(DumpTest, AShortFormNamesTheOnlyTopicThatHasIt) {
+  const PartitionId first{TopicId(4'817'263'950'000'002), 1};
+  const PartitionId short_form{TopicId(2), 1};
+  EncodeWriteSet(BirthSet(first), &image_);
+  EncodeWriteSet(BirthSet(PartitionId{TopicId(4'817'263'950'000'007), 3}), &image_);
+  EXPECT_EQ(ExpandShortForm(image_, short_form), first);
+  EXPECT_EQ(ExpandShortForm(image_, first), first);
+  EXPECT_EQ(ExpandShortForm(image_, kPartition), kPartition) << "the exact id goes first";
+  EncodeWriteSet(BirthSet(PartitionId{TopicId(4'817'263'960'000'002), 1}), &image_);
+  EXPECT_EQ(ExpandShortForm(image_, short_form), short_form);
+}
+
 TEST_F(DumpTest, QuorumState) {
   ASSERT_FALSE(DumpQuorumState(image_, std::nullopt, DumpFormat::kText, sink()).has_value());
   EXPECT_THAT(lines_, ElementsAre("topic=1 partition=0 epoch=0",

@@ -9,6 +9,7 @@
 #include "absl/strings/string_view.h"
 #include "service/base/crc32c.h"
 #include "storage/layout/key_codec.h"
+#include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"
 #include "storage/layout/write_encoder.h"
 #include "storage/memory/memory_image.h"
@@ -245,11 +246,51 @@ TEST_F(RecoverTest, C010_AnUnreadableOrNewerQuorumStateStopsTheStore) {
   EXPECT_EQ(ReasonOfRecover(), "none");
 }
 
-// No write is missing, so the message must not blame the disk.
-TEST_F(RecoverTest, ADirectoryWithoutStartsIsOfAnEarlierVersion) {
+// The first release counted the starts of a directory, and wrote no chain.
+TEST_F(RecoverTest, ADirectoryOfTheFirstReleaseOpensWhole) {
   MakeLog(kPartition);
   image_.Delete(ColumnFamily::kDefault, kStartChainKey);
-  EXPECT_EQ(ReasonOfRecover(), kUnknownVersion);
+  EncodeIncarnation(Incarnation(5), &image_);
+  ASSERT_EQ(DamageOf(kPartition), "sound");
+  EXPECT_EQ(FindReplica(recovered_.store, kPartition)->log_end, Offset(8));
+
+  BeginOwnStart(Incarnation(6), 77, recovered_.synced_number, &recovered_.starts);
+  const StartChain& chain = recovered_.starts.own;
+  KnownStarts peer((StoredStarts()));
+  EXPECT_TRUE(peer.Hear(kDirectory, chain.present, chain.past, 1) == KnownStarts::Verdict::kCounts);
+}
+
+TEST_F(RecoverTest, ADirectoryOfTheFirstReleaseThatNeverRanHasNoStart) {
+  image_.Delete(ColumnFamily::kDefault, kStartChainKey);
+  ASSERT_EQ(ReasonOfRecover(), "none");
+  BeginOwnStart(Incarnation(1), 77, recovered_.synced_number, &recovered_.starts);
+  EXPECT_TRUE(recovered_.starts.own.past.empty());
+}
+
+TEST_F(RecoverTest, AMissingChainIsDamageAboveLevelZero) {
+  image_.Delete(ColumnFamily::kDefault, kStartChainKey);
+  Apply(PutFormatLevel{1});
+  EXPECT_EQ(ReasonOfRecover(), kCorrupt);
+}
+
+TEST_F(RecoverTest, AMissingChainIsDamageBesideTheStartsOfOthers) {
+  image_.Delete(ColumnFamily::kDefault, kStartChainKey);
+  KnownStarts starts((StoredStarts()));
+  (void)starts.Hear(DirectoryId{9, 9}, StartId{Incarnation(1), 77}, {}, 1);
+  EncodeKnownStarts(&starts, &image_);
+  EXPECT_EQ(ReasonOfRecover(), kCorrupt);
+}
+
+TEST_F(RecoverTest, OnlyAFounderHasAFoundingLevelAndNoneHasAFormatLevel) {
+  for (const bool join : {false, true}) {
+    FormatPlan plan = MakePlan(join);
+    plan.founding_level = 2;
+    image_ = MemoryImage();
+    EncodeFormat(plan, &image_);
+    ASSERT_EQ(ReasonOfRecover(), "none");
+    EXPECT_EQ(recovered_.store.founding_level, join ? 0u : 2u);
+    EXPECT_EQ(recovered_.store.format_level, 0u);
+  }
 }
 
 TEST_F(RecoverTest, C015_AMissingQuorumStateStopsTheStore) {
