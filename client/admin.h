@@ -187,9 +187,9 @@ class Admin {
   Result<Offset> Trim(const PartitionName& partition, Offset before,
                       std::optional<uint64_t> topic_id = {}, CallOptions options = {}) const;
 
-  // Raises the format level by one step if there is one, and returns the level. The nodes in
+  // Raises the format level to the highest one, and returns the level. The nodes in
   // `without` are lost, and need not support it. Errors: FORMAT_LEVEL_TOO_LOW if a node does not
-  // support the next level, REQUEST_TIMED_OUT.
+  // support that level, REQUEST_TIMED_OUT.
   Result<uint32_t> UpgradeCluster(const std::vector<NodeId>& without = {},
                                   CallOptions options = {}) const;
 

@@ -169,7 +169,7 @@ struct TopicTrim {
 };
 
 struct ClusterUpgrade {
-  // Lost nodes, which need not support the next level.
+  // Lost nodes, which need not support the new level.
   std::vector<NodeId> without;
 };
 

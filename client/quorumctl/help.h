@@ -293,7 +293,7 @@ Examples:
 The topic needs cleanup.policy=delete.
 )";
 
-inline constexpr char kClusterUpgradeHelp[] = R"(Raise the format level by one step.
+inline constexpr char kClusterUpgradeHelp[] = R"(Raise the format level to the highest one.
 
 Examples:
   quorumctl cluster upgrade

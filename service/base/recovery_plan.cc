@@ -250,7 +250,7 @@ absl::Status CheckLevel(const std::vector<Inspection>& inspections, const Recove
     return absl::OkStatus();
   }
   for (const Inspection& inspection : inspections) {
-    if (inspection.format_level >= kLevelOfVoterChanges) return absl::OkStatus();
+    if (LevelAllows(inspection.format_level, Feature::kRecoveries)) return absl::OkStatus();
   }
   return absl::FailedPreconditionError(
       "a recovery needs format level 1; start the nodes, run `quorumctl cluster upgrade`, and "

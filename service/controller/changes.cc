@@ -17,6 +17,7 @@
 #include <variant>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "service/base/record_codec.h"
 #include "service/controller/controller_state.h"
 #include "service/controller/judgement.h"
@@ -173,10 +174,19 @@ void RepairIfDue(ControllerState& state) {
   Begin(state);
 }
 
+// The birth goes before all other changes too, because it sets the first ids.
+void BeginBirthIfDue(ControllerState& state) {
+  if (!state.leads || state.under_way.has_value() || state.now < state.birth_at) return;
+  if (!AwaitsBirth(state)) return;
+  state.birth_at = state.now + state.config.retry;
+  state.changes.push_front(Change{ClusterBirth(), kNever, nullptr});
+  Begin(state);
+}
+
 void SweepIfIdle(ControllerState& state) {
   if (!state.leads || state.under_way.has_value() || !state.changes.empty()) return;
-  if (state.catalog.format_level() < kLevelOfPoints || state.catalog.kept_deletions().empty())
-    return;
+  if (!state.catalog.Allows(Feature::kTopicTombstones)) return;
+  if (state.catalog.kept_deletions().empty()) return;
   if (state.now < state.sweep_at) return;
   state.sweep_at = state.now + state.config.retry;
   state.changes.push_back(Change{DeletionSweep(), kNever, nullptr});
@@ -204,6 +214,16 @@ Judgement RefuseField(const ControllerState& state, std::string field, std::stri
   return judgement;
 }
 
+std::optional<Judgement> RefuseFeature(const ControllerState& state, Feature feature,
+                                       const char* what) {
+  if (state.catalog.Allows(feature)) return std::nullopt;
+  return Refuse(
+      state, ControllerError::kLevelTooLow,
+      absl::StrCat(what, " need format level ", LevelOf(feature), ", and the cluster has level ",
+                   state.catalog.format_level(),
+                   "; start all nodes with this version, then run 'quorumctl cluster upgrade'"));
+}
+
 // Registrations go before all other changes and have a limit of their own. A node does not serve
 // before it has registered, so it must not wait until the topics of clients are created.
 void AddChange(ControllerState& state, Change change) {
@@ -229,7 +249,8 @@ void RunChanges(ControllerState& state) {
   Conclude(state);
   Expire(state);
   RepairIfDue(state);
-  if (state.leads && MustSkipIds(state)) return;
+  BeginBirthIfDue(state);
+  if (state.leads && (MustSkipIds(state) || AwaitsBirth(state))) return;
   SweepIfIdle(state);
   while (state.leads && !state.under_way.has_value() && !state.changes.empty()) Begin(state);
 }

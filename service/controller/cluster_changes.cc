@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "service/base/control_record.h"
-#include "service/base/format_level.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/judgement.h"
 #include "service/shard/api/peer_messages.h"
@@ -92,23 +91,6 @@ std::set<NodeId> FindBlocking(const ControllerState& state, uint32_t level) {
   return blocking;
 }
 
-void AddUpgrade(const Catalog& catalog, uint32_t level, Judgement* judgement) {
-  judgement->records.push_back(EncodeCatalogRecord(ClusterLevel{level}));
-  // A program without producers wrote 0 as the next producer id. If its record were the newest one,
-  // a fold would forget the ids that are in use.
-  judgement->records.push_back(
-      EncodeCatalogRecord(NextIds{catalog.next_topic_id(), catalog.next_producer_id()}));
-}
-
-// Whether `broker` is the last founder of a cluster that has never run an older program. Nobody can
-// want to roll such a cluster back.
-bool CompletesFounding(const ControllerState& state, const Broker& broker) {
-  if (state.catalog.format_level() > 0 || state.catalog.had_older_program()) return false;
-  std::set<NodeId> blocking = FindBlocking(state, kLevelOfPoints);
-  blocking.erase(broker.key.id);
-  return blocking.empty() && broker.format_level >= kLevelOfPoints;
-}
-
 Judgement RefuseUpgrade(const ControllerState& state, uint32_t level,
                         const std::set<NodeId>& blocking) {
   const std::string nodes = absl::StrJoin(
@@ -122,8 +104,8 @@ Judgement RefuseUpgrade(const ControllerState& state, uint32_t level,
   return judgement;
 }
 
-Judgement JudgeNextLevel(const ControllerState& state, const ClusterUpgrade& upgrade,
-                         uint32_t level) {
+Judgement JudgeHigherLevel(const ControllerState& state, const ClusterUpgrade& upgrade,
+                           uint32_t level) {
   const std::set<NodeId> behind = FindBlocking(state, level);
   std::set<NodeId> blocking = behind;
   for (const NodeId id : upgrade.without) {
@@ -139,8 +121,19 @@ Judgement JudgeNextLevel(const ControllerState& state, const ClusterUpgrade& upg
     blocking.erase(id);
   }
   if (!blocking.empty()) return RefuseUpgrade(state, level, blocking);
+  return RaiseLevel(state, level,
+                    NextIds{state.catalog.next_topic_id(), state.catalog.next_producer_id()});
+}
+
+}  // namespace
+
+Judgement RaiseLevel(const ControllerState& state, uint32_t level, const NextIds& next) {
   Judgement judgement;
-  AddUpgrade(state.catalog, level, &judgement);
+  // The level comes first, so that an older program ends before it meets a record of a new kind.
+  judgement.records.push_back(EncodeCatalogRecord(ClusterLevel{level}));
+  // A program without producers wrote 0 as the next producer id. If its record were the newest one,
+  // a fold would forget the ids that are in use.
+  judgement.records.push_back(EncodeCatalogRecord(next));
   // Only the voter set names a founder that has never registered, and that set may change from now
   // on. Without a record, the id of the founder could be generated for another node.
   for (const Voter& voter : state.metadata_voters) {
@@ -150,8 +143,6 @@ Judgement JudgeNextLevel(const ControllerState& state, const ClusterUpgrade& upg
   }
   return judgement;
 }
-
-}  // namespace
 
 std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported) {
   return absl::StrCat("the cluster has format level ", cluster.level,
@@ -190,23 +181,20 @@ Judgement Judge(const ControllerState& state, const BrokerRegistration& registra
   if (known == nullptr || !(*known == broker)) {
     judgement.records.push_back(EncodeCatalogRecord(broker));
   }
-  // In the same batch, so that the level is there when the last founder is ready.
-  if (CompletesFounding(state, broker)) AddUpgrade(state.catalog, kLevelOfPoints, &judgement);
   return judgement;
 }
 
 Judgement Judge(const ControllerState& state, const ClusterUpgrade& upgrade) {
   const uint32_t present = state.catalog.format_level();
-  const uint32_t next = std::min(present + 1, state.config.format_level_max);
-  const uint32_t level = upgrade.level.value_or(next);
-  if (level < present || level > next) {
+  const uint32_t highest = state.config.format_level_max;
+  const uint32_t level = upgrade.level.value_or(highest);
+  if (level < present || level > highest) {
     return RefuseField(
         state, "format_level",
-        absl::StrCat(
-            "must be in [", present, ", ", next,
-            "]: the level never falls, rises by one step, and needs a program that supports it"));
+        absl::StrCat("must be in [", present, ", ", highest,
+                     "]: the level never falls, and needs a program that supports it"));
   }
-  Judgement judgement = level == present ? Judgement() : JudgeNextLevel(state, upgrade, level);
+  Judgement judgement = level == present ? Judgement() : JudgeHigherLevel(state, upgrade, level);
   judgement.result.previous_format_level = present;
   judgement.result.format_level = judgement.records.empty() ? present : level;
   return judgement;

@@ -66,13 +66,16 @@ using Task = std::function<void(ControllerState&)>;
 // Replaces deletion records of level 0 by tombstones, so that a fold can remove them.
 struct DeletionSweep {};
 
+// The first change of a new catalog (birth.cc).
+struct ClusterBirth {};
+
 // The next step that a recovered catalog needs (recovery_changes.cc).
 struct CatalogRepair {};
 
 using ChangeRequest =
     std::variant<TopicCreation, TopicRemoval, BrokerRegistration, ProducerIdAllocation,
                  TopicAlteration, ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration,
-                 DrainRequest, RemovalRequest, Rearrangement, Settlement>;
+                 DrainRequest, RemovalRequest, Rearrangement, Settlement, ClusterBirth>;
 
 // A change of the catalog that a caller waits for.
 struct Change {
@@ -284,6 +287,10 @@ struct ControllerState {
   std::deque<Change> changes;
   std::optional<ChangeUnderWay> under_way;
   MonoTime sweep_at;
+  MonoTime birth_at;
+  // See LocalReplicas.
+  uint32_t founding_level = 0;
+  uint32_t stored_level = 0;
 
   // --- liveness.cc ---
   std::set<NodeId> live;

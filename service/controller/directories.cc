@@ -119,7 +119,7 @@ Judgement JudgeSuccession(const ControllerState& state, const ReplicaKey& key) {
                   ExplainDuplicate(state, present->key));
   }
   Judgement judgement;
-  if (state.catalog.format_level() < kLevelOfVoterChanges) return judgement;
+  if (!state.catalog.Allows(Feature::kVoterChanges)) return judgement;
   Directory old = known != nullptr ? *known : Directory{present->key.directory, key.id, {}, {}};
   old.retired = Retirement{state.seams.clock.WallTimeMs(), key.directory};
   judgement.records.push_back(EncodeCatalogRecord(old));
@@ -134,12 +134,12 @@ Judgement GiveNodeId(const ControllerState& state, const DirectoryId& id) {
     judgement.result.node = known->node;
     return judgement;
   }
-  if (state.catalog.format_level() < kLevelOfVoterChanges) {
-    return Refuse(
-        state, ControllerError::kInvalidRequest,
-        absl::StrCat("the cluster generates node ids only from format level ", kLevelOfVoterChanges,
-                     " on; wait until all founders run, run `quorumctl cluster upgrade`, "
-                     "or format this directory with --node-id"));
+  if (!state.catalog.Allows(Feature::kGeneratedNodeIds)) {
+    return Refuse(state, ControllerError::kInvalidRequest,
+                  absl::StrCat("the cluster generates node ids only from format level ",
+                               LevelOf(Feature::kGeneratedNodeIds),
+                               " on; run `quorumctl cluster upgrade`, or format this directory "
+                               "with --node-id"));
   }
   const std::optional<NodeId> node = FindUnusedId(state);
   if (!node.has_value()) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "service/base/format_level.h"
 #include "service/base/record_codec.h"
 #include "service/controller/controller_state.h"
 
@@ -30,6 +31,15 @@ ControllerResult Refusal(const ControllerState& state, ControllerError error,
 Judgement Refuse(const ControllerState& state, ControllerError error, std::string message = "");
 // Refuses with kInvalidRequest.
 Judgement RefuseField(const ControllerState& state, std::string field, std::string why);
+// The refusal for a cluster whose format level does not allow the feature; absent if it does.
+// `what` names the feature for the caller, in the plural.
+std::optional<Judgement> RefuseFeature(const ControllerState& state, Feature feature,
+                                       const char* what);
+
+// --- birth.cc ---
+// True while a new catalog must make no other change than a ClusterBirth.
+bool AwaitsBirth(const ControllerState& state);
+Judgement Judge(const ControllerState& state, const ClusterBirth& birth);
 
 // --- topic_changes.cc ---
 Judgement Judge(const ControllerState& state, const TopicCreation& creation);
@@ -69,6 +79,8 @@ Judgement JudgeRecoveryReport(const ControllerState& state, const BrokerRegistra
 Judgement Judge(const ControllerState& state, const BrokerRegistration& registration);
 Judgement Judge(const ControllerState& state, const ClusterUpgrade& upgrade);
 Judgement Judge(const ControllerState& state, const ProducerIdAllocation& allocation);
+// The records that give the cluster the format level `level`, and `next` as its next ids.
+Judgement RaiseLevel(const ControllerState& state, uint32_t level, const NextIds& next);
 // Tells the operator of a node why it must end.
 std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported);
 

@@ -181,7 +181,7 @@ void PollReplicas(ControllerState& state, size_t count, ReplicaPoll& (*poll_of)(
 
 void FollowPlans(ControllerState& state) {
   if (!state.caught_up || state.failed) return;
-  if (state.catalog.format_level() < kLevelOfVoterChanges) return;
+  if (!state.catalog.Allows(Feature::kVoterChanges)) return;
   // A shard must know the level before it gets a plan that needs it.
   if (state.told.format_level < state.catalog.format_level()) return;
   LocalPlans& plans = state.plans;

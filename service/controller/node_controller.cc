@@ -67,6 +67,8 @@ void NodeController::Open(const LocalReplicas& replicas) {
   state.noted_position = replicas.catalog_position;
   state.tombstones = replicas.tombstones;
   state.recovery.applied = replicas.recoveries;
+  state.stored_level = replicas.format_level;
+  state.founding_level = replicas.founding_level;
   for (const PartitionId& id : replicas.open) state.leader_return.wishes[id] = {};
   for (const PartitionId& id : replicas.open) state.local[id] = LocalLife::kOpen;
   state.to_introduce.insert(replicas.open.begin(), replicas.open.end());

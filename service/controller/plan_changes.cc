@@ -131,12 +131,7 @@ std::optional<Fault> JudgeEntry(const ControllerState& state, const PlanChange& 
 }  // namespace
 
 std::optional<Judgement> RefuseVoterChanges(const ControllerState& state) {
-  if (state.catalog.format_level() >= kLevelOfVoterChanges) return std::nullopt;
-  return Refuse(
-      state, ControllerError::kLevelTooLow,
-      absl::StrCat("changes of voters need format level ", kLevelOfVoterChanges,
-                   ", and the cluster has level ", state.catalog.format_level(),
-                   "; start all nodes with this version, then run 'quorumctl cluster upgrade'"));
+  return RefuseFeature(state, Feature::kVoterChanges, "changes of voters");
 }
 
 Judgement Judge(const ControllerState& state, const QuorumAlteration& alteration) {

@@ -183,7 +183,7 @@ void NoteFinished(ControllerState& state, const std::vector<FinishedPlan>& finis
 }
 
 void RunPlanning(ControllerState& state) {
-  if (!state.leads || state.catalog.format_level() < kLevelOfVoterChanges) return;
+  if (!state.leads || !state.catalog.Allows(Feature::kVoterChanges)) return;
   SettleIfDue(state);
   RearrangeIfDue(state);
 }

@@ -20,6 +20,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
+#include "service/base/founding_number.h"
 #include "service/base/generation.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/plans.h"
@@ -49,19 +50,36 @@ NodeId SkipNodeIds(const ControllerState& state, int64_t generation) {
       Skip(highest.value(), kNodeIdsSkipped, generation), std::numeric_limits<int32_t>::max())));
 }
 
+// The first registration follows the commit of the birth. A copy without one cannot tell the
+// founding number of the lost records, so their ids may be those of any founding.
+bool KnowsItsFounding(const Catalog& catalog) { return !catalog.brokers().empty(); }
+
+// The value from which the ids of the recovered catalog count up.
+int64_t RecoveredIdBase(const Catalog& catalog) {
+  const int64_t above_all = IdBaseOf(kFoundingNumberEnd);
+  const bool was_unknown = static_cast<int64_t>(catalog.next_topic_id().value()) >= above_all;
+  return was_unknown || !KnowsItsFounding(catalog) ? above_all
+                                                   : IdBaseOf(catalog.founding_number());
+}
+
 Judgement SkipIds(const ControllerState& state) {
   const Catalog& catalog = state.catalog;
   const int64_t generation = GenerationOf(state.lead_epoch);
+  const int64_t base = RecoveredIdBase(catalog);
+  const int64_t topics = static_cast<int64_t>(catalog.next_topic_id().value()) - base;
   const NextIds next{
-      TopicId(static_cast<uint64_t>(Skip(static_cast<int64_t>(catalog.next_topic_id().value()),
-                                         kTopicIdsSkipped, generation))),
-      Skip(catalog.next_producer_id(), kProducerIdsSkipped, generation)};
+      TopicId(static_cast<uint64_t>(base + Skip(topics, kTopicIdsSkipped, generation))),
+      base + Skip(catalog.next_producer_id() - base, kProducerIdsSkipped, generation)};
+  const TopicId unknown = KnowsItsFounding(catalog) ? catalog.next_topic_id() : NextIds().topic;
+  // The lost records may have raised the level, and the directories keep it.
+  const uint32_t level =
+      std::max({LevelOf(Feature::kRecoveries), state.stored_level, state.told.format_level});
   Judgement judgement;
-  if (catalog.format_level() < kLevelOfVoterChanges) {
-    judgement.records.push_back(EncodeCatalogRecord(ClusterLevel{kLevelOfVoterChanges}));
+  if (catalog.format_level() < level) {
+    judgement.records.push_back(EncodeCatalogRecord(ClusterLevel{level}));
   }
   judgement.records.push_back(
-      EncodeCatalogRecord(CatalogRecovery{generation, catalog.next_topic_id(), next.topic}));
+      EncodeCatalogRecord(CatalogRecovery{generation, unknown, next.topic}));
   judgement.records.push_back(EncodeCatalogRecord(next));
   judgement.records.push_back(EncodeCatalogRecord(NodeIdFloor{SkipNodeIds(state, generation)}));
   return judgement;
@@ -193,7 +211,7 @@ Judgement JudgeRecoveryReport(const ControllerState& state,
   const Catalog& catalog = state.catalog;
   const RecoveryReport& report = registration.recovery;
   if (!IsLegal(report, state.config.partitions_max) || !IsAccepted(catalog, registration) ||
-      catalog.format_level() < kLevelOfVoterChanges) {
+      !catalog.Allows(Feature::kRecoveries)) {
     return Refuse(state, ControllerError::kInvalidRequest,
                   "the report of a recovery must be well formed, must come from a registered "
                   "process, and needs format level 1");

@@ -277,7 +277,7 @@ void ActOnCatalog(ControllerState& state) {
   Introduce(state);
   if (state.was_registered) GiveAssigned(state);
   TakeDeleted(state, state.catalog);
-  if (state.catalog.format_level() >= kLevelOfPoints) ForgetDeleted(state);
+  if (state.catalog.Allows(Feature::kTopicTombstones)) ForgetDeleted(state);
   NotePosition(state);
 }
 

@@ -43,7 +43,7 @@ bool IsWorthFolding(const ControllerState& state) {
 
 // Followers are told too, so that the next leader goes on.
 void TellMetadataPolicy(ControllerState& state) {
-  if (state.catalog.format_level() < kLevelOfPoints) return;
+  if (!state.catalog.Allows(Feature::kPoints)) return;
   shard::PolicyCall call;
   call.partition = kMetadataPartition;
   call.policy.kind = CleanupPolicy::Kind::kCompact;

@@ -33,14 +33,8 @@ std::vector<ReplicaKey> LiveReplicas(const ControllerState& state) {
   return live;
 }
 
-bool HasPoints(const Catalog& catalog) { return catalog.format_level() >= kLevelOfPoints; }
-
-Judgement RefuseLevel(const ControllerState& state) {
-  return Refuse(
-      state, ControllerError::kLevelTooLow,
-      absl::StrCat("topic settings and restores need format level ", kLevelOfPoints,
-                   ", and the cluster has level ", state.catalog.format_level(),
-                   "; start all nodes with this version, then run 'quorumctl cluster upgrade'"));
+std::optional<Judgement> RefuseSettings(const ControllerState& state) {
+  return RefuseFeature(state, Feature::kTopicSettings, "topic settings and restores");
 }
 
 // The refusal for a call that names no topic of a user; absent if it names one.
@@ -58,8 +52,8 @@ std::optional<Judgement> RefuseTarget(const ControllerState& state, const Reques
 
 // Programs of level 0 skip all tombstones, so they need a record that names the topic.
 std::vector<RecordFields> EncodeDeletion(const Catalog& catalog, const Topic& topic) {
-  std::vector<RecordFields> records = {
-      EncodeCatalogRecord(TopicDeletion{topic.id, HasPoints(catalog) ? "" : topic.name})};
+  std::vector<RecordFields> records = {EncodeCatalogRecord(
+      TopicDeletion{topic.id, catalog.Allows(Feature::kTopicTombstones) ? "" : topic.name})};
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     records.push_back(EncodePartitionTombstone(PartitionId{topic.id, index}));
   }
@@ -155,7 +149,9 @@ Judgement Judge(const ControllerState& state, const TopicCreation& creation) {
                   absl::StrCat("there is no topic ", creation.name, " to replace"));
   }
   const bool plain = *policy == CleanupPolicy() && creation.origins.empty() && existing == nullptr;
-  if (!plain && !HasPoints(state.catalog)) return RefuseLevel(state);
+  if (!plain) {
+    if (auto refusal = RefuseSettings(state)) return *std::move(refusal);
+  }
   return PlaceTopic(state, creation, *policy);
 }
 
@@ -176,7 +172,7 @@ Judgement Judge(const ControllerState& state, const TopicAlteration& alteration)
   }
   Judgement judgement;
   if (*policy != topic.policy) {
-    if (!HasPoints(state.catalog)) return RefuseLevel(state);
+    if (auto refusal = RefuseSettings(state)) return *std::move(refusal);
     topic.policy = *policy;
     judgement.records.push_back(EncodeCatalogRecord(topic));
   }

@@ -98,7 +98,7 @@ void Router::OnBury(BuryCall call) {
   // The same directory may get the partition again, and must then defend what it has acknowledged.
   // An older program could not read that promise.
   ElectionState election = hosted->replica.election();
-  if (writer_.format_level() >= kLevelOfPoints) {
+  if (writer_.Allows(Feature::kPromisedEnds)) {
     election = hosted->replica.ElectionWithPromise();
     if (!hosted->election_damaged) writer_.Add(storage::PutElectionState{call.partition, election});
   }

@@ -173,7 +173,7 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const S
           [&](const raft::PersistElection& e) {
             // A new quorum state would hide the damage, and a restart would refill the replica.
             if (hosted.election_damaged) return;
-            if (e.election.superseded) writer_.RaiseFormatLevel(kLevelOfVoterChanges);
+            if (e.election.superseded) writer_.RaiseFormatLevel(LevelOf(Feature::kRecoveries));
             writer_.AddExact(storage::PutElectionState{hosted.id, e.election});
             writer_.TouchElection(hosted.id);
             if (!Planted(Plant::kVoteLeavesBeforeSync)) hosted.election_write = writer_.number();

@@ -41,14 +41,9 @@ def ctl(command, lines=(), cluster=CLUSTER, code=0):
     return done.stderr if code else done.stdout
 
 
-def start(cluster):
-    cluster.start()
-    wait_until("format level 1", lambda: "level 1" in ctl("cluster describe", cluster=cluster))
-
-
 def setUpModule():
     unittest.addModuleCleanup(CLUSTER.__exit__)
-    start(CLUSTER)
+    CLUSTER.start()
 
 
 def create(topic, policy, partitions=1):
@@ -99,7 +94,7 @@ class BackupTest(unittest.TestCase):
         ctl("backup --to=all " + " ".join(topics))
 
         with tempfile.TemporaryDirectory() as folder, LocalCluster(QUORUMD, folder, 1) as other:
-            start(other)
+            other.start()
             ctl("restore nowhere --from=all", cluster=other, code=3)
             ctl("restore --from=all --replicas=1", cluster=other)
             # The backup of a restored topic must be as good as the first one.

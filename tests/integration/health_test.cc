@@ -106,7 +106,7 @@ TEST_F(HealthTest, ADeletedFile_TakesReadinessUntilItsReplicasAreRefilled) {
     const std::string log = ReadFile(cluster_.node(3).log_path());
     // The file has also held the catalog, so the node may know only the id of the topic.
     const bool named = log.find("[p=orders:0] refill begun") != std::string::npos ||
-                       log.find("[p=#2:0] refill begun") != std::string::npos;
+                       log.find("0000002:0] refill begun") != std::string::npos;
     return named ? "" : "not yet";
   }));
   EXPECT_TRUE(cluster_.AwaitHealth(3, kReady));

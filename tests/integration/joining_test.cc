@@ -11,6 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
 #include "service/base/ids.h"
 #include "tests/integration/cluster.h"
 
@@ -87,7 +88,7 @@ TEST(JoiningTest, ANodeWithoutAnIdGetsOneOnce) {
   request.mutable_envelope()->set_cluster_id("test");
   request.set_unnamed_directory_id(DirectoryId::Parse(first->directory_id())->ToBytes());
   request.set_lane_count(16);
-  request.set_format_level_max(1);
+  request.set_format_level_max(kFormatLevelMax);
   v1::RegisterBrokerResponse response;
   ASSERT_TRUE(Call(*cluster.stubs(1).observer, &v1::ObserverService::Stub::RegisterBroker, request,
                    &response)

@@ -19,6 +19,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/digest.h"
+#include "service/base/format_level.h"
 #include "tests/integration/await.h"
 #include "tests/integration/cluster.h"
 #include "tests/integration/process.h"
@@ -455,7 +456,7 @@ TEST_F(SnapshotsTest, Catalog_IsFolded_ANewNodeAndAnAbsentOneKnowTheTopics) {
   for (const int32_t id : {follower_, 4}) {
     EXPECT_TRUE(cluster_.AwaitHealth(id, kReady));
     EXPECT_GE(Metric(id, "quorum_snapshot_installs_total"), 1);
-    EXPECT_EQ(Metric(id, "quorum_format_level"), 1);
+    EXPECT_EQ(Metric(id, "quorum_format_level"), kFormatLevelMax);
     const auto listed = Ask(*cluster_.stubs(id).admin, &Admin::ListTopics, v1::ListTopicsRequest());
     ASSERT_EQ(listed.topics_size(), 1);
     EXPECT_EQ(listed.topics(0).topic_id(), topic_id_);
@@ -478,7 +479,7 @@ TEST_F(SnapshotsTest, Catalog_AFounderIsKilledInItsRefill_FindsANewLeaderWithout
     from->set_directory_id(std::string(16, static_cast<char>(id)));
     from->set_incarnation(1);
     request.set_lane_count(16);
-    request.set_format_level_max(1);
+    request.set_format_level_max(kFormatLevelMax);
     request.add_endpoints()->set_address("127.0.0.1:1");
     for (int i = 0; i < 15; ++i) {
       v1::Endpoint* endpoint = request.add_endpoints();

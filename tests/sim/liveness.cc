@@ -181,7 +181,7 @@ std::string SimCluster::WhatMembersMiss() const {
 std::string SimCluster::WhatCatalogMisses() const {
   std::string missing = topics_->WhatIsMissing();
   if (!missing.empty()) return missing;
-  if (catalog_.catalog().format_level() < kLevelOfVoterChanges) return "the upgrade is not done";
+  if (catalog_.catalog().format_level() < kFormatLevelMax) return "the upgrade is not done";
   for (const auto& node : nodes_) {
     missing = WhatNodeMisses(*node);
     if (missing.empty()) missing = WhatIsLeft(*node);

@@ -236,7 +236,8 @@ bool Script::Found() {
     node(id).WatchStarts([](PartitionId, std::optional<shard::StartChange>) {});
     if (id != kJoiner) node(id).Start();
   }
-  if (!Await("the founders register", [&] { return catalog().format_level() > 0; })) return false;
+  const auto registered = [&] { return catalog().brokers().size() == size_t{kJoiner - 1}; };
+  if (!Await("the founders register", registered)) return false;
   const std::optional<PartitionId> created = Create(3);
   old_ = created.value_or(PartitionId());
   if (!created.has_value() || !Append(old_, 0)) return false;

@@ -46,8 +46,9 @@ bool SameMaps(const Map& a, const Map& b, const Same& same) {
 
 bool SameCatalog(const Catalog& a, const Catalog& b) {
   return a.next_topic_id() == b.next_topic_id() && a.next_producer_id() == b.next_producer_id() &&
-         a.format_level() == b.format_level() && a.brokers() == b.brokers() &&
-         a.names() == b.names() && SameMaps(a.topics(), b.topics(), SameTopic) &&
+         a.format_level() == b.format_level() && a.founding_number() == b.founding_number() &&
+         a.brokers() == b.brokers() && a.names() == b.names() &&
+         SameMaps(a.topics(), b.topics(), SameTopic) &&
          SameMaps(a.partitions(), b.partitions(), SamePlan) && a.moving() == b.moving() &&
          SameMaps(a.drains(), b.drains(), SameDrain) &&
          SameMaps(a.directories(), b.directories(), SameDirectory);
@@ -82,7 +83,7 @@ const PartitionFact& CatalogOracle::Fact(PartitionId partition) const {
 }
 
 uint32_t CatalogOracle::AllowedLevel() const {
-  return std::max(catalog_.format_level(), recovered_end_ > Offset(0) ? kLevelOfVoterChanges : 0);
+  return std::max(highest_level_, recovered_end_ > Offset(0) ? kLevelOfVoterChanges : 0);
 }
 
 void CatalogOracle::OnFounded(const std::vector<ReplicaKey>& voters) {
@@ -175,7 +176,8 @@ void CatalogOracle::Apply(Offset offset, const controller::CatalogRecord& record
                  [&](const controller::PartitionPlan& plan) { OnPlan(plan); },
                  [&](const controller::TopicDeletion& deletion) { OnDeletion(offset, deletion); },
                  [&](const controller::NodeRemoval&) { statistics_.Add(Counter::kNodesRemoved); },
-                 [&](const controller::ClusterLevel&) {
+                 [&](const controller::ClusterLevel& level) {
+                   highest_level_ = std::max(highest_level_, level.level);
                    if (!topics_.empty()) statistics_.Add(Counter::kUpgrades);
                  },
                  [](const auto&) {},

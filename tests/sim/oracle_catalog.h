@@ -163,6 +163,8 @@ class CatalogOracle {
   std::set<TopicId> ever_deleted_;
   std::set<ReplicaKey> named_;
   TopicId highest_topic_;
+  // The highest format level that was ever committed.
+  uint32_t highest_level_ = 0;
   // The newest recovery has kept the committed records below `kept_end_`. From there up to
   // `recovered_end_` its base had other records, which were not committed before.
   Offset kept_end_;

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/format_level.h"
 
 namespace quorum::sim {
 namespace {
@@ -310,6 +311,7 @@ void SimNode::Format(const std::optional<VoterSet>& founding_voters) {
   plan.identity.directory = key_.directory;
   plan.identity.lanes = world_.options.lanes;
   plan.initial_voters = founding_voters;
+  plan.founding_level = old_program_ ? world_.options.snapshots.old_level : kFormatLevelMax;
   CHECK(!disk_.Format(plan).has_value());
 }
 

@@ -274,7 +274,7 @@ class SimNode : public NetworkHost,
   SimImages images_{&world_, &key_, &disk_};
   OnProgress on_progress_;
   OnLeaderStep on_leader_step_;
-  // The program supports only format level 0.
+  // The program supports only the format level `old_level` of the options.
   bool old_program_ = world_.options.snapshots.begins_old;
   std::string address_;
   int moves_ = 0;

@@ -32,7 +32,7 @@ void SimNode::OpenController(const storage::RecoveredStore& store) {
   config.retry = raft.fetch_timeout / kTriesPerTimeout;
   config.mailbox_max = world_.options.mailbox_max;
   const SnapshotOptions& snapshots = world_.options.snapshots;
-  if (old_program_) config.format_level_max = 0;
+  if (old_program_) config.format_level_max = snapshots.old_level;
   config.segment_bytes_min = 1;
   config.metadata_segment_bytes = snapshots.metadata_segment_bytes;
   config.renewal_period = snapshots.renewal_period;
@@ -46,6 +46,8 @@ void SimNode::OpenController(const storage::RecoveredStore& store) {
   controller::LocalReplicas local;
   local.catalog_position = store.catalog_position;
   local.recoveries = store.recoveries;
+  local.format_level = store.format_level;
+  local.founding_level = store.founding_level;
   for (const storage::RecoveredReplica& replica : store.replicas) {
     if (replica.tombstone) {
       local.tombstones[replica.partition] = replica.election;
@@ -152,7 +154,9 @@ void SimNode::OnCatalogFailure(const std::string& reason) {
 
 void SimNode::OnFenced(const std::string& reason, bool for_good) {
   // An upgrade does not wait for a node that has never registered. Its operator updates it then.
-  const bool outdated = !for_good && world_.catalog.catalog().format_level() > 0 && UpdateProgram();
+  const bool outdated = !for_good &&
+                        world_.catalog.AllowedLevel() > world_.options.snapshots.old_level &&
+                        UpdateProgram();
   const bool retired =
       for_good && (world_.catalog.IsRetired(key_) || world_.catalog.catalog().IsLost(key_));
   if (!forgetful_ && !outdated && !retired) {

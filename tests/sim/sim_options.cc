@@ -316,7 +316,9 @@ void DrawSnapshots(Prng prng, SimOptions* options) {
   snapshots.renewal_period = options->raft.fetch_timeout * 5 / 2;
   snapshots.inline_bytes_max = prng.Chance(500'000) ? 0 : prng.Below(2'000);
   snapshots.keys = 2 + prng.Below(20);
-  snapshots.begins_old = prng.Chance(120'000);
+  const uint64_t age = prng.Below(1'000'000);
+  snapshots.begins_old = age < 200'000;
+  snapshots.old_level = age < 120'000 ? 0 : 1;
   snapshots.restore_ppm = prng.Chance(300'000) ? 500'000 : 0;
 
   // Seeds with one kind of fault, or none, stay so.
@@ -495,7 +497,8 @@ std::string Describe(const SimOptions& options) {
   absl::StrAppend(
       &text, " segment=", snapshots.segment_bytes, " piece=", snapshots.config.piece_bytes_max,
       " patience=", ms(snapshots.config.patience), " scrub=", ms(snapshots.config.scrub_period),
-      " disturb_ppm=", snapshots.disturb_ppm, snapshots.begins_old ? " begins old" : "");
+      " disturb_ppm=", snapshots.disturb_ppm,
+      snapshots.begins_old ? absl::StrCat(" begins at level ", snapshots.old_level) : "");
   const VoterOptions& voters = options.voters;
   absl::StrAppend(&text, " commands=", ms(voters.command_every), " replicas>=", voters.replicas_min,
                   " metadata_voters=", voters.metadata_voters, " racks=", voters.racks,

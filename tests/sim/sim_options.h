@@ -176,8 +176,10 @@ struct SnapshotOptions {
   size_t inline_bytes_max = 0;
   // The number of different keys in a partition.
   uint64_t keys = 1;
-  // Whether the nodes begin with a program of format level 0, and are upgraded in the run.
+  // Whether the nodes begin with a program of format level `old_level`, and are upgraded in the
+  // run.
   bool begins_old = false;
+  uint32_t old_level = 0;
   // How often a topic is created by a restore.
   uint64_t restore_ppm = 0;
   // How often a fault follows an installation, a refill, or a piece of a download.

@@ -30,7 +30,8 @@ void StartMovers::Start() {
 
 void StartMovers::Tick() {
   const controller::Catalog& catalog = world_.catalog.catalog();
-  if (catalog.format_level() < kLevelOfPoints) return Upgrade();
+  if (catalog.format_level() < kFormatLevelMax) Upgrade();
+  if (!catalog.Allows(Feature::kPoints)) return;
   for (const auto& [partition, plan] : catalog.partitions()) {
     if (world_.oracle.Committed(partition).origin().offset == Offset(0)) continue;
     const ImageId& image = world_.snapshots.Model(partition).now().adopted.image;
@@ -61,11 +62,16 @@ MonoTime StartMovers::DrawDeadline(SimNode& node) {
 void StartMovers::Upgrade() {
   SimNode& node = ChooseNode(kMetadataPartition);
   if (!node.up() || calls_.size() > 0) return;
+  // From level 1 on, a node with the older program may be lost for good. The controller refuses to
+  // leave out a node that is alive.
+  std::vector<NodeId> without;
+  if (stopped_ && world_.catalog.catalog().Allows(Feature::kVoterChanges)) without.swap(blocking_);
   node.controller()->UpgradeCluster(
-      {std::nullopt, {}, DrawDeadline(node)},
+      {std::nullopt, without, DrawDeadline(node)},
       calls_.Expect<ControllerResult>(node, [this](const ControllerResult* result) {
+        if (result != nullptr) blocking_ = result->blocking_nodes;
         if (result == nullptr || result->error != ControllerError::kNone) return;
-        if (result->format_level <= world_.catalog.catalog().format_level()) return;
+        if (result->format_level <= world_.catalog.AllowedLevel()) return;
         world_.failure.Report("admin", "an upgrade is acknowledged, and is not committed");
       }));
 }

@@ -68,6 +68,8 @@ class StartMovers {
   Prng prng_;
   OpenCalls calls_;
   bool stopped_ = false;
+  // The nodes that have blocked the last upgrade.
+  std::vector<NodeId> blocking_;
   // The partitions whose restored records are being uploaded.
   std::set<PartitionId> restoring_;
 };

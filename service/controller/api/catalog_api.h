@@ -137,6 +137,8 @@ class CatalogView {
 
   // The committed format level of the cluster (service/base/format_level.h). It never falls.
   virtual uint32_t FormatLevel() const = 0;
+  // 0 if the cluster has none (service/base/founding_number.h), or this copy has not read it yet.
+  virtual uint32_t FoundingNumber() const = 0;
 };
 
 // --- Changes, which only the controller makes
@@ -270,7 +272,7 @@ struct TopicAlteration {
 // Raises the format level by one step. Every registered node and every voter of `__metadata` must
 // support the new level. If the cluster has the level already, the call succeeds without a change.
 struct ClusterUpgrade {
-  // Absent: the next level, if the controller's program has one.
+  // Absent: the highest level that the controller's program supports.
   std::optional<uint32_t> level;
   // Nodes that are lost, and so need not support the level. None of them may be alive. They can
   // return only with a program that supports it.

@@ -8,8 +8,6 @@
 #include <string>
 #include <variant>
 
-#include "service/base/format_level.h"
-
 namespace quorum::controller {
 namespace {
 
@@ -27,8 +25,6 @@ bool Catalog::Apply(Offset offset, const CatalogRecord& record) {
 
 bool Catalog::ApplyRecord(Offset, const Broker& broker) {
   brokers_.insert_or_assign(broker.key.id, broker);
-  // This fact outlives its record. That is allowed, because no log is folded at level 0.
-  if (broker.format_level == 0) had_older_program_ = true;
   return true;
 }
 
@@ -123,6 +119,12 @@ bool Catalog::ApplyRecord(Offset, const ClusterLevel& level) {
   return true;
 }
 
+bool Catalog::ApplyRecord(Offset, const FoundingMark& mark) {
+  if (founding_number_ != 0) return false;
+  founding_number_ = mark.number;
+  return true;
+}
+
 bool Catalog::ApplyRecord(Offset, const NextIds& next) {
   next_.topic = std::max(next_.topic, next.topic);
   next_.producer = std::max(next_.producer, next.producer);
@@ -163,7 +165,8 @@ size_t Catalog::CountLiveRecords() const {
   return brokers_.size() + directories_.size() + recoveries_.size() + found_.size() +
          topics_.size() + partitions_.size() + drains_.size() +
          (metadata_plan_.has_value() ? 1 : 0) + early_.size() + kept_deletions_.size() +
-         (has_next_ ? 1 : 0) + (node_id_floor_.has_value() ? 1 : 0) + (format_level_ > 0 ? 1 : 0);
+         (has_next_ ? 1 : 0) + (node_id_floor_.has_value() ? 1 : 0) + (format_level_ > 0 ? 1 : 0) +
+         (founding_number_ > 0 ? 1 : 0);
 }
 
 Offset Catalog::NextPlanVersion() const { return PositionOf(position_); }
@@ -207,7 +210,7 @@ const Directory* Catalog::FindDirectory(const DirectoryId& id) const {
 
 bool Catalog::IsRetired(const Directory& directory) const {
   if (directory.retired.has_value()) return true;
-  if (format_level_ < kLevelOfVoterChanges || !directory.has_registered()) return false;
+  if (!Allows(Feature::kVoterChanges) || !directory.has_registered()) return false;
   const Broker* broker = FindBroker(directory.node);
   return broker != nullptr && broker->key.directory != directory.id;
 }

@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "service/base/cleanup_policy.h"
+#include "service/base/format_level.h"
 #include "service/base/ids.h"
 #include "service/base/process_start.h"
 #include "service/controller/api/move_reason.h"
@@ -59,7 +60,7 @@ struct Broker {
   }
 };
 
-// The end of a data directory. Only from kLevelOfVoterChanges on.
+// The end of a data directory. Only with Feature::kVoterChanges.
 struct Retirement {
   // The controller's clock, in milliseconds since 1970 UTC. For people only.
   int64_t time_ms = 0;
@@ -166,6 +167,11 @@ struct ClusterLevel {
   uint32_t level = 0;
 };
 
+// The founding number of the cluster (service/base/founding_number.h). It never changes.
+struct FoundingMark {
+  uint32_t number = 0;
+};
+
 // The first record after a recovery of `__metadata` from a copy that may have been old.
 struct CatalogRecovery {
   // The quorum generation of `__metadata` (service/base/generation.h), at least 1.
@@ -183,7 +189,7 @@ struct FoundTopic {
 // One committed record of the catalog, decoded (catalog_records.h).
 using CatalogRecord =
     std::variant<Broker, Directory, NodeIdFloor, Topic, PartitionPlan, TopicDeletion, NextIds,
-                 ClusterLevel, NodeDrain, NodeRemoval, CatalogRecovery, FoundTopic>;
+                 ClusterLevel, NodeDrain, NodeRemoval, CatalogRecovery, FoundTopic, FoundingMark>;
 
 class Catalog {
  public:
@@ -199,8 +205,10 @@ class Catalog {
   int64_t next_producer_id() const { return next_.producer; }
   NodeId node_id_floor() const { return node_id_floor_.value_or(NodeId(1)); }
   uint32_t format_level() const { return format_level_; }
-  // True at level 0 if a program of that level has ever registered, or has written a registration.
-  bool had_older_program() const { return format_level_ == 0 && had_older_program_; }
+  // Whether the committed format level lets the cluster write the feature.
+  bool Allows(Feature feature) const { return LevelAllows(format_level_, feature); }
+  // 0 if the cluster was founded below format level 2.
+  uint32_t founding_number() const { return founding_number_; }
   // True if some topic deletes records by their age or size.
   bool has_retention() const { return !retaining_.empty(); }
   // True if the topic has existed and is gone. A topic that is newer than this catalog is absent
@@ -235,8 +243,8 @@ class Catalog {
   const NodeDrain* FindDrain(NodeId id) const;
   const Broker* FindBroker(NodeId id) const;
   const Directory* FindDirectory(const DirectoryId& id) const;
-  // True if the directory can never register again: its record says so, or the cluster has
-  // kLevelOfVoterChanges and another directory had taken its node id before that.
+  // True if the directory can never register again: its record says so, or the cluster allows
+  // changes of voters and another directory had taken its node id before that.
   bool IsRetired(const Directory& directory) const;
 
   const std::map<NodeId, Broker>& brokers() const { return brokers_; }
@@ -262,6 +270,7 @@ class Catalog {
   bool ApplyRecord(Offset offset, const TopicDeletion& deletion);
   bool ApplyRecord(Offset offset, const NextIds& next);
   bool ApplyRecord(Offset offset, const ClusterLevel& level);
+  bool ApplyRecord(Offset offset, const FoundingMark& mark);
   bool ApplyRecord(Offset offset, const NodeDrain& drain);
   bool ApplyRecord(Offset offset, const NodeRemoval& removal);
   void NoteMove(const PartitionPlan& plan);
@@ -287,7 +296,7 @@ class Catalog {
   std::set<TopicId> found_;
   std::set<PartitionId> recovered_;
   uint32_t format_level_ = 0;
-  bool had_older_program_ = false;
+  uint32_t founding_number_ = 0;
   bool has_next_ = false;
 };
 

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "quorum/storage/v1/storage.pb.h"
+#include "service/base/founding_number.h"
 #include "service/base/generation.h"
 #include "service/base/overloaded.h"
 
@@ -156,6 +157,11 @@ std::string Fill(const NextIds& next, wire::CatalogRecord* record) {
 std::string Fill(const ClusterLevel& level, wire::CatalogRecord* record) {
   record->mutable_format_level()->set_level(level.level);
   return "format-level";
+}
+
+std::string Fill(const FoundingMark& mark, wire::CatalogRecord* record) {
+  record->mutable_founding()->set_number(mark.number);
+  return "founding";
 }
 
 std::string Fill(const CatalogRecovery& recovery, wire::CatalogRecord* record) {
@@ -316,6 +322,13 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecovery& message) {
                                        TopicId(message.unknown_topic_end())});
 }
 
+absl::StatusOr<CatalogRecord> Read(const wire::FoundingRecord& message) {
+  if (message.number() < kFoundingNumberMin || message.number() >= kFoundingNumberEnd) {
+    return absl::DataLossError("it has a founding number that is out of range");
+  }
+  return CatalogRecord(FoundingMark{message.number()});
+}
+
 absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
   switch (message.record_case()) {
     case wire::CatalogRecord::kBrokerRegistration:
@@ -338,6 +351,8 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
           NextIds{TopicId(message.next_id().topic_id()), message.next_id().producer_id()});
     case wire::CatalogRecord::kFormatLevel:
       return CatalogRecord(ClusterLevel{message.format_level().level()});
+    case wire::CatalogRecord::kFounding:
+      return Read(message.founding());
     case wire::CatalogRecord::kRecovery:
       return Read(message.recovery());
     case wire::CatalogRecord::kFoundTopic:

@@ -97,6 +97,7 @@ void CatalogViews::Copy(const Catalog& catalog, const std::set<TopicId>& changed
   nodes_ = std::move(nodes);
   position_ = catalog.position();
   format_level_.store(catalog.format_level());
+  founding_number_.store(catalog.founding_number());
   counts_.topics = static_cast<uint32_t>(catalog.topics().size());
   counts_.partitions = static_cast<uint32_t>(catalog.partitions().size());
   counts_.moving = static_cast<uint32_t>(catalog.moving().size());

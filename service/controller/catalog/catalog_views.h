@@ -48,6 +48,7 @@ class CatalogViews : public CatalogView {
   CatalogCounts Counts() const override;
   bool CaughtUp() const override { return caught_up_.load(); }
   uint32_t FormatLevel() const override { return format_level_.load(); }
+  uint32_t FoundingNumber() const override { return founding_number_.load(); }
   Offset Position() const override;
   void Await(CatalogGoal goal, std::weak_ptr<const std::function<void()>> done) const override;
 
@@ -74,6 +75,7 @@ class CatalogViews : public CatalogView {
 
   std::atomic<bool> caught_up_{false};
   std::atomic<uint32_t> format_level_{0};
+  std::atomic<uint32_t> founding_number_{0};
   mutable Mutex mutex_;
   std::map<TopicId, std::shared_ptr<const TopicView>> topics_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, TopicId> names_ ABSL_GUARDED_BY(mutex_);

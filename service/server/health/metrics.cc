@@ -312,11 +312,15 @@ void AddState(const NodeStats& stats, Page* page) {
       "Connections that were closed at once, because the process had no free file for them.");
   page->Row(stats.dropped_connections);
   page->Gauge("quorum_node_info", "Always 1; the labels identify this node.");
-  page->Row(1.0, {{"cluster_id", stats.cluster_id},
-                  {"node_id", absl::StrCat(stats.self.id.value())},
-                  {"directory_id", stats.self.directory.ToString()},
-                  {"incarnation", absl::StrCat(stats.incarnation.value())},
-                  {"version", kSoftwareVersion}});
+  Labels labels = {{"cluster_id", stats.cluster_id},
+                   {"node_id", absl::StrCat(stats.self.id.value())},
+                   {"directory_id", stats.self.directory.ToString()},
+                   {"incarnation", absl::StrCat(stats.incarnation.value())},
+                   {"version", kSoftwareVersion}};
+  if (stats.founding_number != 0) {
+    labels.push_back({"founding_number", absl::StrCat(stats.founding_number)});
+  }
+  page->Row(1.0, std::move(labels));
 }
 
 // A gauge with a row for each partition for which `value` returns a number.

@@ -38,6 +38,8 @@ struct NodeStats {
   storage::DiskUse disk_use;
   // The committed level in this node's copy of the catalog.
   uint32_t format_level = 0;
+  // See CatalogView::FoundingNumber.
+  uint32_t founding_number = 0;
   // The number of suspicious states that were logged (QUORUM_BUG).
   uint64_t bugs = 0;
   bool ready = false;

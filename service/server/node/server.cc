@@ -340,6 +340,8 @@ void Server::Node::OpenReplicas() {
   controller::LocalReplicas local;
   local.catalog_position = store_state.catalog_position;
   local.recoveries = store_state.recoveries;
+  local.format_level = store_state.format_level;
+  local.founding_level = store_state.founding_level;
   for (const storage::RecoveredReplica& replica : store_state.replicas) {
     if (replica.tombstone) {
       local.tombstones[replica.partition] = replica.election;
@@ -464,6 +466,7 @@ NodeStats Server::Node::Stats() const {
   stats.disk_low_water_mark = disk_space->low_water_mark();
   stats.disk_use = disk_use.Get();
   stats.format_level = controller->view().FormatLevel();
+  stats.founding_number = controller->view().FoundingNumber();
   stats.bugs = BugCount().load();
   stats.ready = health.ready();
   if (front != nullptr) {

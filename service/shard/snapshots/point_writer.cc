@@ -20,7 +20,7 @@ constexpr uint64_t kRecordBytesGuess = 64;
 
 }  // namespace
 
-bool PointWriter::LevelAllowsPoints() const { return writer_.format_level() >= kLevelOfPoints; }
+bool PointWriter::LevelAllowsPoints() const { return writer_.Allows(Feature::kPoints); }
 
 bool PointWriter::MayAppend(const HostedReplica& hosted) const {
   const raft::Replica& replica = hosted.replica;

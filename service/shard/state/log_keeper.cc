@@ -89,7 +89,7 @@ void LogKeeper::Replace(HostedReplica& hosted, const LogStart& start) {
   if (start.state != nullptr) log.last_timestamp_ms = start.state->max_timestamp_ms;
   log.noted_bound = log.noted_derived = start.point().offset;
   log.write = log.start_write = writer_.number();
-  writer_.RaiseFormatLevel(kLevelOfPoints);
+  writer_.RaiseFormatLevel(LevelOf(Feature::kPoints));
   writer_.Add(storage::ReplaceLog{hosted.id, start});
   writer_.TouchLog(hosted.id);
 }
@@ -108,7 +108,7 @@ void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {
   log.last_timestamp_ms = std::max(log.last_timestamp_ms, batch.max_timestamp_ms());
   const absl::StatusOr<BatchHeader> header = HeaderOf(batch);
   CHECK(header.ok()) << header.status();
-  if (header->point != nullptr) writer_.RaiseFormatLevel(kLevelOfPoints);
+  if (header->point != nullptr) writer_.RaiseFormatLevel(LevelOf(Feature::kPoints));
   log.derived.Note(*header, LogIndexes{hosted.replica.log().epochs(), hosted.replica.voters()});
   cache_.Append(hosted.id, batch);
   writer_.Add(storage::AppendBatch{hosted.id, batch});

@@ -17,6 +17,7 @@
 #include <set>
 #include <vector>
 
+#include "service/base/format_level.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/shard/state/caller.h"
@@ -39,6 +40,8 @@ class RoundWriter {
   // write something new only after the catalog has committed its level. So a record from a leader
   // proves the level too.
   void RaiseFormatLevel(uint32_t level);
+  // Whether the level of the directory allows the feature.
+  bool Allows(Feature feature) const { return LevelAllows(format_level_, feature); }
   uint32_t format_level() const { return format_level_; }
   // The writes of this round hold a part of the partition's log, or its election state.
   void TouchLog(PartitionId partition) { round_.logs.insert(partition); }

@@ -45,6 +45,8 @@ void DescribeHere(const ClientParts& parts, v1::DescribeClusterResponse* respons
   }
   response->set_lane_count(parts.self.lane_count);
   response->set_format_level(parts.catalog.FormatLevel());
+  const uint32_t founding = parts.catalog.FoundingNumber();
+  if (founding != 0) response->set_founding_number(founding);
   const controller::CatalogCounts counts = parts.catalog.Counts();
   response->set_topic_count(counts.topics);
   response->set_partition_count(counts.partitions);

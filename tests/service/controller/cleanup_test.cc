@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/founding_number.h"
 #include "service/base/prng.h"
 #include "service/base/producer.h"
 #include "service/base/record_codec.h"
@@ -172,18 +173,6 @@ class UpgradeTest : public CleanupTest {
   }
 };
 
-TEST(FoundingTest, LastFounder_BringsLevelOneWithItsRegistration) {
-  MiniCluster cluster(3, 0);
-  MiniNode& last = cluster.node(3);
-  last.Stop();
-  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.AllRegistered(); }));
-  EXPECT_EQ(cluster.Ask(&ControllerApi::UpgradeCluster, ClusterUpgrade()).blocking_nodes,
-            std::vector{NodeId(3)});
-  last.Start();
-  ASSERT_TRUE(cluster.RunUntil([&] { return last.controller().registered(); }));
-  EXPECT_EQ(last.controller().view().FormatLevel(), 1u);
-}
-
 TEST_F(UpgradeTest, C190_BeforeTheCommand_NothingNewIsWritten) {
   // The controller comes last, so the others register with a program that drops their level.
   const int first_leader = leader().key().id.value();
@@ -199,9 +188,9 @@ TEST_F(UpgradeTest, C190_BeforeTheCommand_NothingNewIsWritten) {
   EXPECT_FALSE(HasNewRecords());
   EXPECT_EQ(CatalogOf(observer()).kept_deletions().size(), 1u);
 
-  EXPECT_EQ(Upgrade({2, {}}).field, "format_level");
-  EXPECT_EQ(Upgrade().format_level, 1u);
-  EXPECT_EQ(Upgrade().previous_format_level, 1u);
+  EXPECT_EQ(Upgrade({kFormatLevelMax + 1, {}}).field, "format_level");
+  EXPECT_EQ(Upgrade().format_level, kFormatLevelMax);
+  EXPECT_EQ(Upgrade().previous_format_level, kFormatLevelMax);
   EXPECT_EQ(Upgrade({0, {}}).field, "format_level");
   EXPECT_EQ(Create(Retained("new")).error, Error::kNone);
   Settle();
@@ -405,7 +394,7 @@ TEST_F(CleanupTest, DeletedTopics_LeaveNothingForTheNextStart) {
   const Offset end = ImageEnd(leader());
   Restart(4);
   EXPECT_EQ(observer().found_tombstones(), 0u);
-  EXPECT_EQ(CatalogOf(observer()).next_topic_id(), TopicId(43));
+  EXPECT_EQ(ShortFormOf(CatalogOf(observer()).next_topic_id()), TopicId(43));
   cluster_.RunFor(seconds(3));
   EXPECT_EQ(ImageEnd(leader()), end) << "records that were folded away must not count again";
 }

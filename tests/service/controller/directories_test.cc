@@ -227,11 +227,6 @@ class AbsentFounderTest : public testing::Test {
     return RegistrationOf(cluster_, Broker{key, Incarnation(1), {}, "", kFormatLevelMax});
   }
 
-  void UpgradeWithoutIt() {
-    ASSERT_EQ(cluster_.Ask(&ControllerApi::UpgradeCluster, ClusterUpgrade{1, {NodeId(3)}}).error,
-              Error::kNone);
-  }
-
   MiniCluster cluster_{3, 0};
 };
 
@@ -241,7 +236,6 @@ TEST_F(AbsentFounderTest, NoOtherNodeGetsItsDirectoryId) {
 }
 
 TEST_F(AbsentFounderTest, ItsIdIsNotGeneratedAfterItHasLeftTheVoters) {
-  UpgradeWithoutIt();
   const PlanChange removal{kMetadataPartition, PlanChange::Kind::kRemove, {cluster_.node(3).key()}};
   ASSERT_EQ(cluster_.Ask(&ControllerApi::AlterQuorum, QuorumAlteration{{removal}}).error,
             Error::kNone);
@@ -252,8 +246,7 @@ TEST_F(AbsentFounderTest, ItsIdIsNotGeneratedAfterItHasLeftTheVoters) {
   EXPECT_EQ(Register(cluster_, request).node, NodeId(4));
 }
 
-TEST_F(AbsentFounderTest, ItMayStillRegisterAfterTheUpgrade) {
-  UpgradeWithoutIt();
+TEST_F(AbsentFounderTest, ItMayStillRegister) {
   cluster_.node(3).Start();
   EXPECT_TRUE(cluster_.RunUntil([&] { return cluster_.node(3).controller().registered(); }));
 }

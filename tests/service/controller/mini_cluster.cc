@@ -60,6 +60,7 @@ void MiniNode::Format(const std::optional<VoterSet>& initial_voters) {
   plan.identity.node = key_.id;
   plan.identity.directory = key_.directory;
   plan.initial_voters = initial_voters;
+  plan.founding_level = kFormatLevelMax;
   const auto error = disk_.Format(plan);
   CHECK(!error.has_value()) << error->message;
 }
@@ -126,6 +127,8 @@ void MiniNode::Start() {
   LocalReplicas local;
   local.catalog_position = store.catalog_position;
   local.recoveries = store.recoveries;
+  local.format_level = store.format_level;
+  local.founding_level = store.founding_level;
   for (const storage::RecoveredReplica& replica : store.replicas) {
     if (replica.tombstone) {
       local.tombstones[replica.partition] = replica.election;

@@ -577,22 +577,22 @@ TEST(NodeControllerTest, ProducerIds_AreUniqueAcrossControllers) {
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.AllRegistered(); }));
   const ControllerResult first = cluster.AllocateProducerIds(1'000);
   ASSERT_EQ(first.error, ControllerError::kNone) << first.message;
-  EXPECT_EQ(first.first_producer_id, 0);
-  EXPECT_EQ(cluster.AllocateProducerIds(10).first_producer_id, 1'000);
+  const int64_t base = first.first_producer_id;
+  EXPECT_EQ(cluster.AllocateProducerIds(10).first_producer_id, base + 1'000);
   // Topics and producers have separate ids, so neither uses up those of the other.
   const ControllerResult topic = cluster.Create("one", 1, 2);
-  EXPECT_EQ(cluster.AllocateProducerIds(10).first_producer_id, 1'010);
+  EXPECT_EQ(cluster.AllocateProducerIds(10).first_producer_id, base + 1'010);
   cluster.Controller()->Stop();
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Controller() != nullptr; }));
   cluster.RunFor(std::chrono::seconds(3));
-  EXPECT_EQ(cluster.AllocateProducerIds(10).first_producer_id, 1'020);
+  EXPECT_EQ(cluster.AllocateProducerIds(10).first_producer_id, base + 1'020);
   EXPECT_GT(cluster.Create("two", 1, 2).topic->id, topic.topic->id);
   for (const uint32_t count : {0u, kProducerIdsMax + 1}) {
     const ControllerResult refused = cluster.AllocateProducerIds(count);
     EXPECT_EQ(refused.error, ControllerError::kInvalidRequest);
     EXPECT_EQ(refused.field, "count");
   }
-  EXPECT_EQ(cluster.AllocateProducerIds(kProducerIdsMax).first_producer_id, 1'030);
+  EXPECT_EQ(cluster.AllocateProducerIds(kProducerIdsMax).first_producer_id, base + 1'030);
 }
 
 }  // namespace

@@ -98,6 +98,7 @@ class FakeCatalog : public controller::CatalogView {
   controller::CatalogCounts Counts() const override;
   bool CaughtUp() const override { return unread_.load() == 0; }
   uint32_t FormatLevel() const override { return format_level; }
+  uint32_t FoundingNumber() const override { return 0; }
 
   std::vector<controller::NodeView> nodes;
   std::atomic<uint32_t> format_level{1};
