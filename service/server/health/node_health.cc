@@ -49,6 +49,7 @@ void NodeHealth::JudgeServing(const HealthInputs& inputs, std::vector<std::strin
   was_in_step_ = was_in_step_ || (in_step && !lags_ && !inputs.draining);
   if (!live_) why->push_back("an event loop of the process hangs");
   if (inputs.draining) why->push_back("the node is stopping");
+  if (!inputs.refusal.empty()) why->push_back(inputs.refusal);
   if (inputs.catalog_failed) why->push_back("this node cannot use the catalog; see the log");
   if (inputs.fenced) {
     why->push_back("a peer does not count this start of the data directory; see the log");

@@ -68,6 +68,8 @@ struct HealthInputs {
   // True if a peer has said recently that this start of the data directory does not count.
   bool fenced = false;
   bool draining = false;
+  // Why the node refuses all clients; empty if it does not.
+  std::string refusal;
   // The faults of this node, one sentence each. A node with a fault is not ready.
   std::vector<std::string> faults;
   // The number of partitions that would lose their majority with one more node. `assigned` counts

@@ -38,6 +38,7 @@
 #include "service/server/node/front.h"
 #include "service/server/node/node_id.h"
 #include "service/server/node/peers_file.h"
+#include "service/server/node/stray_file.h"
 #include "service/server/node/topic_names.h"
 #include "service/server/process/address.h"
 #include "service/server/process/entropy.h"
@@ -210,6 +211,7 @@ void Server::Node::MakeTransport() {
   }
   peers_file.emplace(config.data_dir, identity().directory, founding, addresses);
   peers_file->Load();
+  LoadStrayFile(config.data_dir, founding);
   peers = std::make_unique<transport::GrpcPeerTransport>(
       channels, &founding,
       transport::GrpcPeerTransport::Self{identity().cluster_id, own_address(),
@@ -388,6 +390,7 @@ void Server::Node::StartThreads() {
 }
 
 MonoTime Server::Node::KeepFiles() {
+  SaveStrayFile(config.data_dir, founding);
   peers_file->Save();
   if (clock.Now() >= look_at_files_at) {
     health_watch->NoteLostFiles(store->LostFiles());
@@ -414,6 +417,11 @@ void Server::Node::UpdateHealth() {
   inputs.caught_up = caught_up;
   inputs.fenced = fenced.Look(*store_state.starts, now);
   inputs.catalog_failed = catalog_failed;
+  if (inputs.caught_up) {
+    founding.SetAlone(founding.founders().Contains(self()) &&
+                      controller->view().Nodes().size() == 1);
+  }
+  if (founding.stray()) inputs.refusal = transport::kStrayReason;
   const std::string stranger = founding.Fault();
   if (!stranger.empty()) inputs.faults.push_back(stranger);
   inputs.draining = draining;
@@ -558,6 +566,7 @@ void Server::Stop() {
   node.disk_space_thread.reset();
   if (node.files_thread != nullptr) {
     node.files_thread.reset();
+    SaveStrayFile(node.config.data_dir, node.founding);
     node.peers_file->Save();
   }
   node.store.reset();

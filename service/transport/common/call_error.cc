@@ -156,6 +156,14 @@ CallError OtherCluster(const std::string& cluster_id) {
       .With("cluster_id", cluster_id);
 }
 
+// UNAVAILABLE, so that a client with several addresses goes on to the cluster that it means.
+std::optional<CallError> RefuseAsStray(const Founding* founding) {
+  if (founding == nullptr || !founding->stray()) return std::nullopt;
+  return CallError(v1::ERROR_REASON_INCONSISTENT_FOUNDING, kStrayReason)
+      .WithCode(grpc::StatusCode::UNAVAILABLE)
+      .With("voters", founding->voters());
+}
+
 CallError Throttled(const std::string& what) {
   return CallError(v1::ERROR_REASON_THROTTLED, what).WithRetryAfter(std::chrono::milliseconds(100));
 }

@@ -23,6 +23,7 @@
 #include "absl/strings/string_view.h"
 #include "quorum/v1/error.pb.h"
 #include "service/base/time.h"
+#include "service/transport/common/founding.h"
 
 namespace quorum::transport {
 
@@ -69,6 +70,8 @@ class CallError {
 CallError InvalidField(const std::string& field, const std::string& why);
 // The refusal of a call that names another cluster. `cluster_id` is the cluster of this node.
 CallError OtherCluster(const std::string& cluster_id);
+// The refusal of a client by a stray (founding.h); absent if `founding` is null or no stray's.
+std::optional<CallError> RefuseAsStray(const Founding* founding);
 // The refusal of a call because this node has reached a limit. `what` says which one.
 CallError Throttled(const std::string& what);
 

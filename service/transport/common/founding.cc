@@ -1,7 +1,9 @@
 #include "service/transport/common/founding.h"
 
 #include <sstream>
+#include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 
@@ -54,6 +56,7 @@ VoterSet Founding::founders() const {
 }
 
 bool Founding::Accepts(NodeId from, uint64_t sender) {
+  if (stray()) return false;
   const uint64_t own = id();
   if (own == 0 || sender == 0) return true;
   if (own == sender) {
@@ -67,13 +70,40 @@ bool Founding::Accepts(NodeId from, uint64_t sender) {
   return false;
 }
 
-void Founding::OnRefused(const std::string& answer) {
+void Founding::OnRefused(const std::string& answer, const std::string& voters) {
   MutexLock lock(&mutex_);
   // Only this line names both foundings. So the first one is written even if this node has refused
   // many requests before.
   LOG_IF(ERROR, IsWorthALine(++refusals_) || refused_by_.empty())
       << "this node was founded by the voters " << voters_ << ", and is refused: " << answer;
   refused_by_ = answer;
+  const bool among_others = voters != voters_ && absl::StrContains(absl::StrCat(" ", voters, " "),
+                                                                   absl::StrCat(" ", voters_, " "));
+  if (founders_.size() == 1 && among_others) NoteNamed();
+}
+
+void Founding::OnAddressed(const ReplicaKey& to, bool by_leader) {
+  MutexLock lock(&mutex_);
+  if (founders_.size() != 1) return;
+  if (by_leader ? founders_.FindNode(to.id) != nullptr : founders_.Contains(to)) NoteNamed();
+}
+
+void Founding::NoteNamed() {
+  if (!alone_.has_value()) {
+    named_ = true;
+  } else if (*alone_) {
+    MarkStray();
+  }
+}
+
+void Founding::SetAlone(bool alone) {
+  MutexLock lock(&mutex_);
+  alone_ = alone;
+  if (std::exchange(named_, false)) NoteNamed();
+}
+
+void Founding::MarkStray() {
+  if (!stray_.exchange(true)) LOG(ERROR) << kStrayReason;
 }
 
 std::string Founding::Fault() const {

@@ -13,12 +13,19 @@
 // beginning is gone. Until then it accepts all requests, and other nodes accept its requests. The
 // present voters may be others, so each node stores the founders (server/node/peers_file.h).
 //
+// A founding of several nodes needs a majority, so a node that has it by mistake commits nothing. A
+// node that was founded alone is its own majority, and would acknowledge records beside the cluster
+// that it was meant for. So it becomes a *stray* when another founding names it as a voter, and
+// serves nobody from then on. This holds only while no other node has registered with it, because a
+// mistaken node must not stop a cluster that has grown from one founder.
+//
 // Thread: any.
 
 #pragma once
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/base/thread_annotations.h"
@@ -30,6 +37,13 @@ namespace quorum::transport {
 
 // Returns the hash of a set of founding voters. It is never 0, and the same in every version.
 uint64_t FoundingIdOf(const VoterSet& voters);
+
+// A stray gives this reason to its operator and to its clients.
+inline constexpr char kStrayReason[] =
+    "this node was founded alone, but another founding of the same cluster id names it as a voter "
+    "too, so it serves nobody. To add it to that cluster, empty its data directory and run "
+    "`quorumd format --join`. If the other nodes are the mistake, stop them and this node, and "
+    "delete the file `stray` in its data directory";
 
 class Founding {
  public:
@@ -43,13 +57,23 @@ class Founding {
   // Empty while they are not known.
   VoterSet founders() const;
 
-  // Whether to serve a request of node `from`, whose hash is `id`. The hash 0 is always accepted.
+  // Whether to serve a request of node `from`, whose hash is `id`. Only a stray refuses the hash 0.
   bool Accepts(NodeId from, uint64_t id);
 
   // One of these must be called when another node has served a request of this node, or has refused
-  // it because of other founding voters. `answer` is the message of the refusal.
+  // it because of other founding voters. `answer` is the message of the refusal, and `voters` are
+  // the founders that it names, in the form of voters().
   void OnServed() { served_ = true; }
-  void OnRefused(const std::string& answer);
+  void OnRefused(const std::string& answer, const std::string& voters = "");
+
+  // A request of another founding was addressed to the voter `to`. If that has another directory
+  // than this node, only a leader's request counts, because a single mistaken node elects nobody.
+  void OnAddressed(const ReplicaKey& to, bool by_leader);
+  // Tells whether this node is the only one that has registered in its complete catalog.
+  void SetAlone(bool alone);
+  // Nothing takes this back.
+  void MarkStray();
+  bool stray() const { return stray_.load(); }
 
   // Returns why this node does not belong to the cluster of the other nodes, or an empty text if it
   // does. If any node has served this one, the result is empty: then a node that refuses is the one
@@ -57,13 +81,20 @@ class Founding {
   std::string Fault() const;
 
  private:
+  // Another founding names the only founder of this one.
+  void NoteNamed() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
   std::atomic<uint64_t> id_{0};
   std::atomic<bool> served_{false};
   std::atomic<uint64_t> refusals_{0};
+  std::atomic<bool> stray_{false};
   mutable Mutex mutex_;
   std::string voters_ ABSL_GUARDED_BY(mutex_);
   VoterSet founders_ ABSL_GUARDED_BY(mutex_);
   std::string refused_by_ ABSL_GUARDED_BY(mutex_);
+  // Absent until the catalog is read. Until then, `named_` keeps what NoteNamed was told.
+  std::optional<bool> alone_ ABSL_GUARDED_BY(mutex_);
+  bool named_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace quorum::transport

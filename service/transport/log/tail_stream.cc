@@ -141,9 +141,9 @@ void TailStream::Post(shard::ShardCall call) {
 
 bool TailStream::MustEnd() {
   if (HasEnded()) return true;
-  if (!parts_.shutting_down.load()) return false;
-  End(CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down").ToGrpc());
-  return true;
+  const std::optional<CallError> error = RefuseCall(parts_, "");
+  if (error.has_value()) End(error->ToGrpc());
+  return error.has_value();
 }
 
 bool TailStream::EndIfTopicIsGone() {

@@ -43,6 +43,13 @@ void AddPeer(const std::optional<ReplicaKey>& key, std::vector<ReplicaKey>* peer
   peers->push_back(*key);
 }
 
+std::string FoundersNamedIn(const google::rpc::Status& refusal) {
+  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(refusal);
+  if (!info.has_value()) return "";
+  const auto voters = info->metadata().find("voters");
+  return voters == info->metadata().end() ? std::string() : voters->second;
+}
+
 // The best address of each node, and then the older ones.
 std::vector<std::string> BestFirst(const std::vector<KnownAddress>& known) {
   std::vector<std::string> best;
@@ -215,8 +222,9 @@ void Discovery::EndQuestion() {
 }
 
 void Discovery::OnStatus(const grpc::Status& status, const std::string& asked) {
-  const bool refused = HasReason(RpcStatusOf(status), v1::ERROR_REASON_INCONSISTENT_FOUNDING);
-  if (refused) parts_.founding.OnRefused(status.error_message());
+  const google::rpc::Status details = RpcStatusOf(status);
+  const bool refused = HasReason(details, v1::ERROR_REASON_INCONSISTENT_FOUNDING);
+  if (refused) parts_.founding.OnRefused(status.error_message(), FoundersNamedIn(details));
   MutexLock lock(&mutex_);
   const auto unheard = unheard_.find(asked);
   if (unheard == unheard_.end()) return;

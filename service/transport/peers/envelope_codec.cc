@@ -80,7 +80,13 @@ absl::Status CheckFounding(const v1::Envelope& message, const Receiver& receiver
   const NodeId from(message.from().node_id());
   if (receiver.founding == nullptr || from == receiver.self.id) return absl::OkStatus();
   if (receiver.founding->Accepts(from, message.founding())) return absl::OkStatus();
+  NoteAddressee(message, receiver, /*by_leader=*/false);
   return absl::AbortedError("the sender's cluster was founded by other voters");
+}
+
+void NoteAddressee(const v1::Envelope& message, const Receiver& receiver, bool by_leader) {
+  const absl::StatusOr<shard::PeerIdentity> to = DecodeIdentity(message.to());
+  if (to.ok()) receiver.founding->OnAddressed(to->key, by_leader);
 }
 
 absl::StatusOr<shard::Envelope> DecodeEnvelope(const v1::Envelope& message,

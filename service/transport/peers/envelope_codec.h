@@ -31,6 +31,8 @@ absl::StatusOr<shard::PeerIdentity> DecodeIdentity(const v1::PeerIdentity& messa
 
 // Fails with ABORTED if the sender's cluster was founded by other voters than the receiver's.
 absl::Status CheckFounding(const v1::Envelope& message, const Receiver& receiver);
+// Tells the receiver's Founding which voter a request that CheckFounding has refused was meant for.
+void NoteAddressee(const v1::Envelope& message, const Receiver& receiver, bool by_leader);
 
 // Requires a complete envelope. Fails with FAILED_PRECONDITION if the cluster id is missing or
 // names another cluster, with ABORTED as CheckFounding does, and with INVALID_ARGUMENT for any

@@ -194,6 +194,7 @@ grpc::ServerUnaryReactor* ObserverService::Metadata(grpc::CallbackServerContext*
   if (!cluster_id.empty() && cluster_id != self_.cluster_id) {
     return Finish(reactor, OtherCluster(self_.cluster_id).ToGrpc());
   }
+  if (const auto stray = RefuseAsStray(self_.founding)) return Finish(reactor, stray->ToGrpc());
   EncodeIdentity({self_.self, incarnation_}, response->mutable_responder());
   response->set_cluster_id(self_.cluster_id);
   const shard::LeaderHint hint = parts_.hints.Find(kMetadataPartition);

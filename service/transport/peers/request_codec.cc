@@ -327,6 +327,9 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::VoteRequest& message,
 absl::StatusOr<shard::LaneRequest> Decode(const v1::BeginQuorumEpochRequest& message,
                                           const Receiver& receiver) {
   absl::StatusOr<shard::Envelope> envelope = DecodeEnvelope(message.envelope(), receiver);
+  if (absl::IsAborted(envelope.status())) {
+    NoteAddressee(message.envelope(), receiver, /*by_leader=*/true);
+  }
   if (!envelope.ok()) return envelope.status();
   shard::BeginBatch batch;
   absl::Status status = DecodeEntries(

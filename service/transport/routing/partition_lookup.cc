@@ -123,7 +123,7 @@ std::optional<CallError> RefuseCall(const ClientParts& parts, const std::string&
   if (!cluster_id.empty() && cluster_id != parts.self.cluster_id) {
     return OtherCluster(parts.self.cluster_id);
   }
-  return std::nullopt;
+  return RefuseAsStray(parts.self.founding);
 }
 
 }  // namespace quorum::transport

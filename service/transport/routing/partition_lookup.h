@@ -62,7 +62,7 @@ std::optional<shard::LeaderHint> HintIn(const ClientParts& parts,
 // Returns the key under which the node is registered, or nothing if it is not.
 std::optional<ReplicaKey> KeyOfNode(const controller::CatalogView& catalog, NodeId node);
 
-// Returns an error if the call is for another cluster, or if this node is shutting down.
+// Returns an error if the call is for another cluster, or if this node is shutting down or a stray.
 std::optional<CallError> RefuseCall(const ClientParts& parts, const std::string& cluster_id);
 
 }  // namespace quorum::transport

@@ -31,6 +31,8 @@ void RoutedCall::Begin() {
   // Checked first: a Tail that was cancelled may have outlived the gRPC server, and `parts_` with
   // it.
   if (options_.cancelled()) return Refuse(Cancelled());
+  // A stream, or a call that has waited, may be older than the verdict.
+  if (const auto stray = RefuseAsStray(parts_.self.founding)) return Refuse(*stray);
   std::variant<FoundPartition, CallError> found = Find();
   if (const auto* error = std::get_if<CallError>(&found)) return Refuse(*error);
   partition_ = std::get<FoundPartition>(std::move(found));

@@ -71,5 +71,56 @@ TEST(FoundingTest, TheFirstRefusalOfThisNodeIsLoggedAfterItHasRefusedOthers) {
   EXPECT_NE(testing::internal::GetCapturedStderr().find("the other founding"), std::string::npos);
 }
 
+constexpr ReplicaKey kFounderOne{NodeId(1), DirectoryId{7, 7}};
+
+TEST(FoundingTest, ALoneFounderThatAnotherFoundingNamesRefusesEverybody) {
+  Founding lone;
+  lone.Learn(Voters({1}));
+  lone.OnAddressed(kFounderOne, /*by_leader=*/false);
+  EXPECT_FALSE(lone.stray()) << "its catalog may still show other nodes";
+  lone.SetAlone(true);
+  EXPECT_TRUE(lone.stray());
+  EXPECT_FALSE(lone.Accepts(NodeId(4), 0)) << "a new node would join the wrong cluster";
+}
+
+TEST(FoundingTest, AnotherDirectoryCountsOnlyFromALeader) {
+  Founding lone;
+  lone.Learn(Voters({1}));
+  lone.SetAlone(true);
+  lone.OnAddressed(ReplicaKey{NodeId(2), DirectoryId{7, 7}}, /*by_leader=*/true);
+  const ReplicaKey other_directory{NodeId(1), DirectoryId{8, 8}};
+  lone.OnAddressed(other_directory, /*by_leader=*/false);
+  EXPECT_FALSE(lone.stray());
+  lone.OnAddressed(other_directory, /*by_leader=*/true);
+  EXPECT_TRUE(lone.stray());
+}
+
+TEST(FoundingTest, ARefusalCountsIfItNamesTheLoneFounderAmongOthers) {
+  Founding lone;
+  lone.Learn(Voters({1}));
+  lone.SetAlone(true);
+  lone.OnRefused("refused", "11@00000000 2@00000000");
+  lone.OnRefused("refused", lone.voters());
+  EXPECT_FALSE(lone.stray());
+  lone.OnRefused("refused", lone.voters() + " 2@00000000");
+  EXPECT_TRUE(lone.stray());
+}
+
+TEST(FoundingTest, NoClusterOfSeveralNodesBecomesAStray) {
+  Founding grown;
+  grown.Learn(Voters({1}));
+  grown.OnAddressed(kFounderOne, /*by_leader=*/true);
+  grown.SetAlone(false);
+  grown.OnAddressed(kFounderOne, /*by_leader=*/true);
+  grown.SetAlone(true);
+  EXPECT_FALSE(grown.stray()) << "a claim from before it shrank does not count";
+
+  Founding several;
+  several.Learn(Voters({1, 2, 3}));
+  several.SetAlone(true);
+  several.OnAddressed(kFounderOne, /*by_leader=*/true);
+  EXPECT_FALSE(several.stray());
+}
+
 }  // namespace
 }  // namespace quorum::transport
