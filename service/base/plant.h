@@ -142,6 +142,10 @@ enum class Plant {
   kGenerationIsNotCompared,
   // A catalog that was recovered from an older copy deletes the partitions that it does not know.
   kRecoveredCatalogBuries,
+  // After a recovery, a name gets the producer epochs again that its lost bindings had.
+  kRecoveryRepeatsProducerEpochs,
+  // A reader that has seen lost records goes on at its offset.
+  kLostPositionIsServed,
 };
 
 #ifdef QUORUM_PLANTS

@@ -80,6 +80,8 @@ constexpr NamedPlant kPlants[] = {
     {"AdditionBeforeDeadVoterLeaves", Plant::kAdditionBeforeDeadVoterLeaves},
     {"GenerationIsNotCompared", Plant::kGenerationIsNotCompared},
     {"RecoveredCatalogBuries", Plant::kRecoveredCatalogBuries},
+    {"RecoveryRepeatsProducerEpochs", Plant::kRecoveryRepeatsProducerEpochs},
+    {"LostPositionIsServed", Plant::kLostPositionIsServed},
 };
 
 }  // namespace

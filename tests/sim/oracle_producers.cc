@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/generation.h"
 #include "service/base/record_codec.h"
 #include "tests/sim/oracle_clients.h"
 
@@ -69,9 +70,6 @@ void ProducerOracle::OnRecovered(PartitionId partition, Offset from) {
     made.found.reset();
     made.too_late = false;
   }
-  for (auto it = bound_.begin(); it != bound_.end();) {
-    it = std::get<PartitionId>(*it) == partition ? bound_.erase(it) : std::next(it);
-  }
   models_.erase(partition);
 }
 
@@ -128,7 +126,7 @@ void ProducerOracle::Take(PartitionId partition, Model& model, const RecordBatch
     TakeStamp(partition, model, *header);
   }
   for (const auto& [offset, binding] : header->bindings) {
-    TakeBinding(partition, model, offset, binding);
+    TakeBinding(partition, model, offset, batch.epoch(), binding);
   }
   for (auto it = model.producers.begin(); it != model.producers.end();) {
     const bool expired = model.timestamp_ms - it->second.last_timestamp_ms >= expiry_ms_;
@@ -165,16 +163,21 @@ void ProducerOracle::TakeStamp(PartitionId partition, Model& model, const BatchH
   known.last_timestamp_ms = model.timestamp_ms;
 }
 
-void ProducerOracle::TakeBinding(PartitionId partition, Model& model, Offset offset,
+void ProducerOracle::TakeBinding(PartitionId partition, Model& model, Offset offset, Epoch epoch,
                                  const ProducerBinding& binding) {
   const auto named =
       std::find_if(model.producers.begin(), model.producers.end(),
                    [&](const auto& entry) { return entry.second.name == binding.name; });
+  // A restored partition may begin in any generation. From the tenth on, each has fewer epochs.
+  const int64_t generation = GenerationOf(epoch);
+  const int64_t first =
+      generation <= 10 ? generation * 100'000'000 : 1'000'000'000 + (generation - 10) * 200'000;
   const bool next =
       named == model.producers.end()
-          ? binding.producer_id == kNamedProducerIds + offset.value() && binding.producer_epoch == 0
+          ? binding.producer_id == kNamedProducerIds + offset.value() &&
+                binding.producer_epoch == first
           : binding.producer_id == named->first &&
-                binding.producer_epoch == named->second.epoch + 1;
+                binding.producer_epoch == std::max<int64_t>(named->second.epoch + 1, first);
   if (!next) {
     failure_.Report("producer", ToText(partition), " ", binding.name, " is bound at ",
                     offset.value(), " to epoch ", binding.producer_epoch, " of ",

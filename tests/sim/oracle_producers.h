@@ -14,7 +14,8 @@
 //     calls it new or a duplicate. A batch is never in the log if all its attempts were refused.
 //   * The conditions of a batch hold where it is in the log. If the batch is there, its retry is
 //     told so, even if the conditions no longer hold.
-//   * An acknowledged binding is committed, and no binding is given out twice.
+//   * An acknowledged binding is committed, and no binding is given out twice, also if a
+//     recovery has lost it.
 //   * The answers "fenced", "unknown producer" and "out of order" are true, even if they come from
 //     a leader that was replaced without knowing it. If an answer names the committed end of the
 //     log, that end is not older than the call.
@@ -131,7 +132,7 @@ class ProducerOracle {
   Model& Advance(PartitionId partition);
   void Take(PartitionId partition, Model& model, const RecordBatch& batch);
   void TakeStamp(PartitionId partition, Model& model, const BatchHeader& batch);
-  void TakeBinding(PartitionId partition, Model& model, Offset offset,
+  void TakeBinding(PartitionId partition, Model& model, Offset offset, Epoch epoch,
                    const ProducerBinding& binding);
   // Checks that a producer has made this batch, and that its conditions hold where it is.
   void CheckMade(PartitionId partition, const RecordBatch& batch);

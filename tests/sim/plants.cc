@@ -98,6 +98,7 @@ const std::vector<KnownPlant>& KnownPlants() {
       {"AdditionBeforeDeadVoterLeaves", 7},
       {"GenerationIsNotCompared", 29},
       {"RecoveredCatalogBuries", 270},
+      {"RecoveryRepeatsProducerEpochs", 1},
   };
   return plants;
 }

@@ -102,6 +102,7 @@ void Producers::BeginLater(size_t index) {
   writer.window.clear();
   writer.window_end = Offset(0);
   writer.stamp.reset();
+  writer.sequence_end = 0;
   world_.queue.After(prng_.Between(Duration::zero(), 4 * election),
                      [this, index, run = ++writer.run] {
                        if (writers_[index].run == run && !stopped_) Begin(index);
@@ -235,6 +236,7 @@ void Producers::Make(size_t index) {
   world_.producers.OnMade(batch.payload, *writer.partition, *writer.stamp, batch.draft.record_count,
                           batch.conditions);
   writer.stamp->base_sequence += records;
+  writer.sequence_end = std::max(writer.sequence_end, writer.stamp->base_sequence);
   const Offset known_end = known_[*writer.partition].expected_offset.value_or(Offset(0));
   writer.window_end = std::max(writer.window_end, known_end) + records;
   writer.window.push_back(std::move(batch));
@@ -408,7 +410,17 @@ void Producers::OnStopped(NodeId node) {
 void Producers::OnRecovered(PartitionId partition) {
   known_.erase(partition);
   for (size_t i = 0; i < writers_.size(); ++i) {
-    if (writers_[i].partition == partition) BeginLater(i);
+    Writer& writer = writers_[i];
+    if (writer.partition != partition) continue;
+    // The uncommitted records of the base may hold a dropped batch, whose numbers would be used
+    // again.
+    if (!writer.stamp.has_value() || writer.stamp->base_sequence < writer.sequence_end) {
+      BeginLater(i);
+      continue;
+    }
+    writer.window.clear();
+    writer.window_end = Offset(0);
+    Think(i, ++writer.run);
   }
 }
 

@@ -43,7 +43,8 @@ class Producers {
   void Stop() { stopped_ = true; }
   // The process of the node has ended, so its calls will never be answered.
   void OnStopped(NodeId node);
-  // The operator restarts the writers of a recovered partition, as docs/operations.md demands.
+  // The writers of a recovered partition give up their open batches, and go on with their stamps,
+  // even if the log has lost their bindings.
   void OnRecovered(PartitionId partition);
   // Empty if every batch is in the log, or its partition is deleted, and no call is open.
   std::string WhatIsMissing() const;
@@ -68,6 +69,8 @@ class Producers {
     std::optional<PartitionId> partition;
     // Absent until the writer has an id.
     std::optional<ProducerStamp> stamp;
+    // No batch with this id and epoch has used a sequence number from here on.
+    int64_t sequence_end = 0;
     // Rises when the writer starts again with another id or epoch. Answers to its earlier calls are
     // still checked, but do not change the writer.
     uint64_t run = 0;

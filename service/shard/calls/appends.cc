@@ -7,6 +7,7 @@
 
 #include "service/base/check.h"
 #include "service/base/control_record.h"
+#include "service/base/generation.h"
 #include "service/base/plant.h"
 #include "service/shard/state/caller.h"
 
@@ -114,8 +115,8 @@ void Appends::OnCall(BindProducerCall call, Steps& steps) {
     call.done(BoundResult({}, StorageFull()));
     return;
   }
-  const ProducerBinding binding =
-      hosted.log.derived.producers().NextBinding(call.name, hosted.replica.log().end());
+  const ProducerBinding binding = hosted.log.derived.producers().NextBinding(
+      call.name, hosted.replica.log().end(), GenerationOf(hosted.replica.election().epoch));
   const raft::Token token =
       Await(call.partition, call.name.size(), call.deadline,
             [binding, done = std::move(call.done)](const AppendResult& appended) {

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "service/base/check.h"
+#include "service/base/generation.h"
 #include "service/base/plant.h"
 #include "service/base/prng.h"
 
@@ -12,6 +13,15 @@ namespace quorum::shard {
 namespace {
 
 bool IsNamed(int64_t id) { return id >= kNamedProducerIds; }
+
+// The lowest producer epoch that a generation binds. Few partitions are recovered ten times, so the
+// first ten generations get most of the epochs.
+constexpr int64_t FirstProducerEpoch(int64_t generation) {
+  const int64_t early = std::min<int64_t>(generation, 10);
+  return early * 100'000'000 + (generation - early) * 200'000;
+}
+static_assert(FirstProducerEpoch(GenerationOf(kEpochLimit) + 1) <=
+              std::numeric_limits<int32_t>::max());
 
 const ProducerBatch* FindBatch(const ProducerState& producer, const ProducerStamp& stamp,
                                uint32_t record_count) {
@@ -103,15 +113,18 @@ std::optional<Offset> ProducerStates::WhyNotExpected(Offset expected) const {
   return end_.offset;
 }
 
-ProducerBinding ProducerStates::NextBinding(const std::string& name, Offset offset) const {
+ProducerBinding ProducerStates::NextBinding(const std::string& name, Offset offset,
+                                            int64_t generation) const {
+  if (Planted(Plant::kRecoveryRepeatsProducerEpochs)) generation = 0;
+  const auto first = static_cast<int32_t>(FirstProducerEpoch(generation));
   const auto known = names_.find(name);
   if (known != names_.end()) {
     const ProducerState& producer = producers_.at(known->second);
-    if (producer.epoch < std::numeric_limits<int32_t>::max()) {
-      return ProducerBinding{name, producer.id, producer.epoch + 1};
+    if (producer.epoch < FirstProducerEpoch(generation + 1) - 1) {
+      return ProducerBinding{name, producer.id, std::max(producer.epoch + 1, first)};
     }
   }
-  return ProducerBinding{name, kNamedProducerIds + offset.value(), 0};
+  return ProducerBinding{name, kNamedProducerIds + offset.value(), first};
 }
 
 void ProducerStates::Note(const BatchHeader& batch) {

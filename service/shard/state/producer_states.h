@@ -22,7 +22,11 @@
 //      binding. The time of the log is the highest base_timestamp_ms so far. It comes from the
 //      clocks of the leaders, so records with wrong timestamps cannot change it;
 //   4. the id of a named producer is accepted only while it is bound to a name. So a producer that
-//      was fenced stays fenced, even after it was forgotten.
+//      was fenced stays fenced, even after it was forgotten;
+//   5. each generation (service/base/generation.h) binds names to epochs of its own, which lie
+//   above
+//      those of all earlier generations. So a binding that a recovery has lost is never made again,
+//      and the next binding of the name fences its owner.
 //
 // Thread: a plain value.
 
@@ -85,8 +89,9 @@ class ProducerStates {
   std::optional<Offset> WhyNotExpected(Offset expected) const;
 
   // The binding that a control record at `offset` should give to `name`: the same id and the next
-  // epoch. If the name is not known or has used its last epoch, it gets a new id.
-  ProducerBinding NextBinding(const std::string& name, Offset offset) const;
+  // epoch of `generation`. If the name is not known or has used the last such epoch, it gets a new
+  // id.
+  ProducerBinding NextBinding(const std::string& name, Offset offset, int64_t generation) const;
 
   // Notes a batch that was appended at the end of the log.
   void Note(const BatchHeader& batch);

@@ -204,7 +204,7 @@ class Walk {
     BatchHeader batch = Next(1);
     batch.control = true;
     const std::string name(1, static_cast<char>('a' + prng_.Below(3)));
-    batch.bindings.emplace_back(batch.base_offset, states_.NextBinding(name, batch.base_offset));
+    batch.bindings.emplace_back(batch.base_offset, states_.NextBinding(name, batch.base_offset, 0));
     Add(batch);
   }
 

@@ -13,6 +13,8 @@
 #include <string>
 #include <utility>
 
+#include "service/base/generation.h"
+
 namespace quorum::shard {
 namespace {
 
@@ -48,7 +50,7 @@ class Log {
   ProducerBinding Bind(const std::string& name, int64_t time_ms = 0) {
     BatchHeader header = Header(1, time_ms);
     header.control = true;
-    const ProducerBinding binding = states.NextBinding(name, header.base_offset);
+    const ProducerBinding binding = states.NextBinding(name, header.base_offset, generation);
     header.bindings.emplace_back(header.base_offset, binding);
     states.Note(header);
     return binding;
@@ -62,6 +64,7 @@ class Log {
   }
 
   ProducerStates states;
+  int64_t generation = 0;
 
  private:
   BatchHeader Header(uint32_t records, int64_t time_ms) const {
@@ -233,6 +236,59 @@ TEST(ProducerStates, AtTheLastEpoch_ANameGetsANewIdAndTheOldOneStaysFenced) {
   EXPECT_EQ(log.KindOf(Stamp(producer.id, kLastEpoch, 0)), Kind::kNew)
       << "the truncation has removed the binding";
   EXPECT_EQ(log.Bind("a").producer_id, kNamedProducerIds + 100);
+}
+
+TEST(ProducerStates, AfterARecovery_TheOwnerOfALostBindingIsFenced) {
+  Log lost;
+  Log kept;
+  lost.Bind("a");
+  kept.Bind("a");
+  const ProducerBinding old = lost.Bind("a");
+  const ProducerStamp old_stamp = Stamp(old.producer_id, old.producer_epoch, 0);
+  kept.generation = 1;
+  EXPECT_EQ(kept.KindOf(old_stamp), Kind::kUnknownProducer);
+  const ProducerBinding next = kept.Bind("a");
+  EXPECT_EQ(next.producer_id, old.producer_id);
+  EXPECT_EQ(next.producer_epoch, 100'000'000);
+  kept.Add(Stamp(next.producer_id, next.producer_epoch, 0));
+  EXPECT_EQ(kept.KindOf(old_stamp), Kind::kFenced) << "it is no repeat of the successor's batch";
+  EXPECT_EQ(kept.Bind("a").producer_epoch, 100'000'001);
+}
+
+TEST(ProducerStates, AfterARecovery_AnIdThatIsGivenAgainHasAnotherEpoch) {
+  Log lost;
+  Log kept;
+  kept.generation = 1;
+  const ProducerBinding old = lost.Bind("a");
+  ASSERT_EQ(kept.Bind("b").producer_id, old.producer_id);
+  EXPECT_EQ(kept.KindOf(Stamp(old.producer_id, old.producer_epoch, 0)), Kind::kFenced);
+}
+
+TEST(ProducerStates, EachGeneration_HasHigherEpochsThanTheOneBefore) {
+  Log log;
+  int32_t before = -1;
+  for (; log.generation <= GenerationOf(kEpochLimit); ++log.generation) {
+    const int32_t epoch = log.Bind("a").producer_epoch;
+    ASSERT_GT(epoch, before) << log.generation;
+    before = epoch + 199'999;
+  }
+}
+
+TEST(ProducerStates, AtTheLastEpochOfAGeneration_ANameGetsANewId) {
+  StoredProducers stored;
+  stored.summary.offset = Offset(100);
+  ProducerState producer;
+  producer.id = kNamedProducerIds + 5;
+  producer.epoch = 199'999'998;
+  producer.name = "a";
+  stored.producers.push_back(producer);
+  Log log;
+  log.states = ProducerStates({}, stored);
+  log.generation = 1;
+  EXPECT_EQ(log.Bind("a").producer_epoch, 199'999'999);
+  const ProducerBinding bound = log.Bind("a");
+  EXPECT_EQ(bound.producer_id, kNamedProducerIds + 101);
+  EXPECT_EQ(bound.producer_epoch, 100'000'000);
 }
 
 TEST(ProducerStates, AForgottenName_GetsAnotherId) {
