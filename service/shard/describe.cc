@@ -5,6 +5,7 @@
 
 #include "service/shard/router.h"
 #include "service/shard/state/caller.h"
+#include "service/shard/state/reader_positions.h"
 
 namespace quorum::shard {
 
@@ -60,6 +61,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.first_voters = replica.voters().First();
   description.quarantine = WhyQuarantined(hosted);
   description.image = hosted.points().start().image;
+  description.image_epoch = EpochOfImage(ShownLogOf(replica), description.image);
   description.loading = IsLoading(hosted);
   description.as_of = follower_sessions_.AsOf(hosted);
   if (hosted.points().Newest() != nullptr) {

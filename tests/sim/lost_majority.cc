@@ -73,7 +73,7 @@ class Script {
   std::string Run() {
     // Each step returns false if the run has failed.
     const bool passed = Found() && Diverge() && Recover() && ReturnOldVoters() &&
-                        FindNewerTopic() && ReplaceDisks() && CheckKept();
+                        FindNewerTopic() && ReplaceDisks() && CheckKept() && CheckReaders();
     CHECK(passed != cluster_.failed());
     return cluster_.failure();
   }
@@ -89,6 +89,7 @@ class Script {
   bool FindNewerTopic();
   bool ReplaceDisks();
   bool CheckKept();
+  bool CheckReaders();
 
   void Crash(int id) { node(id).Crash(prng_.Chance(500'000)); }
   Inspection ReadDisk(int id) { return Inspect(node(id).disk().image()); }
@@ -119,6 +120,8 @@ class Script {
   int64_t producer_ = 0;
   int names_ = 0;
   std::vector<Acknowledged> kept_;
+  // The position behind each acknowledged record of `old_`, kept or not.
+  std::vector<OffsetAndEpoch> positions_;
   std::map<std::pair<PartitionId, Epoch>, ReplicaKey> leaders_;
   // The replicas that the recovery has left behind, with the last ends of their logs.
   std::map<std::pair<int, PartitionId>, OffsetAndEpoch> left_behind_;
@@ -216,8 +219,11 @@ bool Script::Append(PartitionId partition, int64_t generation) {
     shard::AppendCall call;
     call.partition = partition;
     call.draft = builder.Finish(0);
-    call.done = [offset](const shard::AppendResult& result) {
-      if (result.outcome == shard::AppendResult::Outcome::kCommitted) *offset = result.base_offset;
+    call.done = [this, offset, partition](const shard::AppendResult& result) {
+      if (result.outcome != shard::AppendResult::Outcome::kCommitted) return;
+      *offset = result.base_offset;
+      if (partition == old_)
+        positions_.push_back(OffsetAndEpoch{result.base_offset + 1, result.epoch});
     };
     (void)leader->Post(partition, std::move(call));
     return false;
@@ -388,6 +394,40 @@ bool Script::CheckKept() {
     if (!Await("a leader shows an acknowledged record", shows_it)) return false;
     if (!Holds(*leader, record)) {
       world_.failure.Report("kept", ToText(record.partition), " has lost ", record.value);
+    }
+  }
+  return !cluster_.failed();
+}
+
+// A reader returns with each position. It must be told exactly if its last record is gone.
+bool Script::CheckReaders() {
+  for (const OffsetAndEpoch& position : std::vector<OffsetAndEpoch>(positions_)) {
+    const auto fate = std::make_shared<std::optional<shard::PositionFate>>();
+    bool kept = false;
+    WorldTime next = world_.queue.now();
+    const auto answered = [&] {
+      SimNode* leader = LeaderOf(old_, 1);
+      if (fate->has_value() || leader == nullptr || world_.queue.now() < next)
+        return fate->has_value();
+      next = world_.queue.now() + world_.options.raft.request_timeout;
+      const raft::LogShape& log = leader->Find(old_)->log();
+      kept = position.offset <= log.end() &&
+             log.epochs().EpochAt(Offset(position.offset.value() - 1)) == position.epoch;
+      shard::ReadCall call;
+      call.partition = old_;
+      call.from = position.offset;
+      call.position = position;
+      call.done = [fate](const shard::ReadResult& result) {
+        const bool lost = result.fate == shard::PositionFate::kLost;
+        if (lost || result.error == raft::RaftError::kNone) *fate = result.fate;
+      };
+      (void)leader->Post(old_, std::move(call));
+      return false;
+    };
+    if (!Await("a reader is answered", answered)) return false;
+    if (kept != (**fate == shard::PositionFate::kKept)) {
+      world_.failure.Report("told", kept ? "a reader of kept records is refused"
+                                         : "a reader of lost records goes on");
     }
   }
   return !cluster_.failed();

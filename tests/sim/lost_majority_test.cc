@@ -1,4 +1,4 @@
-// Runs the recovery of lost_majority.h with many seeds, and with its two planted bugs.
+// Runs the recovery of lost_majority.h with many seeds, and with its planted bugs.
 // QUORUM_SEEDS=N runs more seeds, and QUORUM_SEED=S prints the trace of one.
 
 #include "tests/sim/lost_majority.h"
@@ -57,6 +57,10 @@ TEST(LostMajority, NewerTopicIsPlacedOnTheSurvivor_AnotherOneIsCreated) {
 TEST(LostMajority, GenerationIsNotCompared_IsFound) {
   const std::string violation = FindWith(Plant::kGenerationIsNotCompared);
   EXPECT_EQ(violation.rfind("I28: ", 0), 0u) << violation;
+}
+
+TEST(LostMajority, LostPositionIsServed_IsFound) {
+  EXPECT_EQ(FindWith(Plant::kLostPositionIsServed), "told: a reader of lost records goes on");
 }
 
 TEST(LostMajority, RecoveredCatalogBuries_IsFound) {

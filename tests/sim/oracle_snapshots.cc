@@ -300,7 +300,8 @@ void SnapshotOracle::CheckRead(const Read& read) {
   if (!Model(read.partition).HasAdopted(image)) {
     wrong = "is told of an image that is not adopted";
   } else if (result.below_log_start) {
-    if (read.from >= image.end || result.next != image.end || !result.batches.empty())
+    const bool needed = read.from < image.end || result.fate == shard::PositionFate::kTrimmed;
+    if (!needed || result.next != image.end || !result.batches.empty())
       wrong = "gets a wrong reset";
   } else if (!read.continues && image.kind == ImageKind::kEmpty && !result.batches.empty() &&
              oracle_.Committed(read.partition).HasData(read.from, image.end)) {

@@ -142,6 +142,7 @@ constexpr CounterName kNames[] = {
     {"voters added during linearizable questions"},
     {"partitions recovered from a lost majority"},
     {"recoveries that gave up committed records", kSeedsThatSeeAll},
+    {"readers told of lost records", kOptional},
     {"recoveries of the catalog"},
     {"topics found that a recovered catalog lacked", kOptional},
     {"replicas superseded", kSeedsThatSeeAll},

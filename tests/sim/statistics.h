@@ -133,6 +133,7 @@ enum class Counter : size_t {
   kAdditionsDuringQuestions,
   kRecoveries,
   kRecoveriesWithLoss,
+  kLossesTold,
   kCatalogRecoveries,
   kTopicsFound,
   kSuperseded,

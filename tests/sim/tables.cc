@@ -20,8 +20,8 @@ void Tables::Start() {
 void Tables::OnRecovered(PartitionId partition, Offset from) {
   for (Reader& reader : readers_) {
     if (reader.partition != partition) continue;
-    reader.image.reset();
-    if (reader.next > from) reader = Reader();
+    reader.lost = reader.lost || reader.next > from;
+    reader.image_lost = reader.image_lost || (reader.image.has_value() && reader.image->end > from);
   }
 }
 
@@ -60,10 +60,13 @@ void Tables::Ask(Reader& reader) {
   call.partition = reader.partition;
   call.from = reader.next;
   call.continues = continues;
+  call.position = OffsetAndEpoch{reader.next, reader.last_epoch};
   call.max_bytes = 1 + prng_.Below(10'000);
   call.deadline = node.clock().Now() + world_.options.raft.election_timeout;
   call.done = [this, &reader, &node, continues](const shard::ReadResult& result) {
-    if (result.error != raft::RaftError::kNone || node.forgetful()) return;
+    if (node.forgetful()) return;
+    CheckFate(reader, result);
+    if (result.error != raft::RaftError::kNone) return;
     world_.clients.OnRead(node.id(), reader.partition, reader.next, result);
     world_.snapshots.OnRead(node.id(), reader.partition, reader.next, continues, result);
   };
@@ -72,16 +75,40 @@ void Tables::Ask(Reader& reader) {
       [this, &reader](const shard::ReadResult* result) { OnRead(reader, result); });
 }
 
+void Tables::CheckFate(const Reader& reader, const shard::ReadResult& result) {
+  const bool moves = result.error == raft::RaftError::kNone && !result.below_log_start &&
+                     (result.next > reader.next || result.last_epoch > Epoch(0));
+  if (reader.lost && moves) {
+    world_.failure.Report("I21", ToText(reader.partition), " a reader at ", reader.next.value(),
+                          " has seen lost records, and is not told");
+  }
+  if (reader.lost || result.fate != shard::PositionFate::kLost) return;
+  // A position may name the epoch of a later record, which may be lost.
+  const RecordBatch* last = world_.oracle.Committed(reader.partition).EndingAt(reader.next);
+  if (last == nullptr || last->epoch() < reader.last_epoch) return;
+  world_.failure.Report("I21", ToText(reader.partition), " a reader at ", reader.next.value(),
+                        " is told of a loss, and has lost nothing");
+}
+
 void Tables::OnRead(Reader& reader, const shard::ReadResult* result) {
-  if (result == nullptr || result->error != raft::RaftError::kNone) {
+  if (result != nullptr && result->fate == shard::PositionFate::kLost) {
+    world_.statistics.Add(Counter::kLossesTold);
+    const PartitionId partition = reader.partition;
+    reader = Reader();
+    reader.partition = partition;
+  } else if (result == nullptr || result->error != raft::RaftError::kNone) {
     reader.node = nullptr;
   } else if (result->below_log_start) {
     world_.statistics.Add(Counter::kResets);
     reader.image = result->image;
+    reader.image_epoch = result->last_epoch;
+    reader.image_lost = false;
     reader.bytes.clear();
     if (result->image.size == 0) TakeImage(reader);
   } else {
+    if (result->last_epoch > Epoch(0)) reader.last_epoch = result->last_epoch;
     for (const RecordBatch& batch : result->batches) {
+      reader.last_epoch = batch.epoch();
       const std::vector<DecodedRecord> records = DecodeRecords(batch).value();
       for (const DecodedRecord& record : records) {
         if (record.offset >= reader.next) reader.table.Apply(record);
@@ -109,13 +136,15 @@ void Tables::TakeImage(Reader& reader) {
   reader.table = Table();
   reader.first = image.kind == ImageKind::kEmpty ? image.end : Offset(0);
   reader.next = image.end;
+  reader.last_epoch = reader.image_epoch;
+  reader.lost = reader.image_lost;
   if (reader.table.ApplyImage(reader.bytes, image.end)) return Compare(reader);
   world_.failure.Report("I21", ToText(reader.partition), " a reader gets a malformed image at ",
                         image.end.value());
 }
 
 void Tables::Compare(const Reader& reader) {
-  if (reader.next == Offset(0)) return;
+  if (reader.next == Offset(0) || reader.lost) return;
   world_.statistics.Add(Counter::kTablesCompared);
   const std::string wrong = reader.table.Difference(
       world_.snapshots.Model(reader.partition).Fold(reader.first, reader.next));

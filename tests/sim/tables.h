@@ -2,6 +2,9 @@
 // sometimes sleep while the start moves several times, also in the middle of an image. Their tables
 // must always equal the naive fold of the whole history up to their offset (I21).
 //
+// A table lives through a recovery from a lost majority. It must be told if it has seen a lost
+// record, and only then.
+//
 // Thread: the simulator's only one.
 
 #pragma once
@@ -31,7 +34,7 @@ class Tables {
   void Start();
   // Makes no new calls from now on.
   void Stop() { stopped_ = true; }
-  // The operator restarts the readers that have seen a record from `from` on.
+  // A recovery has given up the committed records from `from` on. The readers do not know it.
   void OnRecovered(PartitionId partition, Offset from);
   // The number of calls that wait for an answer.
   size_t pending() const { return calls_.size(); }
@@ -43,16 +46,23 @@ class Tables {
     Table table;
     Offset first;
     Offset next;
+    Epoch last_epoch;
+    // The table stands for records that a recovery has given up.
+    bool lost = false;
     // Null after a sleep or an error.
     SimNode* node = nullptr;
     // The image that is being read, and its bytes so far.
     std::optional<ImageId> image;
     std::string bytes;
+    // `last_epoch` and `lost` for the reader that has the whole image.
+    Epoch image_epoch;
+    bool image_lost = false;
   };
 
   void Wait(Reader& reader);
   void Ask(Reader& reader);
   void OnRead(Reader& reader, const shard::ReadResult* result);
+  void CheckFate(const Reader& reader, const shard::ReadResult& result);
   void OnPiece(Reader& reader, const shard::ReadImageResult* result);
   void TakeImage(Reader& reader);
   void Compare(const Reader& reader);

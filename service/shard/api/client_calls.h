@@ -142,6 +142,18 @@ struct BindProducerCall {
 
 // --- Read
 
+// The fate of the records that a reader has seen (reader_positions.h).
+enum class PositionFate {
+  // No recovery from a lost majority has taken any of them, as far as this replica knows.
+  kKept,
+  // A recovery has given up some of them.
+  kLost,
+  // The replica cannot tell yet, because it is behind the reader or behind the recovery.
+  kUndecided,
+  // No replica can tell any more, because the log now begins behind the recovery.
+  kTrimmed,
+};
+
 struct ReadResult {
   raft::RaftError error = raft::RaftError::kNone;
   // Whole batches in order, all below `exposed`. The first one contains the offset that was asked
@@ -171,6 +183,11 @@ struct ReadResult {
   // leader's watermark. Zero on a leader that has committed in its epoch. Absent if nothing has
   // confirmed it yet.
   std::optional<Duration> as_of = std::nullopt;
+  // Of ReadCall::position. With kLost and kUndecided the error is kBrokerNotAvailable. A reader
+  // with kTrimmed gets `below_log_start`.
+  PositionFate fate = PositionFate::kKept;
+  // The epoch for the position of a reader that has not taken `batches` yet; 0 if it is not known.
+  Epoch last_epoch = {};
 };
 
 // Reads committed records from this replica, which need not be the leader. The call is answered
@@ -189,6 +206,9 @@ struct ReadCall {
   // The reader is in the middle of a stream, or has just read an image. It gets records while the
   // log holds them, even if a newer image stands for them.
   bool continues = false;
+  // The end of the records that the reader has seen, and the epoch of the last one. With epoch 0
+  // nothing is checked.
+  OffsetAndEpoch position = {};
 };
 
 struct ReadImageResult {
@@ -325,6 +345,8 @@ struct PartitionDescription {
   // The plan does not assign this replica, and a committed set of at least that version lacks it.
   // So only a newer plan can make it a voter, and it may be deleted.
   bool released = false;
+  // The epoch for the position of a reader that has read `image`.
+  Epoch image_epoch = {};
 };
 
 // Describes the replica of this node.

@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "service/base/plant.h"
+#include "service/shard/state/reader_positions.h"
 #include "service/shard/state/steps.h"
 
 namespace quorum::shard {
@@ -94,6 +95,7 @@ ReadResult Reads::StatusOf(const HostedReplica& hosted, Offset next) const {
   result.image = hosted.points().start().image;
   result.loading = IsLoading(hosted);
   result.as_of = sessions_.AsOf(hosted);
+  result.last_epoch = EpochBefore(ShownLogOf(replica), next);
   return result;
 }
 
@@ -107,18 +109,26 @@ bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
     return true;
   }
   const LogStart& start = hosted.points().start();
-  const bool needs_image = NeedsImage(start, call);
+  const PositionFate fate = FateOf(ShownLogOf(replica), call.position);
+  // A reader that may have seen lost records begins again. A call that only waits for news is left
+  // alone.
+  const bool unsure = fate == PositionFate::kTrimmed && call.from == call.position.offset;
+  const bool needs_image = unsure || NeedsImage(start, call);
   // Between the two offsets there were only control records.
   const Offset from = std::max(call.from, replica.log().start());
-  if (IsLoading(hosted) && (needs_image || from >= replica.exposed())) {
+  const bool lacks = IsLoading(hosted) && (needs_image || from >= replica.exposed());
+  if (lacks || fate == PositionFate::kLost || fate == PositionFate::kUndecided) {
     ReadResult result = StatusOf(hosted, call.from);
     result.error = raft::RaftError::kBrokerNotAvailable;
+    if (!lacks) result.fate = fate;
     call.done(std::move(result));
     return true;
   }
   if (needs_image) {
     ReadResult result = StatusOf(hosted, start.image.end);
     result.below_log_start = true;
+    result.fate = fate;
+    result.last_epoch = EpochOfImage(ShownLogOf(replica), start.image);
     call.done(std::move(result));
     return true;
   }

@@ -61,6 +61,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_NOT_IMPLEMENTED:
       return grpc::StatusCode::UNIMPLEMENTED;
     case v1::ERROR_REASON_RECORD_UNREADABLE:
+    case v1::ERROR_REASON_RECORDS_LOST:
       return grpc::StatusCode::DATA_LOSS;
     case v1::ERROR_REASON_UNSPECIFIED:
     case v1::ERROR_REASON_INTERNAL:

@@ -52,6 +52,7 @@ std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* st
   if (request.has_end_offset()) tail.set_end_offset(request.end_offset());
   if (request.has_topic_id()) tail.set_topic_id(request.topic_id());
   tail.set_min_offset(request.min_offset());
+  tail.set_last_epoch(request.last_epoch());
   std::optional<CallError> error;
   *start = CheckTail(tail, &error).value_or(TailStart{});
   if (request.has_max_records()) start->records_max = request.max_records();
@@ -122,7 +123,7 @@ class RangeRead : public RoutedCall {
     if (plan_->phase() == TailPlan::Phase::kLog) return ReadLog();
     if (plan_->phase() == TailPlan::Phase::kImage) return ReadImage();
     if (plan_->StayIn(own.image)) return Fail(ReplicaLoading(), AttemptResult::kElsewhere);
-    Reset(own.image);
+    Reset(own.image, own.image_epoch);
   }
 
   // `Standing` is a PartitionDescription or a ReadResult.
@@ -139,7 +140,8 @@ class RangeRead : public RoutedCall {
     const bool stuck =
         options().may_forward && std::exchange(waited_at_, own.exposed) == own.exposed;
     if (now < options().deadline && !stuck) {
-      return Ask(AwaitNews(partition().id, own, std::min(options().deadline, now + kReadMax)),
+      return Ask(AwaitNews(partition().id, own, plan_->position(),
+                           std::min(options().deadline, now + kReadMax)),
                  &RangeRead::OnNews);
     }
     waited_at_.reset();
@@ -153,11 +155,20 @@ class RangeRead : public RoutedCall {
 
   void OnNews(shard::ReadResult& read) {
     if (read.error == raft::RaftError::kThrottled) return FailThrottled();
-    Describe();
+    if (!FailIfPositionIsRefused(read)) Describe();
   }
 
-  void Reset(const ImageId& image) {
-    v1::TailResponse::Reset reset = plan_->Reset(partition().id, image);
+  // Returns true if the replica has refused the position of the reader.
+  bool FailIfPositionIsRefused(const shard::ReadResult& read) {
+    const std::optional<CallError> error = PositionError(read, plan_->position());
+    if (!error.has_value()) return false;
+    const bool lost = read.fate == shard::PositionFate::kLost;
+    Fail(*error, lost ? AttemptResult::kRefused : AttemptResult::kElsewhere);
+    return true;
+  }
+
+  void Reset(const ImageId& image, Epoch epoch) {
+    v1::TailResponse::Reset reset = plan_->Reset(partition().id, image, epoch);
     if (reset.has_snapshot()) {
       *call_.response.mutable_snapshot_begin() = std::move(reset);
       return ReadImage();
@@ -185,6 +196,7 @@ class RangeRead : public RoutedCall {
     shard::ReadCall call;
     call.partition = partition().id;
     call.from = plan_->next();
+    call.position = plan_->position();
     call.max_bytes = PageBytes();
     call_.reactor.charge.Resize(call.max_bytes);
     Ask(std::move(call), &RangeRead::OnLogRead);
@@ -192,12 +204,14 @@ class RangeRead : public RoutedCall {
 
   void OnLogRead(shard::ReadResult& read) {
     if (read.error == raft::RaftError::kThrottled) return FailThrottled();
+    if (FailIfPositionIsRefused(read)) return;
     if (read.loading) return Fail(ReplicaLoading(), AttemptResult::kElsewhere);
     if (read.error != raft::RaftError::kNone) {
       return Fail(ReplicaFailed(), AttemptResult::kElsewhere);
     }
     NoteStanding(read);
-    if (read.below_log_start) return Reset(read.image);
+    if (read.below_log_start) return Reset(read.image, read.last_epoch);
+    plan_->NoteEpoch(read);
     const TailRecords records = plan_->Take(read);
     if (records.unreadable.has_value()) {
       return Fail(Unreadable(*records.unreadable), AttemptResult::kRefused);
@@ -246,6 +260,7 @@ class RangeRead : public RoutedCall {
     if (plan_->phase() == TailPlan::Phase::kImage && plan_->cursor().done()) plan_->LeaveImage();
     if (plan_->phase() == TailPlan::Phase::kLog) response.set_next_offset(plan_->next().value());
     response.set_resume_token(plan_->ResumeToken());
+    if (plan_->last_epoch() > Epoch(0)) response.set_last_epoch(plan_->last_epoch().value());
     response.set_topic_id(partition().id.topic.value());
     if (call_.request.as_text()) {
       for (v1::RecordBatch& batch : *response.mutable_batches()) {

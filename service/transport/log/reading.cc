@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 
@@ -15,14 +16,33 @@ size_t MessageBytes(const ClientParts& parts) {
 }
 
 shard::ReadCall AwaitNews(PartitionId partition, const shard::PartitionDescription& seen,
-                          MonoTime deadline) {
+                          const OffsetAndEpoch& position, MonoTime deadline) {
   shard::ReadCall call;
   call.partition = partition;
   call.from = Offset(kOffsetLimit.value() - 1);
   call.deadline = deadline;
   call.seen_high_watermark = seen.exposed;
   call.seen_epoch = seen.hint.epoch;
+  call.position = position;
   return call;
+}
+
+std::optional<CallError> PositionError(const shard::ReadResult& read,
+                                       const OffsetAndEpoch& position) {
+  if (read.fate == shard::PositionFate::kUndecided) {
+    return CallError(v1::ERROR_REASON_REPLICA_BEHIND,
+                     "this node's replica cannot tell yet whether the log has the records of "
+                     "`last_epoch`: ask again later, or ask another node")
+        .WithRetryAfter(std::chrono::milliseconds(100));
+  }
+  if (read.fate != shard::PositionFate::kLost) return std::nullopt;
+  return CallError(
+             v1::ERROR_REASON_RECORDS_LOST,
+             absl::StrCat("a recovery from a lost majority has given up records that this reader "
+                          "has seen below offset ",
+                          position.offset.value(), ": discard its state, and read the log again"))
+      .With("offset", position.offset.value())
+      .With("last_epoch", position.epoch.value());
 }
 
 CallError NoMemoryForReaders() {

@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <optional>
 
 #include "service/base/ids.h"
 #include "service/shard/api/client_calls.h"
@@ -24,9 +25,14 @@ size_t MessageBytes(const ClientParts& parts);
 
 // Returns a call, without its `done`, that is answered when the replica has exposed more than
 // `seen` says. The call returns no records. It counts as a reader, so the leader sends its
-// watermark without delay.
+// watermark without delay. It checks the reader's `position`, because the log may never reach the
+// offset that a reader of lost records waits for.
 shard::ReadCall AwaitNews(PartitionId partition, const shard::PartitionDescription& seen,
-                          MonoTime deadline);
+                          const OffsetAndEpoch& position, MonoTime deadline);
+
+// The error for a read whose replica has refused `position`; absent if it has not.
+std::optional<CallError> PositionError(const shard::ReadResult& read,
+                                       const OffsetAndEpoch& position);
 
 CallError NoMemoryForReaders();
 CallError ReplicaFailed();

@@ -32,6 +32,11 @@ grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
     }
   }
   rope.AddBytes(tail);
+  if (records.last_epoch > Epoch(0)) {
+    v1::TailResponse rest;
+    rest.set_last_epoch(records.last_epoch.value());
+    rope.AddBytes(rest.SerializeAsString());
+  }
   return rope.Finish();
 }
 

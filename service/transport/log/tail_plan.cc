@@ -49,6 +49,16 @@ std::optional<CallError> CheckStart(const v1::TailRequest& request) {
                       "one of offset, earliest, latest, timestamp_ms and resume_token is required");
 }
 
+std::optional<CallError> CheckLastEpoch(const v1::TailRequest& request) {
+  if (request.last_epoch() < 0 || Epoch(request.last_epoch()) >= kEpochLimit) {
+    return InvalidField("last_epoch", "must be in [0, 2^62)");
+  }
+  if (request.last_epoch() > 0 && !request.has_offset() && !request.has_resume_token()) {
+    return InvalidField("last_epoch", "needs the offset or the resume_token that it belongs to");
+  }
+  return std::nullopt;
+}
+
 std::optional<CallError> CheckEnd(const v1::TailRequest& request) {
   if (request.has_max_records() && request.max_records() < 1) {
     return InvalidField("max_records", "must be at least 1");
@@ -76,6 +86,7 @@ std::optional<TailStart> CheckTail(const v1::TailRequest& request,
     *error = InvalidField("partition", "is required, also when it is 0");
   } else {
     *error = CheckStart(request);
+    if (!error->has_value()) *error = CheckLastEpoch(request);
     if (!error->has_value()) *error = CheckEnd(request);
   }
   TailStart start;
@@ -102,6 +113,7 @@ std::optional<TailStart> CheckTail(const v1::TailRequest& request,
     start.topic_id = start.place.partition.topic;
   }
   if (request.has_topic_id()) start.topic_id = TopicId(request.topic_id());
+  start.last_epoch = Epoch(request.last_epoch());
   start.min_offset = Offset(request.min_offset());
   if (request.has_max_records()) start.records_max = request.max_records();
   start.until_high_watermark = request.has_until_high_watermark();
@@ -144,13 +156,20 @@ bool TailPlan::Begin(const shard::PartitionDescription& replica) {
   return true;
 }
 
+OffsetAndEpoch TailPlan::position() const {
+  if (phase_ != Phase::kNew) return OffsetAndEpoch{next_, last_epoch_};
+  const bool in_image = start_.from == TailStart::From::kToken;
+  return OffsetAndEpoch{in_image ? start_.place.image.end : start_.offset, last_epoch_};
+}
+
 bool TailPlan::ended() const {
   if (phase_ == Phase::kImage) return RecordsLeft() <= 0 && !cursor_->done();
   if (phase_ != Phase::kLog) return false;
   return RecordsLeft() <= 0 || (end_.has_value() && next_ >= *end_);
 }
 
-v1::TailResponse::Reset TailPlan::Reset(PartitionId partition, const ImageId& image) {
+v1::TailResponse::Reset TailPlan::Reset(PartitionId partition, const ImageId& image, Epoch epoch) {
+  last_epoch_ = epoch;
   told_caught_up_ = false;
   skips_older_ = false;
   // A whole log has an empty image at 0. A reader that comes from the image of another replica gets
@@ -213,6 +232,7 @@ TailRecords TailPlan::Take(const shard::ReadResult& read) {
     Offset last = std::min(batch.next_offset(), end);
     if (!batch.control() && last - first > wanted) last = first + wanted;
     next_ = last;
+    last_epoch_ = batch.epoch();
     if (batch.control() || skips_older_ || first >= last) continue;
     records_sent_ += last - first;
     TailBatch& added = taken.batches.emplace_back();
@@ -223,6 +243,7 @@ TailRecords TailPlan::Take(const shard::ReadResult& read) {
     }
   }
   taken.next = next_;
+  taken.last_epoch = last_epoch_;
   return taken;
 }
 
@@ -232,6 +253,9 @@ void TailPlan::Resume(v1::TailRequest* request) const {
   } else if (has_offset_ && !skips_older_) {
     request->set_offset(next_.value());
   }
+  const bool placed = request->has_offset() || request->has_resume_token();
+  request->clear_last_epoch();
+  if (placed && last_epoch_ > Epoch(0)) request->set_last_epoch(last_epoch_.value());
   request->clear_linearizable();
   if (start_.min_offset > Offset(0)) request->set_min_offset(start_.min_offset.value());
   if (start_.records_max.has_value()) {

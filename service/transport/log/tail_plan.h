@@ -43,6 +43,8 @@ struct TailStart {
   int64_t timestamp_ms = 0;
   // Valid with kToken.
   ImagePlace place;
+  // With kOffset and kToken: the epoch of the reader's position; 0 if the request names none.
+  Epoch last_epoch;
   // From the request or from its token.
   std::optional<TopicId> topic_id;
   // The stream begins only at a replica that has exposed all records below this offset.
@@ -68,6 +70,8 @@ struct TailBatch {
 struct TailRecords {
   std::vector<TailBatch> batches;
   Offset next;
+  // The epoch that belongs to `next`; 0 if it is not known.
+  Epoch last_epoch;
   // The offset of the next batch, if it holds a record that is malformed. `batches` is empty then,
   // because the batches before it are sent first.
   std::optional<Offset> unreadable;
@@ -84,7 +88,7 @@ class TailPlan {
     kLog,
   };
 
-  explicit TailPlan(const TailStart& start) : start_(start) {}
+  explicit TailPlan(const TailStart& start) : start_(start), last_epoch_(start.last_epoch) {}
 
   // Both must be called before Begin.
   void RaiseMinOffset(Offset offset) { start_.min_offset = std::max(start_.min_offset, offset); }
@@ -100,6 +104,14 @@ class TailPlan {
   bool continues() const { return continues_; }
   // The offset from which to read next.
   Offset next() const { return next_; }
+  // The epoch that belongs to the offset or the token of the stream; 0 if it is not known.
+  Epoch last_epoch() const { return last_epoch_; }
+  // See ReadCall::position. Valid before Begin, and in kLog.
+  OffsetAndEpoch position() const;
+  // Takes the epoch of the position from a read that has accepted it.
+  void NoteEpoch(const shard::ReadResult& read) {
+    if (read.last_epoch > Epoch(0)) last_epoch_ = read.last_epoch;
+  }
   // Whether all records that the client asked for have been taken.
   bool ended() const;
 
@@ -113,8 +125,8 @@ class TailPlan {
   // The replica lacks the records or the image at the position.
   void NeedReset() { phase_ = Phase::kResetDue; }
   // Moves the position into `image`, or behind it if its records were deleted. Returns the message
-  // that says so.
-  v1::TailResponse::Reset Reset(PartitionId partition, const ImageId& image);
+  // that says so. `epoch` belongs to the end of the image.
+  v1::TailResponse::Reset Reset(PartitionId partition, const ImageId& image, Epoch epoch);
   // Takes NeedReset back and returns true if the reader is inside `adopted`. Its replica then has
   // no other image to offer, and will load this one again.
   bool StayIn(const ImageId& adopted);
@@ -147,6 +159,7 @@ class TailPlan {
   int64_t RecordsLeft() const { return start_.records_max.value_or(INT64_MAX) - records_sent_; }
 
   TailStart start_;
+  Epoch last_epoch_;
   Phase phase_ = Phase::kNew;
   // Present while the reader has a part of an image.
   std::optional<ImageCursor> cursor_;

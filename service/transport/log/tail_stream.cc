@@ -192,9 +192,8 @@ void TailStream::OnDescribed(const shard::PartitionDescription& description) {
   if (plan_->phase() == TailPlan::Phase::kImage) return ReadImage();
   if (plan_->StayIn(description.image)) return RelayOrStall(description, ReplicaLoading());
   v1::TailResponse message;
-  *message.mutable_reset() = plan_->Reset(partition_, description.image);
-  message.set_resume_token(plan_->ResumeToken());
-  Send(EncodeTailMessage(message));
+  *message.mutable_reset() = plan_->Reset(partition_, description.image, description.image_epoch);
+  SendWithPosition(std::move(message));
 }
 
 bool TailStream::FindStart(const shard::PartitionDescription& description) {
@@ -215,8 +214,9 @@ bool TailStream::FindStart(const shard::PartitionDescription& description) {
   if (IsProgressDue()) {
     SendProgress(StandingOf(description));
   } else if (description.exposed < start.min_offset) {
-    shard::ReadCall call = AwaitNews(partition_, description, ReadDeadline());
+    shard::ReadCall call = AwaitNews(partition_, description, plan_->position(), ReadDeadline());
     call.done = [self = shared_from_this()](const shard::ReadResult& read) {
+      if (self->EndIfPositionIsRefused(read)) return;
       if (read.error != raft::RaftError::kNone) return self->DescribeLater();
       if (!self->HasEnded()) self->Describe();
     };
@@ -262,7 +262,7 @@ void TailStream::ReadImage() {
     plan_->LeaveImage();
     v1::TailResponse message;
     message.mutable_snapshot_end()->set_next_offset(plan_->next().value());
-    return Send(EncodeTailMessage(message));
+    return SendWithPosition(std::move(message));
   }
   shard::ReadImageCall call = cursor.NextRead(MessageBytes(parts_));
   if (!Hold(cursor.pending_bytes() + call.max_bytes)) return;
@@ -301,6 +301,7 @@ void TailStream::Read() {
   call.from = plan_->next();
   call.max_bytes = MessageBytes(parts_);
   call.continues = plan_->continues();
+  call.position = plan_->position();
   call.deadline = ReadDeadline();
   if (seen_.has_value()) {
     call.seen_high_watermark = seen_->exposed;
@@ -314,9 +315,16 @@ void TailStream::Read() {
   Post(std::move(call));
 }
 
+bool TailStream::EndIfPositionIsRefused(const shard::ReadResult& read) {
+  const std::optional<CallError> error = PositionError(read, plan_->position());
+  if (error.has_value()) End(error->ToGrpc());
+  return error.has_value();
+}
+
 void TailStream::OnRead(const shard::ReadResult& read) {
   if (MustEnd() || (read.batches.empty() && EndIfTopicIsGone())) return;
   if (read.error == raft::RaftError::kThrottled) return End(ErrorOf(read.error).ToGrpc());
+  if (EndIfPositionIsRefused(read)) return;
   if (read.loading) return Describe();
   // The replica was deleted, closed or quarantined meanwhile. The replica of another node continues
   // at the same offset.
@@ -326,6 +334,7 @@ void TailStream::OnRead(const shard::ReadResult& read) {
     plan_->NeedReset();
     return Describe();
   }
+  if (!read.below_log_start) plan_->NoteEpoch(read);
   GoOn(read);
 }
 
@@ -411,13 +420,18 @@ void TailStream::SendProgress(const shard::ReadResult& read, std::optional<v1::E
   v1::TailResponse message;
   *message.mutable_progress() = plan_->MakeProgress(read);
   message.mutable_progress()->set_topic_id(partition_.topic.value());
-  message.set_resume_token(plan_->ResumeToken());
   if (stall.has_value()) {
     message.mutable_progress()->mutable_stalled()->set_domain(kErrorDomain);
     message.mutable_progress()->mutable_stalled()->set_reason(ReasonName(*stall));
   }
   told_stall_ = stall;
   plan_->NoteProgress(message.progress());
+  SendWithPosition(std::move(message));
+}
+
+void TailStream::SendWithPosition(v1::TailResponse message) {
+  message.set_resume_token(plan_->ResumeToken());
+  if (plan_->last_epoch() > Epoch(0)) message.set_last_epoch(plan_->last_epoch().value());
   Send(EncodeTailMessage(message));
 }
 

@@ -75,6 +75,8 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   // Sets the memory that the stream is charged for. Returns false if the stream has ended.
   bool Hold(size_t bytes);
   void Read();
+  // Returns true if the replica has refused the position of the reader.
+  bool EndIfPositionIsRefused(const shard::ReadResult& read);
   void OnRead(const shard::ReadResult& read);
   void GoOn(const shard::ReadResult& read);
   // Continues with the replica of another node. If that is forbidden, ends with `error`.
@@ -87,6 +89,8 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
 
   // Sends one message, as text if the client wants text. OnWriteDone continues the stream.
   void Send(grpc::ByteBuffer message);
+  // Sends a message without records, with the token and the epoch of the plan's position.
+  void SendWithPosition(v1::TailResponse message);
   void SendProgress(const shard::ReadResult& read,
                     std::optional<v1::ErrorReason> stall = std::nullopt);
   // Ends the stream. Only the first call has an effect.

@@ -52,6 +52,7 @@ std::optional<grpc::ByteBuffer> TailMessageAsText(grpc::ByteBuffer message) {
   v1::TailResponse::Records& records = *parsed.mutable_records();
   v1::TailResponse answer;
   answer.set_resume_token(parsed.resume_token());
+  if (parsed.has_last_epoch()) answer.set_last_epoch(parsed.last_epoch());
   v1::TailResponse::TextRecords& texts = *answer.mutable_text_records();
   for (v1::RecordBatch& batch : *records.mutable_batches()) {
     for (v1::Record& record : *batch.mutable_records()) {

@@ -1,0 +1,48 @@
+// Decides whether a recovery from a lost majority has taken records that a reader has seen.
+//
+// The problem: a recovery gives up committed records, and other records get their offsets. A reader
+// that goes on at its offset would keep the lost ones, and miss the new ones.
+//
+// The idea: a reader's *position* is its next offset with the epoch of the record before it. Two
+// logs that have a record of the same epoch at the same offset are equal up to there (KIP-320). So
+// the reader has lost nothing if its epoch still reaches its offset in this log. If the epoch of
+// that record is not known, the epoch of a later committed record stands in for it.
+//
+// Only a recovery loses committed records. So a position in the replica's own generation is never
+// refused, even if its epoch is that of an earlier record.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include "service/base/ids.h"
+#include "service/base/log_point.h"
+#include "service/raft/log_shape.h"
+#include "service/raft/replica.h"
+#include "service/shard/api/client_calls.h"
+
+namespace quorum::shard {
+
+// The part of a replica that positions depend on.
+struct ShownLog {
+  const raft::LogShape& log;
+  // The records below this offset are committed.
+  Offset exposed;
+  // The epoch that the replica is in.
+  Epoch epoch;
+};
+
+inline ShownLog ShownLogOf(const raft::Replica& replica) {
+  return ShownLog{replica.log(), replica.exposed(), replica.election().epoch};
+}
+
+PositionFate FateOf(const ShownLog& shown, const OffsetAndEpoch& position);
+
+// The epoch for a position at `offset`. 0 if no record lies before it, or if that one is not
+// exposed.
+Epoch EpochBefore(const ShownLog& shown, Offset offset);
+
+// The epoch for the position of a reader that has read the adopted `image`.
+Epoch EpochOfImage(const ShownLog& shown, const ImageId& image);
+
+}  // namespace quorum::shard
