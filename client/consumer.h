@@ -34,6 +34,8 @@
 //   5. A snapshot is delivered whole, between TailReset and TailSnapshotEnd. After a broken stream
 //      the consumer continues in the same snapshot, or delivers another TailReset.
 //   6. All records belong to one topic id, even if the topic is restored or created again.
+//   7. If a recovery from a lost majority gives up delivered records, the partition fails with
+//      RECORDS_LOST, or gets a TailReset.
 //
 // Partitions take turns, so that a busy one does not delay the others. Events of different
 // partitions have no order. Memory is bounded: while the application does not call Next, the
@@ -41,7 +43,8 @@
 //
 // A partition fails if no node serves it for ConsumerOptions::timeout, or if another attempt cannot
 // help: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, or the end of the client. To go on,
-// call Add again with the `next_offset` and the `topic_id` of the TailFailure.
+// call Add again with the `next_offset`, the `last_epoch` and the `topic_id` of the TailFailure.
+// After RECORDS_LOST, discard the state and begin at the earliest offset.
 //
 // Thread: Next from one thread at a time, Add and Remove from any. The consumer has no thread of
 // its own; its streams run on the client's. Ownership: it may outlive the client, whose end fails

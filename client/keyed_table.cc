@@ -50,6 +50,7 @@ Result<bool> KeyedTable::Poll(Duration time_max) {
   if (!std::exchange(reading_, true)) {
     TailSpec spec{partition_, state().next_offset};
     spec.topic_id = state().topic_id;
+    spec.last_epoch = state().last_epoch;
     spec.tell_replayed = false;
     // If the log ends with a record of the system, WaitFor learns that only from a heartbeat.
     spec.progress_interval = std::chrono::seconds(1);
@@ -68,9 +69,13 @@ Result<bool> KeyedTable::Poll(Duration time_max) {
 }
 
 Result<Offset> KeyedTable::WaitFor(Offset offset, Duration time_max) {
+  return Await(offset, Epoch(0), time_max);
+}
+
+Result<Offset> KeyedTable::Await(Offset offset, Epoch epoch, Duration time_max) {
   const SystemClock clock;
   const MonoTime until = DeadlineAfter(clock.Now(), time_max);
-  while (state().next_offset < offset) {
+  while (state().next_offset < offset || state().last_epoch.value_or(epoch) < epoch) {
     const Duration left = until - clock.Now();
     if (left <= Duration(0)) {
       return ClientError(
@@ -93,9 +98,12 @@ Result<Offset> KeyedTable::Sync(Duration time_max) {
   if (!listed.ok()) return listed.error();
   const TopicOffsets& topic = listed.value();
   if (auto error = EntryErrorOf(topic.partitions(0))) return std::move(*error);
+  // A recovered log may be shorter than the table. But it ends with a record of the leader's epoch,
+  // so the table reads on until it has that epoch too, or is told of the loss.
+  const PartitionOffsets& end = topic.partitions(0);
   Result<Offset> reached =
-      WaitFor(Offset(topic.partitions(0).latest_offset()), until - clock.Now());
-  // A restored log may be shorter than the table. WaitFor then returns without reading it.
+      Await(Offset(end.latest_offset()), Epoch(end.leader_epoch()), until - clock.Now());
+  // A restored log may be shorter too. Await then returns without reading it.
   if (topic.has_topic_id() && state().topic_id.value_or(topic.topic_id()) != topic.topic_id()) {
     return ReplacedError(partition_.topic);
   }
@@ -115,20 +123,20 @@ Result<bool> KeyedTable::Take(TailRecords& event) {
                                     options_.bytes_max,
                                     " bytes of memory; keep fewer keys, or allow more memory"));
   }
-  Reach(event.next_offset);
+  Reach(event.next_offset, event.last_epoch);
   return true;
 }
 
 Result<bool> KeyedTable::Take(const TailProgress& event) {
   shown_.state.topic_id = event.topic_id;
-  return event.next_offset.has_value() && Reach(*event.next_offset);
+  return event.next_offset.has_value() && Reach(*event.next_offset, event.last_epoch);
 }
 
 Result<bool> KeyedTable::Take(const TailReset& event) {
   if (event.kind == v1::SNAPSHOT_KIND_UPLOADED) return Take(TailSnapshotPiece());
   aside_ = Version();
   in_snapshot_ = event.snapshot;
-  Reach(event.offset);
+  Reach(event.offset, event.last_epoch);
   return true;
 }
 
@@ -141,7 +149,7 @@ Result<bool> KeyedTable::Take(const TailSnapshotPiece&) {
 
 Result<bool> KeyedTable::Take(const TailSnapshotEnd& event) {
   in_snapshot_ = false;
-  Reach(event.next_offset);
+  Reach(event.next_offset, event.last_epoch);
   return true;
 }
 
@@ -166,13 +174,16 @@ bool KeyedTable::Apply(TailRecord* record) {
   }
   if (loading()) return true;
   shown_.state.next_offset = record->offset + 1;
+  shown_.state.last_epoch = record->leader_epoch;
   if (options_.on_change) options_.on_change(key, Find(key));
   return true;
 }
 
-bool KeyedTable::Reach(Offset offset) {
+bool KeyedTable::Reach(Offset offset, std::optional<Epoch> epoch) {
   if (in_snapshot_) return false;
-  Offset& next = (loading() ? *aside_ : shown_).state.next_offset;
+  TableState& filled = (loading() ? *aside_ : shown_).state;
+  Offset& next = filled.next_offset;
+  if (offset >= next) filled.last_epoch = epoch;
   const bool further = offset > next;
   next = std::max(next, offset);
   // The snapshot of a replica that lags can be older than the rows. Its log then closes the gap.
@@ -190,7 +201,10 @@ void KeyedTable::Swap() {
   }
   for (const auto& [key, row] : state().rows) {
     const auto old = before.rows.find(key);
-    if (old == before.rows.end() || old->second.offset != row.offset) options_.on_change(key, &row);
+    // After a recovery from a lost majority, another record may have the old offset.
+    const bool same = old != before.rows.end() && old->second.offset == row.offset &&
+                      old->second.value == row.value;
+    if (!same) options_.on_change(key, &row);
   }
 }
 

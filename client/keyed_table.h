@@ -14,6 +14,8 @@
 //   2. `on_change` tells every difference. After a snapshot that includes the keys that vanished,
 //      although their tombstones are gone.
 //   3. All rows belong to one topic id. After TOPIC_REPLACED, make a table without a saved state.
+//   4. If a recovery from a lost majority gives up records that the table has applied, the table
+//      fails with RECORDS_LOST, or loads a snapshot. After that error, make a new table too.
 // Records without a key are ignored. If retention deletes records that the table has not read, the
 // table drops all rows, because it may have missed tombstones.
 //
@@ -52,6 +54,8 @@ struct TableState {
   std::optional<uint64_t> topic_id = {};
   Offset next_offset = Offset(0);
   std::map<std::string, TableRow> rows = {};
+  // The epoch that belongs to `next_offset`. Empty until a server has told it.
+  std::optional<Epoch> last_epoch = {};
 };
 
 struct TableOptions {
@@ -97,6 +101,9 @@ class KeyedTable {
     size_t bytes = 0;
   };
 
+  // Polls until the table has all records below `offset`, and its position is not older than
+  // `epoch`.
+  Result<Offset> Await(Offset offset, Epoch epoch, Duration time_max);
   Result<bool> Take(TailRecords& event);
   Result<bool> Take(const TailProgress& event);
   Result<bool> Take(const TailReset& event);
@@ -108,7 +115,7 @@ class KeyedTable {
   // Returns false if the record does not fit into `bytes_max`.
   bool Apply(TailRecord* record);
   // Notes that everything below `offset` is applied. Returns true if that is new.
-  bool Reach(Offset offset);
+  bool Reach(Offset offset, std::optional<Epoch> epoch);
   // Replaces the rows with those that were loaded aside, and tells the differences.
   void Swap();
 

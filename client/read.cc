@@ -21,6 +21,9 @@ v1::ReadRequest RequestOf(const ReadSpec& spec) {
   } else {
     request.set_earliest(true);
   }
+  if (spec.last_epoch.has_value() && !request.has_earliest()) {
+    request.set_last_epoch(spec.last_epoch->value());
+  }
   if (spec.end.has_value()) request.set_end_offset(spec.end->value());
   if (spec.max_records.has_value()) request.set_max_records(*spec.max_records);
   if (spec.min_offset.has_value()) request.set_min_offset(spec.min_offset->value());
@@ -53,6 +56,8 @@ bool ContinueAfter(const v1::ReadResponse& answer, ReadSpec* spec) {
   spec->end = std::min(spec->end.value_or(committed), committed);
   spec->min_offset = spec->end;
   spec->linearizable = false;
+  spec->last_epoch.reset();
+  if (answer.has_last_epoch()) spec->last_epoch = Epoch(answer.last_epoch());
   spec->resume_token = answer.resume_token();
   if (!spec->resume_token.empty()) return true;
   spec->start = Offset(answer.next_offset());

@@ -45,10 +45,12 @@ struct ReadSpec {
   std::optional<uint64_t> topic_id = {};
   // The position inside a snapshot. If it is not empty, `start` is ignored.
   std::string resume_token = "";
+  // The epoch that came with `start` or `resume_token`; empty: lost records are not noticed.
+  std::optional<Epoch> last_epoch = {};
 };
 
 // Returns the first part of the range. Errors: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED,
-// RESTORING, REPLICA_BEHIND, and OFFSET_OUT_OF_RANGE if the records were deleted.
+// RESTORING, REPLICA_BEHIND, RECORDS_LOST, and OFFSET_OUT_OF_RANGE if the records were deleted.
 Result<v1::ReadResponse> ReadLog(const QuorumClient& client, const ReadSpec& spec,
                                  CallOptions options = {});
 

@@ -17,11 +17,19 @@ std::optional<Offset> ValidOffset(bool present, int64_t value) {
   return Offset(value);
 }
 
+std::optional<Epoch> ValidEpoch(int64_t value) {
+  if (value < 1 || Epoch(value) >= kEpochLimit) return std::nullopt;
+  return Epoch(value);
+}
+
 }  // namespace
 
 TailCursor::TailCursor(TailSpec spec)
     : spec_(std::move(spec)), records_left_(spec_.max_records), topic_id_(spec_.topic_id) {
-  if (const Offset* offset = std::get_if<Offset>(&spec_.start)) next_ = *offset;
+  if (const Offset* offset = std::get_if<Offset>(&spec_.start)) {
+    next_ = *offset;
+    last_epoch_ = spec_.last_epoch;
+  }
 }
 
 v1::TailRequest TailCursor::NextRequest() {
@@ -48,6 +56,7 @@ v1::TailRequest TailCursor::NextRequest() {
   } else {
     request.set_latest(true);
   }
+  if (last_epoch_.has_value()) request.set_last_epoch(last_epoch_->value());
   // If both end conditions are set, the server gets only this one, and the cursor counts the
   // records.
   if (spec_.until_high_watermark) {
@@ -67,6 +76,7 @@ std::optional<TailEvent> TailCursor::Accept(v1::TailResponse response) {
   if (response.has_reset() || !response.resume_token().empty()) {
     resume_token_ = response.resume_token();
   }
+  message_epoch_ = ValidEpoch(response.last_epoch());
   switch (response.message_case()) {
     case v1::TailResponse::kRecords:
       return AcceptRecords(std::move(*response.mutable_records()));
@@ -113,11 +123,12 @@ std::optional<TailEvent> TailCursor::AcceptRecords(v1::TailResponse::Records mes
   // If the tail has reached its end, the server's position may lie after records that were dropped
   // here.
   const auto next = ValidOffset(message.has_next_offset(), message.next_offset());
-  if (next.has_value() && !done_) AdvanceTo(*next);
+  if (next.has_value() && !done_) AdvanceTo(*next, message_epoch_);
   if (event.records.empty()) return std::nullopt;
   event.next_offset = *next_;
   event.topic_id = topic_id_;
   event.in_snapshot = snapshot_end_.has_value();
+  event.last_epoch = last_epoch();
   return event;
 }
 
@@ -131,14 +142,14 @@ void TailCursor::TakeBatch(v1::RecordBatch* batch, TailRecords* out) {
     if (done_) return;
     out->records.push_back(std::move(record));
     if (records_left_.has_value() && --*records_left_ <= 0) done_ = true;
-    AdvanceTo(offset + 1);
+    AdvanceTo(offset + 1, ValidEpoch(batch->leader_epoch()));
   }
 }
 
 std::optional<TailEvent> TailCursor::AcceptSnapshotEnd() {
   if (!snapshot_end_.has_value()) return std::nullopt;
-  AdvanceTo(*std::exchange(snapshot_end_, std::nullopt));
-  return TailSnapshotEnd{*next_, topic_id_};
+  AdvanceTo(*std::exchange(snapshot_end_, std::nullopt), last_epoch_);
+  return TailSnapshotEnd{*next_, topic_id_, last_epoch_};
 }
 
 std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Progress& message) {
@@ -159,8 +170,9 @@ std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Prog
   // A node that names no position may still be catching up, so its watermark is not the tail's end.
   if (message.has_next_offset()) NoteHighWatermark(event.high_watermark);
   const auto next = ValidOffset(message.has_next_offset(), message.next_offset());
-  if (next.has_value()) AdvanceTo(*next);
+  if (next.has_value()) AdvanceTo(*next, message_epoch_);
   event.next_offset = next_;
+  event.last_epoch = last_epoch();
   return event;
 }
 
@@ -178,13 +190,16 @@ std::optional<TailEvent> TailCursor::AcceptReset(const v1::TailResponse::Reset& 
       snapshot_end_ = end;
       // The records of the snapshot keep their own offsets, which lie below the reader's position.
       next_ = Offset(0);
+      last_epoch_ = message_epoch_;
       return event;
     }
     case v1::TailResponse::Reset::kStartOffset: {
       const auto start = ValidOffset(true, message.start_offset());
       if (!start.has_value()) return std::nullopt;
       event.offset = *start;
+      event.last_epoch = message_epoch_;
       next_ = *start;
+      last_epoch_ = message_epoch_;
       snapshot_end_.reset();
       return event;
     }
@@ -201,8 +216,11 @@ void TailCursor::NoteHighWatermark(std::optional<Offset> high_watermark) {
   if (spec_.until_high_watermark && !end_.has_value()) end_ = high_watermark;
 }
 
-void TailCursor::AdvanceTo(Offset offset) {
+void TailCursor::AdvanceTo(Offset offset, std::optional<Epoch> epoch) {
   if (snapshot_end_.has_value()) return;
+  // An epoch is right only with its own offset, so a step without one forgets the old one.
+  const bool moves = !next_.has_value() || offset > *next_;
+  if (moves || (offset == *next_ && epoch.has_value())) last_epoch_ = epoch;
   next_ = next_.has_value() ? std::max(*next_, offset) : offset;
   if (end_.has_value() && *next_ >= *end_) done_ = true;
 }

@@ -14,6 +14,7 @@
 //   4. TailReplayed comes once, after the last record below the end of the replay.
 //   5. A snapshot is continued only by its resume token, never by an offset.
 //   6. All streams read the same topic id.
+//   7. A new stream names the epoch of the position, so its node can tell if records were lost.
 //
 // Thread: a plain value of one tail.
 
@@ -59,6 +60,11 @@ class TailCursor {
   // The next offset to read; empty while the tail has only "latest" or "earliest" as its start.
   std::optional<Offset> next_offset() const { return next_; }
 
+  // The epoch that belongs to next_offset(); empty if it is not known.
+  std::optional<Epoch> last_epoch() const {
+    return snapshot_end_.has_value() ? std::nullopt : last_epoch_;
+  }
+
   // Empty until the spec or a stream has told it.
   std::optional<uint64_t> topic_id() const { return topic_id_; }
   // Set if the tail is done because its server cannot do what the spec asks for.
@@ -72,10 +78,14 @@ class TailCursor {
   // Moves the wanted records of one batch to `out`.
   void TakeBatch(v1::RecordBatch* batch, TailRecords* out);
   void NoteHighWatermark(std::optional<Offset> high_watermark);
-  void AdvanceTo(Offset offset);
+  void AdvanceTo(Offset offset, std::optional<Epoch> epoch);
 
   const TailSpec spec_;
   std::optional<Offset> next_;
+  // The epoch that belongs to `next_`; inside a snapshot, to its end.
+  std::optional<Epoch> last_epoch_;
+  // The `last_epoch` of the message that is being accepted.
+  std::optional<Epoch> message_epoch_;
   std::optional<int64_t> records_left_;
   // With `until_high_watermark`: the offset at which the tail ends, once a stream has told it.
   std::optional<Offset> end_;

@@ -36,6 +36,8 @@ struct TailRecords {
   // True: the records are a part of a snapshot. `next_offset` is then 0, here and in all other
   // events, because a reader that starts again needs the whole snapshot.
   bool in_snapshot = false;
+  // Store it with the offset, for TailSpec::last_epoch. Empty if no server has told it.
+  std::optional<Epoch> last_epoch = {};
 };
 
 // The progress of the log and of the reader.
@@ -49,6 +51,8 @@ struct TailProgress {
   std::string stalled;
   // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
   std::optional<uint64_t> topic_id = {};
+  // Store it with the offset, for TailSpec::last_epoch. Empty if no server has told it.
+  std::optional<Epoch> last_epoch = {};
 };
 
 // The replay is complete: all records whose append was acknowledged before the tail began were
@@ -70,6 +74,8 @@ struct TailReset {
   // The content of the snapshot, and its size as the replicas store it.
   v1::SnapshotKind kind = v1::SNAPSHOT_KIND_UNSPECIFIED;
   uint64_t size_bytes = 0;
+  // Without a snapshot: store it with `offset`, for TailSpec::last_epoch.
+  std::optional<Epoch> last_epoch = {};
 };
 
 // The next bytes of a snapshot that an application has uploaded.
@@ -82,6 +88,8 @@ struct TailSnapshotEnd {
   Offset next_offset;
   // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
   std::optional<uint64_t> topic_id = {};
+  // Store it with the offset, for TailSpec::last_epoch. Empty if no server has told it.
+  std::optional<Epoch> last_epoch = {};
 };
 
 // The tail has reached the end that was asked for. The last event.
@@ -90,6 +98,8 @@ struct TailEnd {
   std::optional<Offset> next_offset;
   // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
   std::optional<uint64_t> topic_id = {};
+  // Store it with the offset, for TailSpec::last_epoch. Empty if no server has told it.
+  std::optional<Epoch> last_epoch = {};
 };
 
 // The tail cannot go on. The last event.
@@ -98,6 +108,8 @@ struct TailFailure {
   std::optional<Offset> next_offset;
   // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
   std::optional<uint64_t> topic_id = {};
+  // Store it with the offset, for TailSpec::last_epoch. Empty if no server has told it.
+  std::optional<Epoch> last_epoch = {};
 };
 
 using TailEvent = std::variant<TailRecords, TailProgress, TailReplayed, TailReset,

@@ -52,9 +52,12 @@ void TailFlow::Finish(const Error* error) {
   over_ = true;
   // The last event may exceed the queue's limit, because nothing follows it.
   if (error != nullptr) {
-    queue_->Push(lane_, TailFailure{*error, cursor_.next_offset(), cursor_.topic_id()}, 0, nullptr);
+    queue_->Push(
+        lane_, TailFailure{*error, cursor_.next_offset(), cursor_.topic_id(), cursor_.last_epoch()},
+        0, nullptr);
   } else {
-    queue_->Push(lane_, TailEnd{cursor_.next_offset(), cursor_.topic_id()}, 0, nullptr);
+    queue_->Push(lane_, TailEnd{cursor_.next_offset(), cursor_.topic_id(), cursor_.last_epoch()}, 0,
+                 nullptr);
   }
 }
 

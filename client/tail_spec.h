@@ -46,6 +46,10 @@ struct TailSpec {
   bool linearizable = false;
   // The tail begins only when its node has all records below this offset. Empty: at once.
   std::optional<Offset> min_offset = {};
+  // The epoch that was stored with the offset in `start`. If a recovery from a lost majority has
+  // given up records below that offset, the tail fails with RECORDS_LOST. Empty: only the records
+  // that this tail delivers are protected so.
+  std::optional<Epoch> last_epoch = {};
 };
 
 }  // namespace quorum::client

@@ -12,6 +12,7 @@ import (
 // repeat. It continues when a node fails, and waits for new records at the end of the log. It
 // returns nil when visit returns false, and otherwise the error that ended it. It fails if the log
 // no longer has the next record, and with TOPIC_REPLACED if the topic is restored or created again.
+// It fails with RECORDS_LOST if a recovery from a lost majority gives up visited records.
 //
 // To read all records that exist now, append a record first, and stop when visit gets it. Do not
 // wait for the last offset of the log: it may belong to a record of the protocol, and Follow does
@@ -33,10 +34,11 @@ func Follow(
 	}
 }
 
-// position is a place in a log. The topic id is nil until a node has told it.
+// position is a place in a log. The topic id and the epoch are nil until a node has told them.
 type position struct {
-	topicID *uint64
-	offset  int64
+	topicID   *uint64
+	offset    int64
+	lastEpoch *int64
 }
 
 // tail reads one stream until it breaks or visit returns false. It moves *at to the start of
@@ -48,7 +50,7 @@ func tail(
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := stub.Tail(ctx, &quorumv1.TailRequest{
-		Topic: topic, Partition: &partition, TopicId: at.topicID,
+		Topic: topic, Partition: &partition, TopicId: at.topicID, LastEpoch: at.lastEpoch,
 		Start: &quorumv1.TailRequest_Offset{Offset: at.offset},
 	})
 	if err != nil {
@@ -59,8 +61,12 @@ func tail(
 		if err != nil {
 			return true, err
 		}
-		if progress := message.GetProgress(); progress != nil && at.topicID == nil {
+		progress := message.GetProgress()
+		if progress != nil && at.topicID == nil {
 			at.topicID = progress.TopicId
+		}
+		if progress != nil && progress.NextOffset != nil {
+			at.offset, at.lastEpoch = *progress.NextOffset, message.LastEpoch
 		}
 		if message.GetReset_() != nil {
 			return true, fmt.Errorf("the log no longer has offset %d", at.offset)
@@ -73,7 +79,7 @@ func tail(
 			}
 		}
 		if records := message.GetRecords(); records != nil {
-			at.offset = records.GetNextOffset()
+			at.offset, at.lastEpoch = records.GetNextOffset(), message.LastEpoch
 		}
 	}
 }

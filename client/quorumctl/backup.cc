@@ -155,8 +155,12 @@ class RecordsWriter {
     const std::string bytes = builder_.Finish();
     if (auto error = file_.Append(bytes)) return error;
     hash_.Add(bytes);
-    copied_ = {file_.size(), copied_.records + count, Crc32cExtend(copied_.crc, bytes),
-               Offset(page.next_offset()), page.resume_token()};
+    copied_ = {file_.size(),
+               copied_.records + count,
+               Crc32cExtend(copied_.crc, bytes),
+               Offset(page.next_offset()),
+               page.resume_token(),
+               Epoch(page.last_epoch())};
     return std::nullopt;
   }
 
@@ -220,6 +224,7 @@ class BackupRun {
     spec.min_offset = partition.end;
     while (!copied.token.empty() || copied.next < partition.end) {
       spec.resume_token = copied.token;
+      spec.last_epoch = copied.last_epoch;
       spec.start = copied.next > Offset(0) ? std::optional<Offset>(copied.next) : std::nullopt;
       const Result<v1::ReadResponse> page = ReadLog(session_.client, spec, session_.Call());
       if (!page.ok() && page.error().reason != v1::ERROR_REASON_OFFSET_OUT_OF_RANGE) {
@@ -279,6 +284,7 @@ ExitCode RunVerb(const Backup& command, Session& session) {
   if (const auto error =
           BackupRun(command.folder, folder.value(), manifest.value(), session).Run()) {
     const bool gone = error->reason == v1::ERROR_REASON_TOPIC_REPLACED ||
+                      error->reason == v1::ERROR_REASON_RECORDS_LOST ||
                       error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
     return session.GiveUp(
         what, *error,

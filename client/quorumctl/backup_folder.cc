@@ -61,6 +61,10 @@ bool ParsePartition(Fields fields, BackupPartition* partition) {
     return false;
   }
   if (fields.count("sha256") == 0) {
+    if (fields.count("last_epoch") > 0 &&
+        !ParsePosition(fields["last_epoch"], 0, &copied.last_epoch)) {
+      return false;
+    }
     return absl::SimpleAtoi(fields["crc"], &copied.crc) &&
            ParsePosition(fields["next"], 0, &copied.next) &&
            ParseHex(fields["token"], &copied.token);
@@ -100,6 +104,7 @@ std::string LineOf(const BackupPartition& partition) {
     return absl::StrCat(line, " sha256=", partition.digest->ToHex(), "\n");
   }
   return absl::StrCat(line, " crc=", copied.crc, " next=", copied.next.value(),
+                      " last_epoch=", copied.last_epoch.value(),
                       " token=", absl::BytesToHexString(copied.token), "\n");
 }
 

@@ -43,6 +43,8 @@ struct CopyState {
   // Where reading continues, if there are bytes: at the token, or at the offset if that is empty.
   Offset next = {};
   std::string token = "";
+  // The epoch that belongs to that position; 0 if it is not known.
+  Epoch last_epoch = {};
 };
 
 struct BackupPartition {

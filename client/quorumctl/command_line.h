@@ -94,6 +94,7 @@ struct Tail {
   bool linearizable = false;
   std::optional<Offset> min_offset;
   std::optional<uint64_t> topic_id;
+  std::optional<Epoch> last_epoch;
 };
 
 struct Offsets {

@@ -48,6 +48,7 @@ struct Words {
   int64_t expected_offset = 0;
   int64_t before = 0;
   int64_t min_offset = 0;
+  int64_t last_epoch = 0;
   int64_t producer_id = 0;
   int32_t producer_epoch = 0;
   int32_t node = 0;

@@ -67,6 +67,10 @@ MadeCommand MakeTail(const Words& words, const CLI::App&) {
   command.linearizable = words.linearizable;
   command.min_offset = Given(Offset(words.min_offset));
   command.topic_id = Given(words.topic_id);
+  command.last_epoch = Given(Epoch(words.last_epoch));
+  if (command.last_epoch.has_value() && !std::holds_alternative<Offset>(command.from)) {
+    return "--last-epoch belongs to an offset; name it with --from";
+  }
   command.max_records = Given(words.max_records);
   command.until_end = words.until_end;
   command.print_epoch = words.print_epoch;
@@ -190,6 +194,9 @@ void Definitions::AddReadingOptions(CLI::App* verb) {
   verb->add_option("--min-offset", words_.min_offset,
                    "Wait until the node has all records below this offset")
       ->check(InRange(int64_t{0}, kOffsetLimit.value() - 1));
+  verb->add_option("--last-epoch", words_.last_epoch,
+                   "The epoch of the record before --from; fail if a recovery has lost it")
+      ->check(InRange(int64_t{0}, kEpochLimit.value() - 1));
   AddTopicId(verb);
 }
 

@@ -52,6 +52,8 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
       return absl::StrCat("name an offset that the log has, or read with --from=earliest: ", look);
     case v1::ERROR_REASON_TOPIC_REPLACED:
       return "discard the offsets and the state that came from the old topic, and begin again";
+    case v1::ERROR_REASON_RECORDS_LOST:
+      return "discard the offsets and the state that came from this partition, and begin again";
     case v1::ERROR_REASON_RESTORING:
       return "wait for quorumctl restore, or run it again if it was interrupted";
     case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:

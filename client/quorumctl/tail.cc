@@ -188,6 +188,7 @@ ExitCode RunVerb(const Tail& command, Session& session) {
   spec.topic_id = command.topic_id;
   spec.linearizable = command.linearizable;
   spec.min_offset = command.min_offset;
+  spec.last_epoch = command.last_epoch;
   const CallOptions call = session.Call();
   ConsumerOptions options;
   options.timeout = call.timeout;
@@ -210,6 +211,7 @@ ExitCode RunVerb(const ReadRange& command, Session& session) {
   spec.linearizable = shared.linearizable;
   spec.min_offset = shared.min_offset;
   spec.topic_id = shared.topic_id;
+  spec.last_epoch = shared.last_epoch;
   LogPrinter printer(shared, session);
   for (bool more = true; more && session.streams.out;) {
     Result<v1::ReadResponse> result = ReadLog(session.client, spec, session.Call());

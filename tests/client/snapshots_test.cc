@@ -159,6 +159,25 @@ TEST_F(KeyedTableTest, Sync_NoticesARestoredLogThatIsShorterThanTheTable) {
   EXPECT_EQ(table.Sync(kLong).error().reason, v1::ERROR_REASON_TOPIC_REPLACED);
 }
 
+TEST_F(KeyedTableTest, Sync_NoticesARecoveredLogThatIsShorterThanTheTable) {
+  node_.list_offsets.Then(Says(kOffsets));
+  node_.tail.Then(FailWith(FakeError{google::rpc::DATA_LOSS, "RECORDS_LOST"}));
+  KeyedTable table(client_, {"orders", 0}, {}, {17, Offset(300), {}, Epoch(2)});
+  const Result<Offset> synced = table.Sync(kLong);
+  ASSERT_FALSE(synced.ok());
+  EXPECT_EQ(synced.error().reason, v1::ERROR_REASON_RECORDS_LOST);
+  EXPECT_EQ(node_.tail.requests()[0].last_epoch(), 2);
+}
+
+TEST_F(KeyedTableTest, SnapshotWithAnotherRecordAtTheSameOffset_IsAChange) {
+  node_.tail.Then(Sends({kHello, std::string(kReset) + " last_epoch: 8", Records(200, "gone", "1"),
+                         Records(210, "same", "other"), "snapshot_end {}"}));
+  KeyedTable table = Saved();
+  ASSERT_TRUE(table.WaitFor(Offset(500), kLong).ok());
+  EXPECT_THAT(changes_, ElementsAre("same=other"));
+  EXPECT_EQ(table.state().last_epoch, Epoch(8));
+}
+
 TEST_F(LibraryTest, Upload_ContinuesWhereTheLeaderSays) {
   const std::string bytes = std::string(2'000'000, 'x') + "end";
   node_.upload.Then(Says("position: 2000000"));

@@ -57,6 +57,38 @@ std::vector<int64_t> OffsetsIn(const std::optional<TailEvent>& event) {
   return offsets;
 }
 
+TEST(TailCursorTest, NextRequest_NamesTheEpochOfItsOffset) {
+  TailSpec spec = SpecFrom(Offset(7));
+  spec.last_epoch = Epoch(3);
+  TailCursor cursor(spec);
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 3);
+  (void)cursor.Accept(Records(7, 8));
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 4);
+  v1::TailResponse progress = Progress(10, 10);
+  progress.set_last_epoch(5);
+  (void)cursor.Accept(progress);
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 5);
+  (void)cursor.Accept(Progress(10, 10));
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 5) << "the position has not moved";
+  (void)cursor.Accept(Progress(11, 11));
+  EXPECT_FALSE(cursor.NextRequest().has_last_epoch()) << "an older node has moved it";
+}
+
+TEST(TailCursorTest, EpochOfASnapshot_GoesWithItsTokenAndThenWithItsEnd) {
+  TailCursor cursor(SpecFrom(TailFromEarliest{}));
+  v1::TailResponse reset;
+  reset.mutable_reset()->mutable_snapshot()->set_end_offset(50);
+  reset.set_resume_token("a");
+  reset.set_last_epoch(9);
+  (void)cursor.Accept(reset);
+  (void)cursor.Accept(Records(7, 8));
+  EXPECT_FALSE(cursor.last_epoch().has_value()) << "the offset to store is 0";
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 9);
+  (void)cursor.Accept(SnapshotEnd());
+  EXPECT_EQ(cursor.NextRequest().offset(), 50);
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 9);
+}
+
 TEST(TailCursorTest, FirstRequest_FollowsTheSpec) {
   TailSpec spec = SpecFrom(Offset(7));
   spec.max_records = 3;

@@ -41,18 +41,18 @@ def make_producer(_request, _context):
 def check_reset(case, words):
     """Runs a controller of client/examples. The log has lost its first records, and so the
     controller must end with an error: it cannot know all decisions of its predecessors. Its first
-    stream breaks, and the second one must name the topic id of the first."""
+    stream breaks, and the second one must name the topic id and the epoch of the first."""
     from quorum.v1 import log_pb2, record_pb2
 
     def append(_request, _context):
         return log_pb2.AppendResponse(base_offset=9)
 
-    topic_ids = []
+    named = []
 
     def tail(request, context):
-        topic_ids.append(request.topic_id)
-        yield log_pb2.TailResponse(progress={"topic_id": 17})
-        if len(topic_ids) == 1:
+        named.append((request.topic_id, request.last_epoch))
+        yield log_pb2.TailResponse(progress={"topic_id": 17, "next_offset": 0}, last_epoch=5)
+        if len(named) == 1:
             context.abort(grpc.StatusCode.UNAVAILABLE, "the node stops")
         answer = log_pb2.TailResponse()
         answer.reset.start_offset = 9
@@ -71,4 +71,4 @@ def check_reset(case, words):
         )
     case.assertNotEqual(done.returncode, 0, done.stdout)
     case.assertIn("the log no longer has offset 0", done.stdout.decode())
-    case.assertEqual(topic_ids[-1], 17)
+    case.assertEqual(named[-1], (17, 5))

@@ -54,13 +54,14 @@ export async function retry(log, method, request) {
 /**
  * Yields [offset, record] for each committed record, in order, without a gap or a repeat. Continues
  * when a node fails. At the end of the log it waits for new records. Throws an error if the log no
- * longer has the next record, or if the topic is restored or created again.
+ * longer has the next record, if the topic is restored or created again, or if a recovery from a
+ * lost majority gives up records that were yielded (RECORDS_LOST).
  */
-export async function* follow(log, topic, partition, offset = 0, topicId = undefined) {
+export async function* follow(log, topic, partition, offset = 0, topicId, lastEpoch) {
   for (;;) {
-    const stream = log.tail({ topic, partition, offset, topicId });
+    const stream = log.tail({ topic, partition, offset, topicId, lastEpoch });
     try {
-      for await (const { progress, records, reset } of stream) {
+      for await (const { progress, records, reset, lastEpoch: epoch } of stream) {
         topicId ??= progress?.topicId;
         if (reset) throw new Error(`the log no longer has offset ${offset}`);
         for (const batch of records?.batches ?? []) {
@@ -68,7 +69,8 @@ export async function* follow(log, topic, partition, offset = 0, topicId = undef
             yield [Number(batch.baseOffset) + (record.offsetDelta ?? 0), record];
           }
         }
-        offset = records?.nextOffset ?? offset;
+        const next = records?.nextOffset ?? progress?.nextOffset;
+        if (next !== undefined) [offset, lastEpoch] = [next, epoch];
       }
     } catch (error) {
       await pause(error);

@@ -44,14 +44,16 @@ def retry(call, request):
         time.sleep(0.1)
 
 
-def follow(log, topic, partition, offset=0, topic_id=None):
+def follow(log, topic, partition, offset=0, topic_id=None, last_epoch=None):
     """Yields (offset, record) for each committed record, in order, without a gap or a repeat.
     Continues when a node fails. At the end of the log it waits for new records. Fails with a
     LookupError if the log no longer has the next record, and with TOPIC_REPLACED if the topic is
-    restored or created again."""
+    restored or created again. Fails with RECORDS_LOST if a recovery from a lost majority gives up
+    records that it has yielded."""
     while True:
         request = log_pb2.TailRequest(
-            topic=topic, partition=partition, offset=offset, topic_id=topic_id
+            topic=topic, partition=partition, topic_id=topic_id,
+            offset=offset, last_epoch=last_epoch,
         )
         try:
             for message in log.Tail(request):
@@ -61,8 +63,9 @@ def follow(log, topic, partition, offset=0, topic_id=None):
                 for batch in message.records.batches:
                     for record in batch.records:
                         yield batch.base_offset + record.offset_delta, record
-                if message.HasField("records"):
-                    offset = message.records.next_offset
+                for part in (message.records, message.progress):
+                    if part.HasField("next_offset"):
+                        offset, last_epoch = part.next_offset, message.last_epoch
         except grpc.RpcError as error:
             if error.code() not in PASSING:
                 raise

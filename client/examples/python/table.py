@@ -10,20 +10,21 @@ from quorum_log import connect, retry
 
 
 class Table:
-    """`rows` is the state below `offset`. Save both with `topic_id` to continue after a restart."""
+    """`rows` is the state below `offset`. Save both with `topic_id` and `epoch` for a restart."""
 
-    def __init__(self, log, place, on_change, topic_id=None, offset=0, rows=()):
+    def __init__(self, log, place, on_change, topic_id=None, offset=0, rows=(), epoch=None):
         self.log, self.place, self.on_change = log, place, on_change
-        self.topic_id, self.offset, self.rows = topic_id, offset, dict(rows)
+        self.topic_id, self.offset, self.rows, self.epoch = topic_id, offset, dict(rows), epoch
 
     def wait_for(self, offset):
-        """Applies the log below `offset`. Fails with TOPIC_REPLACED after a restore."""
+        """Applies the log below `offset`. May fail with TOPIC_REPLACED or RECORDS_LOST."""
         while self.offset < offset:
             retry(self._read, offset)
 
     def _read(self, until):
         # A snapshot is collected aside, so that `rows` never shows a part of it.
         request = log_pb2.TailRequest(offset=self.offset, topic_id=self.topic_id, **self.place)
+        request.last_epoch = self.epoch or 0
         changes = {}
         for message in self.log.Tail(request):
             self.topic_id = message.progress.topic_id or self.topic_id
@@ -40,7 +41,7 @@ class Table:
             reached = max(part.next_offset for part in parts)
             if reached > self.offset:
                 changed = [item for item in changes.items() if self.rows.get(item[0]) != item[1]]
-                self.offset, changes = reached, {}
+                self.offset, self.epoch, changes = reached, message.last_epoch, {}
                 for key, value in changed:
                     self.rows[key] = value
                     if value is None:

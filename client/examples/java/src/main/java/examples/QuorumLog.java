@@ -74,7 +74,8 @@ final class QuorumLog {
    * when a node fails. At the end of the log it waits for new records.
    *
    * @throws IllegalStateException if the log no longer has the next record
-   * @throws StatusRuntimeException with TOPIC_REPLACED if the topic is restored or created again
+   * @throws StatusRuntimeException with TOPIC_REPLACED if the topic is restored or created again,
+   *     and with RECORDS_LOST if a recovery from a lost majority gives up visited records
    */
   static void follow(
       LogServiceBlockingStub log, String topic, int partition, long offset, Visitor visitor)
@@ -100,7 +101,10 @@ final class QuorumLog {
               if (!visitor.visit(batch.getBaseOffset() + record.getOffsetDelta(), record)) return;
             }
           }
-          if (records.hasNextOffset()) offset = records.getNextOffset();
+          if (records.hasNextOffset() || progress.hasNextOffset()) {
+            offset = records.hasNextOffset() ? records.getNextOffset() : progress.getNextOffset();
+            request.setLastEpoch(message.getLastEpoch());
+          }
         }
       } catch (StatusRuntimeException error) {
         pause(error);
