@@ -17,12 +17,17 @@ namespace {
 // A watch of a channel's state cannot be cancelled, and the client's destructor waits for it. So a
 // watch is short, and is renewed as often as needed.
 constexpr Duration kWatch = std::chrono::milliseconds(100);
+// A channel that has failed is replaced at this age, which bounds the rate of look-ups.
+constexpr Duration kFailedChannelLife = std::chrono::milliseconds(500);
+// Calls wait for such a replacement only until it has this age. The machine may be down and silent,
+// and they have other nodes to try.
+constexpr Duration kReplacementWait = std::chrono::milliseconds(100);
 
 grpc::ChannelArguments Arguments() {
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(16 << 20);
   arguments.SetMaxSendMessageSize(16 << 20);
-  // The server accepts one ping per 10 s, not more.
+  // The server accepts one ping per 4 s, not more.
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 15'000);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5'000);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
@@ -42,34 +47,46 @@ grpc::ChannelArguments Arguments() {
 }  // namespace
 
 void ChannelPool::Connect(const std::string& address, Duration time_max, Connected connected) {
-  Await(&StubsFor(address), loop_.Now() + time_max, std::move(connected));
+  if (closed_) return connected(nullptr);
+  Node& node = NodeAt(address);
+  MonoTime until = loop_.Now() + time_max;
+  if (node.in_doubt) until = std::min(until, node.made_at + kReplacementWait);
+  Await(&node, until, std::move(connected));
 }
 
-NodeStubs& ChannelPool::StubsFor(const std::string& address) {
-  NodeStubs& node = nodes_[address];
-  if (node.channel == nullptr) {
-    node.channel =
-        grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), Arguments());
-    node.log = v1::LogService::NewStub(node.channel);
-    node.admin = v1::AdminService::NewStub(node.channel);
+ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
+  Node& node = nodes_[address];
+  NodeStubs& stubs = node.stubs;
+  if (stubs.channel != nullptr) {
+    const bool fails =
+        stubs.channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE;
+    if (!fails || loop_.Now() < node.made_at + kFailedChannelLife) return node;
+    node.in_doubt = true;
   }
+  stubs.channel =
+      grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), Arguments());
+  stubs.log = v1::LogService::NewStub(stubs.channel);
+  stubs.admin = v1::AdminService::NewStub(stubs.channel);
+  node.made_at = loop_.Now();
   return node;
 }
 
-void ChannelPool::Await(NodeStubs* node, MonoTime until, Connected connected) {
+void ChannelPool::Await(Node* node, MonoTime until, Connected connected) {
   if (closed_) return connected(nullptr);
-  const grpc_connectivity_state state = node->channel->GetState(/*try_to_connect=*/true);
-  if (state == GRPC_CHANNEL_READY) return connected(node);
+  const std::shared_ptr<grpc::Channel> channel = node->stubs.channel;
+  const grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/true);
+  if (state == GRPC_CHANNEL_READY) {
+    node->in_doubt = false;
+    return connected(&node->stubs);
+  }
   const Duration left = until - loop_.Now();
   if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN ||
       left <= Duration(0)) {
     return connected(nullptr);
   }
-  node->channel->NotifyOnStateChange(
-      state, TimeSpan(std::min(left, kWatch)), loop_.queue(),
-      EventLoop::Tag([this, node, until, connected = std::move(connected)](bool) {
-        Await(node, until, connected);
-      }));
+  channel->NotifyOnStateChange(state, TimeSpan(std::min(left, kWatch)), loop_.queue(),
+                               EventLoop::Tag([this, node, until, connected = std::move(connected)](
+                                                  bool) { Await(node, until, connected); }));
 }
 
 }  // namespace quorum::client

@@ -1,13 +1,16 @@
-// ChannelPool: one gRPC channel per address, made on first use and kept.
+// ChannelPool: one gRPC channel per address, made on first use and kept while it works.
 //
 // The pool tells whether a node can be reached *before* a call is sent. If a connection is lost
 // after a call has left, nobody knows whether the node executed the call. So an append is sent only
 // over an established connection.
 //
 // The channels do not retry by themselves and take no service config from DNS, because only the
-// caller may decide to repeat an append. Keep-alive pings find a dead peer within 20 s. A name is
-// looked up again after 1 s, because a restarted pod has another address. HTTP proxies are ignored.
-// A message may have up to 16 MiB.
+// caller may decide to repeat an append. Keep-alive pings find a dead peer within 20 s. HTTP
+// proxies are ignored. A message may have up to 16 MiB.
+//
+// A restarted pod has another IP address, and its name may be missing for a while. gRPC repeats a
+// failed look-up after ever longer pauses, up to two minutes. So a channel that fails is replaced
+// by a new one, which looks the name up at once.
 //
 // Thread: the event loop's.
 
@@ -37,6 +40,7 @@ struct NodeStubs {
 class ChannelPool {
  public:
   // `node` is null if the address could not be reached; otherwise it is valid as long as the pool.
+  // Its members may be replaced later. A call that has started keeps its channel.
   using Connected = std::function<void(NodeStubs* node)>;
 
   // `loop` must outlive the pool.
@@ -50,13 +54,20 @@ class ChannelPool {
   void Close() { closed_ = true; }
 
  private:
-  NodeStubs& StubsFor(const std::string& address);
-  void Await(NodeStubs* node, MonoTime until, Connected connected);
+  struct Node {
+    NodeStubs stubs;
+    MonoTime made_at;
+    // The channel replaces one that has failed, and has not connected yet.
+    bool in_doubt = false;
+  };
+
+  Node& NodeAt(const std::string& address);
+  void Await(Node* node, MonoTime until, Connected connected);
 
   EventLoop& loop_;
   bool closed_ = false;
   // Bounded by the addresses that MetadataCache knows.
-  std::map<std::string, NodeStubs> nodes_;
+  std::map<std::string, Node> nodes_;
 };
 
 }  // namespace quorum::client

@@ -4,6 +4,7 @@
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 
+#include <chrono>
 #include <optional>
 
 #include "service/base/check.h"
@@ -11,6 +12,12 @@
 
 namespace quorum::transport {
 namespace {
+
+// A successor that has failed is replaced at this age, which bounds the rate of look-ups.
+constexpr Duration kFailedSuccessorLife = std::chrono::milliseconds(500);
+// A successor that still connects gets more time, because a distant node needs several round trips.
+// The time is limited, because the name server may never answer.
+constexpr Duration kConnectingSuccessorLife = std::chrono::milliseconds(1'500);
 
 grpc::ChannelArguments Arguments() {
   grpc::ChannelArguments arguments;
@@ -21,7 +28,7 @@ grpc::ChannelArguments Arguments() {
   arguments.SetInt(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   // A killed process is back after a moment, and a Kubernetes pod comes back with a new IP address.
-  // So this node connects again soon, and resolves the host name again each time.
+  // So this node connects again soon, and repeats a successful look-up of the name each time.
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 1'000);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1'000);
@@ -45,6 +52,14 @@ bool WasUnreachable(const grpc::Status& status) {
          status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
 }
 
+std::shared_ptr<PeerRoute> MakeRoute(const std::string& address,
+                                     std::shared_ptr<grpc::Channel> channel) {
+  auto route = std::make_shared<PeerRoute>();
+  route->address = address;
+  route->channel = std::move(channel);
+  return route;
+}
+
 }  // namespace
 
 std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target) {
@@ -62,23 +77,60 @@ std::shared_ptr<PeerRoute> PeerChannels::Find(const ReplicaKey& key, ChannelUse 
 std::shared_ptr<PeerRoute> PeerChannels::RouteTo(NodeId node, ChannelUse use,
                                                  const std::optional<std::string>& address) {
   if (!address.has_value()) return nullptr;
+  const Key key{node, use};
+  // The copies are declared before the lock, so that no channel ends while it is held.
+  const Slot seen = SlotOf(key, *address);
+  const std::optional<Slot> next = Renewed(seen);
+  if (!next.has_value()) return seen.route;
+  MutexLock lock(&mutex_);
+  Routes& routes = routes_[key];
+  const auto found = routes.find(*address);
+  // Another thread may have changed the slot meanwhile.
+  if (found != routes.end() && found->second.route == seen.route &&
+      found->second.successor == seen.successor) {
+    found->second = *next;
+  }
+  return next->route;
+}
+
+PeerChannels::Slot PeerChannels::SlotOf(const Key& key, const std::string& address) {
   {
     MutexLock lock(&mutex_);
-    const Routes& routes = routes_[{node, use}];
-    const auto found = routes.find(*address);
+    const Routes& routes = routes_[key];
+    const auto found = routes.find(address);
     if (found != routes.end()) return found->second;
   }
-  auto made = std::make_shared<PeerRoute>();
-  made->address = *address;
-  made->channel = ConnectAgain(*address);
+  const Slot made{MakeRoute(address, ConnectAgain(address)), nullptr, clock_.Now()};
   // Declared before the lock, so that the dropped routes end after it is released.
   Routes dropped;
   MutexLock lock(&mutex_);
-  Routes& routes = routes_[{node, use}];
+  Routes& routes = routes_[key];
   if (routes.size() >= AddressBook::kAddressesMax * AddressBook::kDirectoriesMax) {
     dropped.swap(routes);
   }
-  return routes.emplace(*address, std::move(made)).first->second;
+  return routes.emplace(address, made).first->second;
+}
+
+std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Slot& slot) const {
+  const PeerRoute& route = *slot.route;
+  const grpc_connectivity_state state = route.channel->GetState(/*try_to_connect=*/false);
+  Duration life = kFailedSuccessorLife;
+  if (slot.successor != nullptr) {
+    if (state == GRPC_CHANNEL_READY) return Slot{slot.route, nullptr, slot.made_at};
+    const grpc_connectivity_state tried = slot.successor->GetState(/*try_to_connect=*/false);
+    if (tried == GRPC_CHANNEL_READY) {
+      Slot next{MakeRoute(route.address, slot.successor), nullptr, slot.made_at};
+      next.route->failures.store(route.failures.load());
+      return next;
+    }
+    if (tried != GRPC_CHANNEL_TRANSIENT_FAILURE) life = kConnectingSuccessorLife;
+  }
+  if (state != GRPC_CHANNEL_TRANSIENT_FAILURE) return std::nullopt;
+  const MonoTime now = clock_.Now();
+  if (now < slot.made_at + life) return std::nullopt;
+  Slot next{slot.route, ConnectAgain(route.address), now};
+  next.successor->GetState(/*try_to_connect=*/true);
+  return next;
 }
 
 std::shared_ptr<grpc::Channel> PeerChannels::Get(NodeId node, ChannelUse use) {

@@ -1,6 +1,12 @@
 // PeerChannels: this node's connections to the other nodes. There is one connection for each kind
 // of use, so that the messages of an election never wait behind megabytes of records.
 //
+// gRPC repeats a failed look-up of a host name after ever longer pauses, up to two minutes, and no
+// argument changes that. A node that returns at a new IP address would stay out of reach for so
+// long. But a new channel looks the name up at once. So while a channel fails, its use starts a
+// second one, which takes over once it has connected. Calls stay on the old channel until then,
+// because they fail at once there.
+//
 // Example:
 //   const std::shared_ptr<PeerRoute> route = channels.Find(node, ChannelUse::kControl);
 //   const uint64_t answers = channels.addresses().Answers(node);
@@ -25,6 +31,8 @@
 #include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
+#include "service/base/system_clock.h"
+#include "service/base/time.h"
 #include "service/transport/common/address_book.h"
 
 namespace quorum::transport {
@@ -59,7 +67,7 @@ class PeerChannels {
   AddressBook& addresses() const { return addresses_; }
 
   // Returns the connection to the node's current address, or null if the address is not known. gRPC
-  // connects later, by itself, and resolves a host name again each time that it connects.
+  // connects later, by itself. Ask again for each call, because the connection may be replaced.
   std::shared_ptr<PeerRoute> Find(NodeId node, ChannelUse use);
   std::shared_ptr<grpc::Channel> Get(NodeId node, ChannelUse use);
   // The same for one data directory of the node (AddressBook::Choose).
@@ -76,16 +84,30 @@ class PeerChannels {
   void OnMisrouted(NodeId node, const PeerRoute& route, uint64_t answers_before);
 
  private:
+  struct Slot {
+    std::shared_ptr<PeerRoute> route;
+    // The channel that is tried beside a failing route; null if there is none.
+    std::shared_ptr<grpc::Channel> successor;
+    // When the newer of the two channels was made.
+    MonoTime made_at;
+  };
   // By address. There may be several, because AddressBook tries the addresses of a node in turn.
-  using Routes = std::map<std::string, std::shared_ptr<PeerRoute>>;
+  using Routes = std::map<std::string, Slot>;
+  using Key = std::pair<NodeId, ChannelUse>;
 
   std::shared_ptr<PeerRoute> RouteTo(NodeId node, ChannelUse use,
                                      const std::optional<std::string>& address);
+  // Returns a copy of the slot, which is made if it is missing.
+  Slot SlotOf(const Key& key, const std::string& address);
+  // Returns the next state of a slot whose channel may have failed or recovered; nothing if the
+  // slot stays as it is.
+  std::optional<Slot> Renewed(const Slot& slot) const;
 
+  const SystemClock clock_{};
   AddressBook& addresses_;
   Mutex mutex_;
   // One entry per node and use: bounded by the address book.
-  std::map<std::pair<NodeId, ChannelUse>, Routes> routes_ ABSL_GUARDED_BY(mutex_);
+  std::map<Key, Routes> routes_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport
