@@ -55,7 +55,15 @@ void AskAgain(State& state, const ReplicaKey& failed, const StepContext& context
   state.fetch.send_at = context.now;
 }
 
-// The connection to the leader broke while it held a Fetch, and now its machine refuses a new one.
+// Whether the leader has held or answered a Fetch of this replica in its present role. A refusal
+// then shows that this connection is lost too. The replica need not have seen it break, because it
+// has no Fetch at the leader while it syncs the last answer.
+bool HadConnectionToLeader(const State& state) {
+  const auto* follower = std::get_if<Follower>(&state.role);
+  return state.fetch.connection_broke || (follower != nullptr && follower->has_fetched);
+}
+
+// The connection that carried Fetches to the leader is lost, and its machine refuses a new one.
 // So its process has ended. It may restart, but it never leads this epoch again, so the voters need
 // not wait for the fetch timeout. A wrong conclusion does no harm, because a poll binds nobody.
 void TakeTurnAfterLeader(State& state, const StepContext& context) {
@@ -301,8 +309,10 @@ void OnFetchFailed(State& state, const PeerFailed& event, StepContext& context) 
   if (!TakeOutstanding(state, event.correlation)) return;
   if (state.election.leader == peer) {
     if (event.failure == PeerFailure::kConnectionBroke) state.fetch.connection_broke = true;
-    const bool gone = event.failure == PeerFailure::kRefused && state.fetch.connection_broke;
-    if (gone) TakeTurnAfterLeader(state, context);
+    if (event.failure == PeerFailure::kRefused && HadConnectionToLeader(state)) {
+      TakeTurnAfterLeader(state, context);
+      return BackOff(state, context);
+    }
   }
   AskAgain(state, peer, context);
 }

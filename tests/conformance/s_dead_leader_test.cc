@@ -48,12 +48,10 @@ TEST_F(DeadLeader, C222_ABrokenConnectionAndARefusedOneLetTheVotersTakeTurns) {
   EXPECT_EQ(second.role(), RoleKind::kProspective);
 }
 
-TEST_F(DeadLeader, C222_NeitherAloneIsEnough) {
+TEST_F(DeadLeader, C222_ABrokenConnectionAloneIsNotEnough) {
   const std::initializer_list<std::pair<PeerFailure, PeerFailure>> harmless = {
-      {PeerFailure::kRefused, PeerFailure::kRefused},
       {PeerFailure::kConnectionBroke, PeerFailure::kConnectionBroke},
       {PeerFailure::kConnectionBroke, PeerFailure::kUnknown},
-      {PeerFailure::kUnknown, PeerFailure::kRefused},
   };
   for (const auto& [first, second] : harmless) {
     ReplicaHarness replica;
@@ -66,15 +64,15 @@ TEST_F(DeadLeader, C222_NeitherAloneIsEnough) {
   }
 }
 
-TEST_F(DeadLeader, C222_AnAnswerInBetweenShowsThatTheLeaderLives) {
-  ReplicaHarness replica;
+// The process ends while the follower syncs the last answer, so no Fetch sees the connection break.
+TEST_F(DeadLeader, C222_ARefusalAfterAnAnswerIsEnough) {
+  ReplicaHarness replica(1, Key(1));
   replica.Voters(3);
   replica.FollowAndFetch(2, Epoch(5));
-  FailFetch(replica, PeerFailure::kConnectionBroke);
-  replica.AnswerFetch();
   FailFetch(replica, PeerFailure::kRefused);
-  replica.Advance(Ms(1'500));
-  EXPECT_EQ(replica.role(), RoleKind::kFollower);
+  EXPECT_EQ(replica.Until(replica.deadline()), Duration::zero());
+  replica.FireTimer();
+  EXPECT_EQ(replica.role(), RoleKind::kProspective);
 }
 
 TEST_F(DeadLeader, C223_AVoterThatMissesItsLeaderGrantsPolls) {

@@ -110,18 +110,21 @@ shard::PeerDone GrpcPeerTransport::Explain(NodeId node,
                                            shard::PeerDone done) {
   return
       [this, node, context = std::move(context), done = std::move(done)](shard::PeerResult result) {
-        if (result.response.has_value() || result.failure != raft::PeerFailure::kConnectionBroke) {
+        const bool answered = result.response.has_value();
+        if (answered ? result.response->responder.key.id != node
+                     : result.failure != raft::PeerFailure::kConnectionBroke) {
           done(std::move(result));
           return;
         }
-        const std::string peer = context->peer();
-        if (!IsIpPeer(peer)) {
+        std::string peer = context->peer();
+        if (!answered && !IsIpPeer(peer)) {
           ExplainRefusal(node, done);
           return;
         }
+        // An answer counts too, because the process may end while no Fetch is on its way.
         {
           MutexLock lock(&mutex_);
-          broken_[node] = peer;
+          fetched_at_[node] = std::move(peer);
         }
         done(std::move(result));
       };
@@ -131,8 +134,8 @@ void GrpcPeerTransport::ExplainRefusal(NodeId node, const shard::PeerDone& done)
   std::string peer;
   {
     MutexLock lock(&mutex_);
-    const auto found = broken_.find(node);
-    if (found != broken_.end()) peer = found->second;
+    const auto found = fetched_at_.find(node);
+    if (found != fetched_at_.end()) peer = found->second;
   }
   // Represents the probe among the outstanding calls, so that Shutdown waits for it.
   const auto probe = std::make_shared<grpc::ClientContext>();

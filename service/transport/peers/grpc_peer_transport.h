@@ -4,9 +4,9 @@
 // the shard decides when to try again.
 //
 // A follower should start an election soon after the process of its leader has ended. Two signs
-// together prove that it has: the connection of a Fetch broke, and then the leader's machine
-// refuses a new connection to the same address, because no process listens there. So if a Fetch
-// fails, the shard is told which of the two has happened, if any.
+// together prove that it has: the connection that carried its Fetches is lost, and the leader's
+// machine refuses a new one to the same IP address, because no process listens there. So if a Fetch
+// fails, the shard is told whether its connection broke, or whether a new one is refused.
 //
 // Thread: Send from any shard thread. Completions run on gRPC's threads. The destructor cancels
 // what is outstanding and waits for the completions, so the shards must outlive it.
@@ -74,17 +74,17 @@ class GrpcPeerTransport : public shard::PeerTransport {
   // calls `done`.
   shard::PeerDone Explain(NodeId node, std::shared_ptr<grpc::ClientContext> context,
                           shard::PeerDone done);
-  // For a call that never had a connection: tests whether the address at which the last connection
-  // broke refuses new ones.
+  // For a call that never had a connection: tests whether the address of the last Fetch that had
+  // one refuses new connections.
   void ExplainRefusal(NodeId node, const shard::PeerDone& done);
 
   PeerChannels& channels_;
   Founding* const founding_;
   const Self self_;
   Mutex mutex_;
-  // For each node, the address at which a connection broke last. Limited by the size of the
-  // cluster.
-  std::map<NodeId, std::string> broken_ ABSL_GUARDED_BY(mutex_);
+  // For each node, the IP address of the last Fetch that it answered or whose connection broke.
+  // Limited by the size of the cluster.
+  std::map<NodeId, std::string> fetched_at_ ABSL_GUARDED_BY(mutex_);
   DialBackClient dial_backs_{channels_, calls_};
   OutstandingCalls calls_;
 };

@@ -1,6 +1,7 @@
 // The peer transport and the peer services over a real connection. The shard of the other node must
 // get the request that was sent, and its answer must come back.
 
+#include <grpc/support/time.h>
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
@@ -262,6 +263,22 @@ TEST_F(PeerLoopbackTest, ANodeThatIsDownIsAFailure) {
   shard::LaneRequest request = RandomRequest(&prng);
   request.envelope.to.key = KeyOf(3);
   EXPECT_FALSE(Send(request).has_value());
+}
+
+TEST_F(PeerLoopbackTest, ANodeThatEndsBetweenTwoFetchesIsKnownToRefuse) {
+  Prng prng(41);
+  shards_.on_request = [](const shard::LaneRequest&, const shard::PeerReply& reply) {
+    reply({{TestReceiver().self, Incarnation(5)}, shard::FetchAnswer{}});
+  };
+  shard::LaneRequest request{RandomEnvelope(&prng), shard::FetchBatch{}};
+  request.envelope.to.key = TestReceiver().self;
+  ASSERT_TRUE(Send(request).has_value());
+  const std::shared_ptr<grpc::Channel> channel = channels_.Get(NodeId(2), ChannelUse::kFetch);
+  server_->Shutdown(Duration::zero());
+  ASSERT_TRUE(channel->WaitForStateChange(GRPC_CHANNEL_READY,
+                                          gpr_time_from_nanos(kTimeout.count(), GPR_TIMESPAN)));
+  EXPECT_FALSE(Send(request).has_value());
+  EXPECT_EQ(failure_, raft::PeerFailure::kRefused);
 }
 
 TEST_F(PeerLoopbackTest, ShutdownEndsOutstandingCalls) {
