@@ -19,10 +19,11 @@ usage: ./dev bench [FLAGS]
   --seconds=S         measured seconds of each load (default 10)
   --systems=LIST      any of quorum, etcd and floors, which are the limits of the machine
                       (default all)
-  --runs=LIST         any of load, kills, idle, many, compact, space, install, catalog and
-                      voters (default all)
+  --runs=LIST         any of load, kills, busy, idle, many, compact, space, install, catalog
+                      and voters (default all)
   --single            the run `load` measures only single records with one outstanding call
-  --kills=N           how many times the leader of each system is killed (default 30)
+  --kills=N           how many times the leader of each system is killed (default 30); the
+                      run `busy` kills it under load, with syncs of 10 ms (default 100)
   --partitions=N      partitions of the runs `kills`, `idle` and `install` (default 1000)
   --many=N            partitions of the run `many`, and topics of `catalog` (default 10000)
   --starts=N          pairs of starts in the run `catalog` (default 20)
@@ -37,9 +38,9 @@ Close other programs first. The report says how much CPU time they have used.
 TEXT
 }
 
-quick=false save=false single=false quorumd_flags=()
+quick=false save=false single=false quorumd_flags=() quorumd_environment=()
 rounds="" seconds="" systems=quorum,etcd,floors partitions=1000 many=10000
-all_runs=load,kills,idle,many,compact,space,install,catalog,voters
+all_runs=load,kills,busy,idle,many,compact,space,install,catalog,voters
 runs="${all_runs}" kills="" starts="" rate=300
 dir="${QUORUM_ROOT}/.quorum/bench" base_port=17300 bin="" results=""
 command_line="./dev bench $*"
@@ -74,13 +75,13 @@ for argument in "$@"; do
   esac
 done
 if "${quick}"; then
-  rounds="${rounds:-1}" seconds="${seconds:-1.5}" kills="${kills:-3}"
+  rounds="${rounds:-1}" seconds="${seconds:-1.5}" busy_kills="${kills:-3}" kills="${kills:-3}"
   warmup=0.5 settle=1 idle_seconds=5 failovers=1 creations=1
   updates=100000 segment_bytes=1048576 trim_records=50000 trim_seconds=20
   installs=50 topics=100 starts="${starts:-2}"
   shapes=("1 1" "1 16" "1 100" "100 1" "100 16")
 else
-  rounds="${rounds:-3}" seconds="${seconds:-10}" kills="${kills:-30}"
+  rounds="${rounds:-3}" seconds="${seconds:-10}" busy_kills="${kills:-100}" kills="${kills:-30}"
   warmup=2 settle=10 idle_seconds=20 failovers=3 creations=4
   updates=5000000 segment_bytes=0 trim_records=4000000 trim_seconds=60
   installs="${partitions}" topics="${many}" starts="${starts:-20}"
@@ -191,7 +192,8 @@ directory_id() {
 }
 
 start_quorum_node() {
-  start "quorum$1" "${bin}/service/server/quorumd" serve --data-dir="${work}/quorum$1" \
+  start "quorum$1" env "${quorumd_environment[@]}" \
+    "${bin}/service/server/quorumd" serve --data-dir="${work}/quorum$1" \
     --cluster-id=bench --node-id="$1" --listen-address="127.0.0.1:$(port "$1")" \
     --http-address="127.0.0.1:$(port $((10 + $1)))" --shutdown-timeout-ms=3000 \
     "${quorumd_flags[@]}" "${@:2}"
@@ -329,19 +331,25 @@ round_of_floors() {
   stop_all
 }
 
+# restart_victim SYSTEM PAGES PAGE: starts the node that the last run has killed. PAGE is the HTTP
+# page that says whether a node is ready, and PAGES is the offset of its port.
+restart_victim() {
+  local victim
+  victim="$(sed -n 's/.*"victim":\([0-9]*\).*/\1/p' <<<"${line}")"
+  "start_$1_node" "${victim}"
+  wait_for "$1${victim}" "$(port $(($2 + victim)))" "$3"
+  sleep 1
+}
+
 # kill_leaders SYSTEM PAGES PAGE [FLAGS]: kills the leader of a running cluster several times, and
-# starts it again each time. PAGE is the HTTP page that says whether a node is ready, and PAGES is
-# the offset of its port.
+# starts it again each time.
 kill_leaders() {
-  local system="$1" pages="$2" page="$3" repeat victim
+  local system="$1" pages="$2" page="$3" repeat
   shift 3
   for ((repeat = 1; repeat <= kills; repeat++)); do
     "about_${system}"
     measure "${system}: kill -9 of the leader, ${repeat} of ${kills}" gap "${target[@]}" "$@"
-    victim="$(sed -n 's/.*"victim":\([0-9]*\).*/\1/p' <<<"${line}")"
-    "start_${system}_node" "${victim}"
-    wait_for "${system}${victim}" "$(port $((pages + victim)))" "${page}"
-    sleep 1
+    restart_victim "${system}" "${pages}" "${page}"
   done
 }
 
@@ -350,6 +358,24 @@ kills_of_quorum() {
   kill_leaders quorum 10 /readyz --topic=killed
   kill_leaders quorum 10 /readyz --topic=many --partitions="${partitions}"
   stop_all
+}
+
+# The followers sync most of the time, and have no Fetch at the leader then. The load runs for a
+# random time, so that the kills hit every phase of a sync.
+run_busy() {
+  local repeat slow_syncs
+  slow_syncs="$(realpath -e "${bin}/tests/integration/libstuck_sync.so")"
+  echo 10 >"${work}/sync_ms"
+  quorumd_environment=(LD_PRELOAD="${slow_syncs}" QUORUM_TEST_STUCK="${work}/sync_ms")
+  start_quorum
+  for ((repeat = 1; repeat <= busy_kills; repeat++)); do
+    about_quorum
+    measure "Quorum: kill -9 of a busy leader, ${repeat} of ${busy_kills}" gap "${target[@]}" \
+      --topic=busy --busy_ms=$((300 + RANDOM % 100))
+    restart_victim quorum 10 /readyz
+  done
+  stop_all
+  quorumd_environment=()
 }
 
 kills_of_etcd() {
@@ -495,7 +521,8 @@ if [[ -n "${had_etcd:-}" ]] && systemctl is-active --quiet etcd 2>/dev/null; the
   systemctl disable --now --quiet etcd
 fi
 if [[ -z "${bin}" ]]; then
-  bazel build --ui_event_filters=-info //tests/bench:quorum_bench //service/server:quorumd >&2
+  bazel build --ui_event_filters=-info //tests/bench:quorum_bench //service/server:quorumd \
+    //tests/integration:libstuck_sync.so >&2
   bin="${QUORUM_ROOT}/bazel-bin"
 fi
 generator="${bin}/tests/bench/quorum_bench"
@@ -542,7 +569,7 @@ if wants quorum && wants_run many; then
   echo "many partitions" >&2
   many_partitions
 fi
-for name in compact space install catalog voters; do
+for name in busy compact space install catalog voters; do
   if wants quorum && wants_run "${name}"; then
     echo "${name}" >&2
     "run_${name}"

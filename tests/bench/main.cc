@@ -37,6 +37,7 @@ DEFINE_uint32(partitions, 1, "load, idle, failover, gap, install: partitions of 
 DEFINE_bool(append_batch, false, "load: one AppendBatch to all partitions of a leader per call.");
 DEFINE_bool(idempotent, false, "load: appends with a producer id. Not with --append_batch.");
 DEFINE_double(settle_seconds, 5, "idle, space, install, topics, voters: pause between two parts.");
+DEFINE_uint32(busy_ms, 0, "gap: the leader is killed under a load that has run for so long.");
 DEFINE_uint32(victim, 1, "failover: number of the node that is killed. The first node is 1.");
 DEFINE_uint64(bytes, 4096, "fsync: size of an append.");
 DEFINE_string(listen_address, "", "echo-server: HOST:PORT at which it serves.");
@@ -110,7 +111,10 @@ nlohmann::json Run(const std::string& verb, const Clock& clock) {
     CHECK_GE(FLAGS_victim, 1u);
     return RunFailover(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions, FLAGS_victim - 1);
   }
-  if (verb == "gap") return RunGap(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions);
+  if (verb == "gap") {
+    return RunGap(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions,
+                  std::chrono::milliseconds(FLAGS_busy_ms));
+  }
   const Duration settle = Span(FLAGS_settle_seconds);
   const Duration time = Span(FLAGS_seconds);
   if (verb == "compact") {

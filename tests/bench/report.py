@@ -164,6 +164,11 @@ def kills(runs, system, name="next_commit_ms"):
     return dict(sorted(groups.items()))
 
 
+def busy_kills(runs: list[dict]) -> list[float]:
+    """Returns the times to the next commit for the runs that kill a leader under load."""
+    return [run["next_commit_ms"] for run in of_kind(runs, "busy_gap")]
+
+
 def percentiles(values):
     return (
         f"p50 {number(percentile(values, 0.5), 0)} ms, "
@@ -180,6 +185,11 @@ def kill_lines(runs):
                 f"* `kill -9` of the leader to the next commit, default time-outs, {name}{among}: "
                 f"{percentiles(values)}."
             )
+    if busy := busy_kills(runs):
+        yield (
+            "* `kill -9` of a busy leader to the next commit, 16 outstanding, each sync 10 ms "
+            f"longer: {percentiles(busy)}."
+        )
     for partitions, values in kills(runs, "quorum", "all_led_ms").items():
         yield (
             f"* `kill -9` of a node until all of {partitions:,} partitions are led again (asked "
@@ -264,6 +274,9 @@ def aim_lines(runs, groups):
         )
         yield aim(f"{what}, p50", percentile(values, 0.5), AIM_GAP_P50_MS, False, " ms")
         yield aim(f"{what}, p99", percentile(values, 0.99), AIM_GAP_P99_MS, False, " ms")
+    if busy := busy_kills(runs):
+        what = "kill -9 of a busy leader to the next commit, p99"
+        yield aim(what, percentile(busy, 0.99), AIM_GAP_P99_MS, False, " ms")
     all_led = [run["all_led_ms"] for run in runs if "all_led_ms" in run]
     if all_led:
         what = "all partitions led again after kill -9, slowest"

@@ -80,6 +80,13 @@ class ReportTest(unittest.TestCase):
         self.assertIn("* MISSED: kill -9 to the next commit, p50", slow)
         self.assertIn("* kill -9 to the next commit: 2,000 ms, etcd 1,000 ms.", slow)
 
+    def test_kills_of_a_busy_leader_have_an_aim_of_their_own(self):
+        busy = [gap("quorum", 2200 if i < 2 else 90, run="busy_gap") for i in range(100)]
+        text = report.render(busy + [gap("quorum", 30)], [])
+        self.assertIn("10 ms longer: p50 90 ms, p99 2,200 ms (90-2,200, 100 kills).", text)
+        self.assertIn("* MISSED: kill -9 of a busy leader to the next commit, p99", text)
+        self.assertIn("* met: kill -9 to the next commit, p99", text)
+
     def test_idempotent_appends_stand_beside_plain_ones(self):
         runs = [load("quorum", 2000), load("quorum", 1900, idempotent=True)]
         rows = report.render(runs, []).split("\n")

@@ -9,6 +9,7 @@
 #include "service/base/check.h"
 #include "service/base/mutex.h"
 #include "tests/bench/channels.h"
+#include "tests/bench/closed_loop.h"
 #include "tests/bench/etcd_client.h"
 #include "tests/bench/http_get.h"
 #include "tests/bench/poll.h"
@@ -23,6 +24,8 @@ constexpr Duration kRecoveryTimeMax = std::chrono::seconds(60);
 constexpr Duration kProbeInterval = std::chrono::milliseconds(10);
 constexpr Duration kLeaderInterval = std::chrono::milliseconds(20);
 constexpr Duration kProbeTimeMax = std::chrono::seconds(5);
+// The open calls that keep a leader busy.
+constexpr size_t kBusyCalls = 16;
 
 double Milliseconds(Duration time) {
   return std::chrono::duration<double, std::milli>(time).count();
@@ -218,7 +221,7 @@ nlohmann::json RunFailover(const Clock& clock, const System& system, const std::
 }
 
 nlohmann::json RunGap(const Clock& clock, const System& system, const std::string& topic,
-                      uint32_t partitions) {
+                      uint32_t partitions, Duration busy_time) {
   const bool is_quorum = system.name == "quorum";
   size_t victim = 0;
   std::optional<QuorumCluster> cluster;
@@ -239,8 +242,22 @@ nlohmann::json RunGap(const Clock& clock, const System& system, const std::strin
     const grpc::Status warm = CallOnce(make_probe(channels.back()).get());
     CHECK(warm.ok()) << "before the kill: " << warm.error_message();
   }
-  Kill(system, victim);
-  const MonoTime killed = clock.Now();
+  MonoTime killed;
+  const auto kill_leader = [&] {
+    Kill(system, victim);
+    killed = clock.Now();
+  };
+  const bool is_busy = busy_time > Duration::zero();
+  if (is_busy) {
+    const std::shared_ptr<grpc::Channel> leader = MakeChannels(system.addresses[victim], 1)[0];
+    std::vector<std::unique_ptr<Caller>> callers;
+    for (size_t i = 0; i < kBusyCalls; ++i) callers.push_back(make_probe(leader));
+    ClosedLoop loop(clock, std::move(callers), LoopOptions{Duration::zero(), busy_time});
+    const LoopResult load = loop.Run([] {}, kill_leader);
+    CHECK(load.calls > 0 && load.errors == 0) << "the leader was not busy: " << load.first_error;
+  } else {
+    kill_leader();
+  }
   Probes probes(clock);
   MonoTime committed = kNever;
   for (size_t i = 0; committed == kNever; ++i) {
@@ -248,7 +265,7 @@ nlohmann::json RunGap(const Clock& clock, const System& system, const std::strin
     probes.Start(make_probe(channels[i % channels.size()]));
     committed = probes.FirstSuccess();
   }
-  nlohmann::json report = {{"run", "gap"},
+  nlohmann::json report = {{"run", is_busy ? "busy_gap" : "gap"},
                            {"system", system.name},
                            {"partitions", partitions},
                            {"victim", victim + 1},

@@ -74,9 +74,10 @@ nlohmann::json RunFailover(const Clock& clock, const System& system, const std::
 
 // Kills the leader of partition 0 with SIGKILL, and measures the time until another node commits a
 // record there. It tries that every 10 ms. If there are several partitions, which only Quorum has,
-// it also measures the time until all of them have a leader again.
+// it also measures the time until all of them have a leader again. Unless `busy_time` is zero, the
+// leader is killed in the middle of a load that has run for so long.
 nlohmann::json RunGap(const Clock& clock, const System& system, const std::string& topic,
-                      uint32_t partitions);
+                      uint32_t partitions, Duration busy_time);
 
 // The runs below need a new cluster, and a script that starts nodes on request (scenario.h).
 
