@@ -89,7 +89,7 @@ void Router::OnPeerRequest(PeerItem item) {
   if (RefuseStart(item)) return;
   const bool votes = std::holds_alternative<VoteBatch>(item.request.body);
   if (votes && !IsQuestion(item.request) && !witnesses_.AllowVotes()) {
-    item.reply(Respond(context_, RefusedRequest{EnvelopeError::kThrottled}));
+    item.reply(Respond(context_, RefusedRequest{EnvelopeError::kAwaitsVoters}));
     return;
   }
   const Envelope& envelope = item.request.envelope;
@@ -127,7 +127,7 @@ bool Router::RefuseStart(const PeerItem& item) {
       // A refused question stops the asker from voting, so it needs proof. Otherwise one outdated
       // node could keep a sound majority from electing, and would never learn better.
       if (IsQuestion(item.request) && IsTooLongAgo(context_, item.request.envelope.from)) {
-        item.reply(Respond(context_, RefusedRequest{EnvelopeError::kThrottled}));
+        item.reply(Respond(context_, RefusedRequest{EnvelopeError::kCannotJudgeStart}));
       } else {
         item.reply(Respond(context_, RefusedRequest{EnvelopeError::kFencedStart}));
       }

@@ -264,6 +264,10 @@ enum class EnvelopeError {
   // The data directory of the sender has forgotten writes that the receiver knows of, for example
   // because it is an old copy (known_starts.h).
   kFencedStart,
+  // The receiver has just started, and does not vote yet (witnesses.h).
+  kAwaitsVoters,
+  // The receiver was away for too many starts of the sender to tell whether the present one counts.
+  kCannotJudgeStart,
 };
 struct RefusedRequest {
   EnvelopeError error = EnvelopeError::kInvalidRequest;

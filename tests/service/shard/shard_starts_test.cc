@@ -237,6 +237,11 @@ TEST_F(WitnessTest, ANewStartVotesOnceAllVotersCountIt) {
   EXPECT_TRUE(GrantsAVote());
 }
 
+TEST_F(WitnessTest, TheRefusalOfAVoteSaysThatTheVotersAreAwaited) {
+  const auto answer = shard_.Request(2, VoteBatch{{VoteFor(kA, 9)}});
+  EXPECT_EQ(std::get<RefusedRequest>(answer->value().body).error, EnvelopeError::kAwaitsVoters);
+}
+
 TEST_F(WitnessTest, NodesThatStartTogetherAnswerEachOther) {
   EXPECT_TRUE(std::holds_alternative<HeaderAnswer>(shard_.Request(2, VoteBatch{})->value().body));
 }
