@@ -58,7 +58,9 @@ std::string AppendLines(const Append& command, Session& session, Producer* produ
 ExitCode RunVerb(const Append& command, Session& session) {
   const CallOptions call = session.Call();
   const bool reads_lines = command.values.empty() && !command.tombstone;
-  AppendReport report(command, session, /*each=*/!reads_lines || command.verbose);
+  // A program may wait for the outcome of each batch, so JSON is summed up only on request.
+  const bool sums_up = reads_lines && !command.verbose && (!session.json || command.summary);
+  AppendReport report(command, session, /*each=*/!sums_up);
   ProducerOptions options;
   options.name = command.producer;
   options.timeout = call.timeout;

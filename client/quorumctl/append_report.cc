@@ -129,7 +129,8 @@ void AppendReport::NoteFailed(const char* outcome, const Error& error, ExitCode 
                      {"outcome", outcome},
                      {"code", google::rpc::Code_Name(error.code)},
                      {"reason", error.reason_name},
-                     {"message", error.message}};
+                     {"message", error.message},
+                     {"recordCount", records}};
   if (failures->records == 0) failures->first = json;
   failures->records += records;
   if (each_ && session_.json) session_.streams.out << Line(json) << std::flush;
@@ -150,12 +151,11 @@ void AppendReport::WriteSpan(const CommittedSpan& span, const Committed* committ
                {"baseOffset", absl::StrCat(span.first_offset)},
                {"recordCount", span.records},
                {"leaderEpoch", absl::StrCat(span.last_epoch)}};
-  if (committed == nullptr) {
-    json["lastOffset"] = absl::StrCat(span.last_offset);
-  } else {
+  if (committed != nullptr) {
     if (committed->leader.has_value()) json["leaderId"] = committed->leader->value();
     json["duplicate"] = committed->duplicate;
   }
+  json["lastOffset"] = absl::StrCat(span.last_offset);
   session_.streams.out << Line(json) << std::flush;
 }
 
@@ -164,8 +164,9 @@ void AppendReport::WriteTogether() {
   if (!session_.json) return;
   for (const Failures* failures : {&refused_, &unknown_}) {
     if (failures->records == 0) continue;
-    session_.streams.out << Line(Merged(failures->first, {{"recordCount", failures->records}}))
-                         << std::flush;
+    Json json = failures->first;
+    json["recordCount"] = failures->records;
+    session_.streams.out << Line(json) << std::flush;
   }
 }
 

@@ -74,6 +74,8 @@ struct Append {
   uint32_t batch = 1;
   // True: print the offsets of each batch from standard input, not only those of all records.
   bool verbose = false;
+  // True: JSON too has one object for all records from standard input, unless `verbose` is set.
+  bool summary = false;
   // The producer's name; empty: no name.
   std::string producer;
   // Append only if no record lies at or above this offset.

@@ -75,9 +75,9 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
   app_.add_option("--bootstrap", words_.bootstrap, "Some nodes of the cluster: HOST:PORT,...")
       ->envname("QUORUM_BOOTSTRAP")
       ->capture_default_str();
-  app_.add_option(
-          "--timeout", words_.timeout,
-          "How long to try: 30s, 500ms, 1m. If not given, only 1.5s while no node can be reached")
+  app_.add_option("--timeout", words_.timeout,
+                  "How long to try: 30s, 500ms, 1m. "
+                  "If not given at a prompt, only 1.5s while no node can be reached")
       ->check(Checks(ParseTimeout, "a time of 1ms to 24h, such as 30s"))
       ->capture_default_str();
   app_.add_option("-o,--output", words_.output,

@@ -55,6 +55,7 @@ struct Words {
   bool internal = false;
   bool tombstone = false;
   bool verbose = false;
+  bool summary = false;
   bool until_end = false;
   bool follow = false;
   bool print_epoch = false;

@@ -31,6 +31,7 @@ MadeCommand MakeAppend(const Words& words, const CLI::App& verb) {
   command.batch = words.batch;
   command.producer = words.producer;
   command.verbose = words.verbose;
+  command.summary = words.summary;
   // A key can be empty, so the option's presence counts, not its value.
   if (verb.count("--key") > 0) command.key = words.key;
   for (const std::string& header : words.headers) {
@@ -143,6 +144,8 @@ void Definitions::DefineAppend() {
       ->capture_default_str();
   append->add_flag("-v,--verbose", words_.verbose,
                    "Print the offsets of each batch, not only a summary");
+  append->add_flag("--summary", words_.summary, "With -o json, print only a summary too")
+      ->envname("QUORUM_APPEND_SUMMARY");
 }
 
 void Definitions::DefineReading() {

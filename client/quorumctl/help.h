@@ -98,8 +98,9 @@ With --producer, earlier producers of the same name can no longer append. With -
 values, headers and times are taken from the records that tail has printed.
 
 The command prints the offsets of the records: for standard input in one line for all of them, or
-with --verbose in one line per batch. The last line on standard error counts the records: N
-committed, N refused, N unknown.
+with --verbose in one line per batch. With -o json it prints one object per batch, or with --summary
+one per kind of outcome. The last line on standard error counts the records: N committed, N refused,
+N unknown.
 )";
 
 inline constexpr char kTailHelp[] = R"(Read committed records, and wait for more.

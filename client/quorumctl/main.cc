@@ -20,6 +20,14 @@ bool HasColour(int file) {
          std::string(terminal) != "dumb";
 }
 
+// A script that runs in a terminal passes the terminal on to its commands. But only an interactive
+// shell puts a command into another process group than its own. The parent is 0 if it is outside of
+// the container, as with `kubectl exec`.
+bool IsTyped() {
+  const pid_t parent = getppid();
+  return isatty(STDERR_FILENO) == 1 && (parent == 0 || getpgid(parent) != getpgrp());
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -31,6 +39,7 @@ int main(int argc, char** argv) {
   streams.in_is_terminal = isatty(STDIN_FILENO) == 1;
   streams.out_has_colour = HasColour(STDOUT_FILENO);
   streams.err_has_colour = HasColour(STDERR_FILENO);
+  streams.typed = IsTyped();
   winsize size = {};
   if (isatty(STDOUT_FILENO) == 1 && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) {
     streams.out_rows = size.ws_row;

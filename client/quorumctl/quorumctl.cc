@@ -9,7 +9,8 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-// A user who mistyped a port should not have to wait for the whole time-out.
+// A user who mistyped a port should not have to wait for the whole time-out. A script gets
+// the whole time-out, because it may have started the nodes a moment ago.
 constexpr Duration kContactTimeMax = std::chrono::milliseconds(1500);
 
 }  // namespace
@@ -23,7 +24,8 @@ int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
   options.bootstrap = line.bootstrap;
   // The user chose the order of the list.
   options.spread = false;
-  if (!line.timeout_given) options.contact_time_max = kContactTimeMax;
+  const bool person_waits = streams.typed || std::holds_alternative<Suggest>(line.command);
+  if (person_waits && !line.timeout_given) options.contact_time_max = kContactTimeMax;
   QuorumClient client(options);
   Session session{client,
                   Admin(client),

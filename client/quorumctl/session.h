@@ -37,6 +37,8 @@ struct Streams {
   bool err_has_colour = false;
   // The number of lines of the terminal that `out` writes to; 0 if it is not a terminal.
   size_t out_rows = 0;
+  // True if a person has typed the command at a prompt, and false in a script.
+  bool typed = false;
 };
 
 struct Session {

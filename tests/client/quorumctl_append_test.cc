@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -26,7 +27,8 @@ TEST_F(QuorumctlTest, Append_FromWordsIsOneBatch) {
             "committed orders:0 offsets 17-19 epoch 4\n");
   EXPECT_EQ(Run({"append", "orders:0", "v1", "-o", "json"}).out,
             "{\"topic\":\"orders\",\"partition\":0,\"outcome\":\"committed\",\"baseOffset\":\"17\","
-            "\"recordCount\":1,\"leaderEpoch\":\"4\",\"leaderId\":2,\"duplicate\":false}\n");
+            "\"recordCount\":1,\"leaderEpoch\":\"4\",\"leaderId\":2,\"duplicate\":false,"
+            "\"lastOffset\":\"17\"}\n");
   const auto requests = node_.append.requests();
   ASSERT_EQ(requests.size(), 3u);
   EXPECT_EQ(requests[0].records(0).key(), "k1");
@@ -74,13 +76,37 @@ TEST_F(QuorumctlTest, Append_OfManyLinesPrintsOneLine) {
   EXPECT_EQ(output.err, "2 committed, 0 refused, 0 unknown\n");
 }
 
-TEST_F(QuorumctlTest, Append_OfManyLinesAsJsonPrintsOneObjectPerOutcome) {
+TEST_F(QuorumctlTest, Append_OfManyLinesAsJsonPrintsOneObjectPerBatch) {
+  node_.append.Then(CommitAt(17, 2, 4));
+  node_.append.Then(CommitAt(19, 2, 4));
+  EXPECT_EQ(Run({"append", "orders:0", "--batch=2", "-o", "json"}, "a\nb\nc\n").out,
+            R"({"topic":"orders","partition":0,"outcome":"committed","baseOffset":"17",)"
+            R"("recordCount":2,"leaderEpoch":"4","leaderId":2,"duplicate":false,"lastOffset":"18"})"
+            "\n"
+            R"({"topic":"orders","partition":0,"outcome":"committed","baseOffset":"19",)"
+            R"("recordCount":1,"leaderEpoch":"4","leaderId":2,"duplicate":false,"lastOffset":"19"})"
+            "\n");
+}
+
+TEST_F(QuorumctlTest, Append_TheEnvironmentCanAskForTheSummary) {
+  node_.append.Then(CommitAt(17, 2, 4));
+  node_.append.Then(CommitAt(19, 2, 4));
+  setenv("QUORUM_APPEND_SUMMARY", "1", /*overwrite=*/1);
+  const Output output = Run({"append", "orders:0", "--batch=2", "-o", "json"}, "a\nb\nc\n");
+  unsetenv("QUORUM_APPEND_SUMMARY");
+  EXPECT_EQ(output.out,
+            R"({"topic":"orders","partition":0,"outcome":"committed","baseOffset":"17",)"
+            R"("recordCount":3,"leaderEpoch":"4","lastOffset":"19"})"
+            "\n");
+}
+
+TEST_F(QuorumctlTest, Append_SummaryAsJsonHasOneObjectPerOutcome) {
   node_.append.Always(CommitAt(17, 2, 4));
-  EXPECT_EQ(Run({"append", "orders:0", "--batch=10", "-o", "json"}, "a\nb\n").out,
+  EXPECT_EQ(Run({"append", "orders:0", "--batch=10", "--summary", "-o", "json"}, "a\nb\n").out,
             "{\"topic\":\"orders\",\"partition\":0,\"outcome\":\"committed\",\"baseOffset\":\"17\","
             "\"recordCount\":2,\"leaderEpoch\":\"4\",\"lastOffset\":\"18\"}\n");
   Fail(node_.append, AsRefused({google::rpc::INVALID_ARGUMENT, "INVALID_REQUEST", "no"}));
-  EXPECT_EQ(Run({"append", "orders:0", "--batch=10", "-o", "json"}, "a\nb\n").out,
+  EXPECT_EQ(Run({"append", "orders:0", "--batch=10", "--summary", "-o", "json"}, "a\nb\n").out,
             "{\"topic\":\"orders\",\"partition\":0,\"outcome\":\"refused\","
             "\"code\":\"INVALID_ARGUMENT\",\"reason\":\"INVALID_REQUEST\",\"message\":\"no\","
             "\"recordCount\":2}\n");
@@ -294,7 +320,7 @@ TEST_F(QuorumctlTest, Append_RefusedWithLeaderHint) {
   EXPECT_EQ(output.out,
             "{\"topic\":\"orders\",\"partition\":0,\"outcome\":\"refused\","
             "\"code\":\"FAILED_PRECONDITION\",\"reason\":\"FENCED_LEADER_EPOCH\","
-            "\"message\":\"epoch 3 is over\"}\n");
+            "\"message\":\"epoch 3 is over\",\"recordCount\":1}\n");
   EXPECT_EQ(output.err,
             "quorumctl: append to orders:0: refused, nothing was changed\n"
             "  why: FENCED_LEADER_EPOCH: epoch 3 is over "

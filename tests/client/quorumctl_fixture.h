@@ -37,6 +37,7 @@ class QuorumctlTest : public ::testing::Test {
     Streams streams{input, out, err, err_is_terminal_};
     streams.out_has_colour = has_colour_;
     streams.err_has_colour = has_colour_;
+    streams.typed = typed_;
     const int code = RunQuorumctl(words, streams);
     return {static_cast<ExitCode>(code), out.str(), err.str()};
   }
@@ -50,6 +51,7 @@ class QuorumctlTest : public ::testing::Test {
   // True: use colours, as on a terminal.
   bool has_colour_ = false;
   bool err_is_terminal_ = false;
+  bool typed_ = false;
 };
 
 }  // namespace quorum::client::quorumctl

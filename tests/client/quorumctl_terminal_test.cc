@@ -18,6 +18,7 @@ using ::testing::HasSubstr;
 using ::testing::Not;
 
 TEST_F(QuorumctlTest, AWrongPortIsReportedWithinTwoSeconds) {
+  typed_ = true;
   node_.Kill();
   const SystemClock clock;
   const std::vector<std::vector<std::string>> commands = {{"topic", "list"},
