@@ -154,7 +154,8 @@ QUORUM_NUMBER_FLAG(disk_free_min_bytes, 536870912, 268435456, 1125899906842624,
                    "leaderships, and a partition refuses records if most of its nodes are in "
                    "this state. Half of the value is reserved for votes, the catalog and "
                    "deletions, and must hold the write-ahead log and the data that is on its "
-                   "way. 512 MiB are twice as much as needed.");
+                   "way. 512 MiB are twice as much as needed. If the flag is not given, it is "
+                   "at least four times --unsynced-bytes-max.");
 QUORUM_NUMBER_FLAG(memory_max, 0, 0, 1099511627776,
                    "[stable] Bytes of memory that all calls of clients may use together, from "
                    "the first byte of a request to its answer. Above it, calls are answered "
@@ -343,6 +344,16 @@ size_t MemoryMax() {
   return std::max(kMemoryMaxLeast, MemoryLimit() / 8);
 }
 
+// Half of the free space is kept for votes, the catalog and deletions. Data that is on its way to
+// the disk must leave half of that, or it fills the disk after records are refused already.
+uint64_t DiskFreeNeeded() { return 4 * static_cast<uint64_t>(FLAGS_unsynced_bytes_max); }
+
+uint64_t DiskFreeMin() {
+  const auto bytes = static_cast<uint64_t>(FLAGS_disk_free_min_bytes);
+  const bool given = !gflags::GetCommandLineFlagInfoOrDie("disk_free_min_bytes").is_default;
+  return given ? bytes : std::max(bytes, DiskFreeNeeded());
+}
+
 raft::Config RaftConfig() {
   raft::Config config;
   config.election_timeout = std::chrono::milliseconds(FLAGS_election_timeout_ms);
@@ -386,9 +397,7 @@ std::optional<FatalError> CheckServe(const ServeConfig& config) {
     return ConfigError(kBadConfig, absl::StrCat("--memory-max is ", config.memory_max,
                                                 "; at least ", kMemoryMaxLeast, " are needed."));
   }
-  // Half of the free space is kept for votes, the catalog and deletions. Data that is on its way to
-  // the disk must leave half of that, or it fills the disk after records are refused already.
-  if (config.disk_free_min / 4 < config.unsynced_bytes_max) {
+  if (config.disk_free_min < DiskFreeNeeded()) {
     return ConfigError(
         kBadConfig,
         "--disk-free-min-bytes must be at least four times --unsynced-bytes-max. Otherwise data "
@@ -433,7 +442,7 @@ std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
   config->raft = RaftConfig();
   config->cache_bytes_max = static_cast<size_t>(FLAGS_cache_bytes);
   config->unsynced_bytes_max = static_cast<size_t>(FLAGS_unsynced_bytes_max);
-  config->disk_free_min = static_cast<uint64_t>(FLAGS_disk_free_min_bytes);
+  config->disk_free_min = DiskFreeMin();
   config->memory_max = MemoryMax();
   config->grow_windows = FLAGS_grow_windows;
   config->snapshot_rate = static_cast<uint64_t>(FLAGS_snapshot_rate);

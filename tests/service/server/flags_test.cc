@@ -200,6 +200,13 @@ TEST_F(FlagsTest, TheDiskKeepsRoomForTheWriteAheadLog) {
   EXPECT_EQ(serve_.disk_free_min, uint64_t{256} << 20);
 }
 
+TEST_F(FlagsTest, TheDefaultOfTheFreeSpaceFollowsTheUnsyncedBytes) {
+  ASSERT_EQ(Serve({"--unsynced-bytes-max=1048576"}), "");
+  EXPECT_EQ(serve_.disk_free_min, uint64_t{512} << 20);
+  ASSERT_EQ(Serve({"--unsynced-bytes-max=268435456"}), "");
+  EXPECT_EQ(serve_.disk_free_min, uint64_t{1} << 30);
+}
+
 TEST_F(FlagsTest, ARecordFitsIntoABatch) {
   EXPECT_EQ(Serve({"--record-bytes-max=2048", "--batch-bytes-max=1024"}), kBadConfig);
   EXPECT_EQ(Serve({"--record-bytes-max=2048", "--batch-bytes-max=2048"}), "");
