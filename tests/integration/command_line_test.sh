@@ -190,8 +190,8 @@ run_grpcurl() {
   expect "an unknown topic, with ErrorInfo decoded" "$(exit_of NOT_FOUND)" 'Code: NotFound' \
     '"domain": ?"quorum.v1"' '"reason": ?"UNKNOWN_TOPIC_OR_PARTITION"' '"outcome": ?"refused"' -- \
     -d "${record/orders/nowhere}" "127.0.0.1:${port}" quorum.v1.LogService/Append
-  expect "text where bytes are expected" "$(exit_of INVALID_ARGUMENT)" 'b5eb2d' 'text_records' \
-    '"outcome": ?"refused"' -- -d "${typed}" "127.0.0.1:${port}" quorum.v1.LogService/Append
+  expect "text where bytes are expected" 0 '"warning": .*b5eb2d.*text_records' \
+    '"baseOffset": "[0-9]+"' -- -d "${typed}" "127.0.0.1:${port}" quorum.v1.LogService/Append
   expect "the same bytes when they are meant" 0 '"baseOffset": "[0-9]+"' -- \
     -H 'quorum-bytes: base64' -d "${typed}" "127.0.0.1:${port}" quorum.v1.LogService/Append
   expect "a missing partition, with BadRequest decoded" "$(exit_of INVALID_ARGUMENT)" \

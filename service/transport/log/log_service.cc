@@ -108,8 +108,8 @@ using Answer = std::function<void(const grpc::Status&)>;
 
 void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& request,
                  const CallOptions& options, v1::AppendResponse* response, const Answer& answer) {
-  const auto error = RefuseUnencodedText(*options.context, request.records[0].ParseIfShort());
-  if (error.has_value()) return answer(error->ToGrpc());
+  const auto warning = WarnOfUnencodedText(*options.context, request.records[0].ParseIfShort());
+  if (warning.has_value()) response->set_warning(*warning);
   auto done = [answer, response](const AppendOutcome& outcome) {
     if (outcome.kind != AppendOutcome::Kind::kCommitted) return answer(StatusOf(outcome.error));
     EncodeCommitted(outcome.committed, response);
@@ -145,12 +145,8 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
           InvalidField("partition", "is named twice").Refused().ToRpc();
       continue;
     }
-    const std::optional<CallError> unread =
-        RefuseUnencodedText(*options.context, entry.records->ParseIfShort());
-    if (unread.has_value()) {
-      *entry.answer->mutable_refused() = unread->ToRpc();
-      continue;
-    }
+    const auto warning = WarnOfUnencodedText(*options.context, entry.records->ParseIfShort());
+    if (warning.has_value()) entry.answer->set_warning(*warning);
     countdown->Add();
     AppendFlow::Run(parts, EntryOf(*entry.topic, *entry.partition, *entry.records), options,
                     forwarder, [countdown, into = entry.answer](AppendOutcome outcome) {

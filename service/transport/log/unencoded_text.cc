@@ -21,7 +21,7 @@ constexpr size_t kProofMin = 3;
 // The shortest later part of a name such as orderCreated. In random letters the parts are shorter.
 constexpr size_t kHumpMin = 4;
 constexpr size_t kHexMin = 4;
-// How many of the bytes an error message shows.
+// How many of the bytes a warning shows.
 constexpr size_t kShownMax = 16;
 
 constexpr char kAlphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -134,20 +134,16 @@ std::optional<UnencodedText> FindUnencodedText(
   return found;
 }
 
-std::optional<CallError> RefuseUnencodedText(
+std::optional<std::string> WarnOfUnencodedText(
     const grpc::CallbackServerContext& context,
     const google::protobuf::RepeatedPtrField<v1::Record>& records) {
   const std::optional<UnencodedText> found = FindUnencodedText(records);
   if (!found.has_value() || !TakesJson(context) || SaysBase64(context)) return std::nullopt;
-  return CallError(v1::ERROR_REASON_INVALID_REQUEST,
-                   absl::StrCat("text was taken for base64: ", found->field, " became the bytes ",
-                                absl::BytesToHexString(found->bytes.substr(0, kShownMax)),
-                                found->bytes.size() > kShownMax ? "..." : "",
-                                ". Use text_records instead of records to append text as it is "
-                                "written. If these bytes are meant, send the metadata "
-                                "quorum-bytes: base64 (grpcurl -H 'quorum-bytes: base64')"))
-      .WithField(found->field, "looks like text that was not encoded as base64")
-      .Refused();
+  return absl::StrCat("text may have been taken for base64: ", found->field, " became the bytes ",
+                      absl::BytesToHexString(found->bytes.substr(0, kShownMax)),
+                      found->bytes.size() > kShownMax ? "..." : "",
+                      ". Use text_records instead of records to append text as it is written. "
+                      "The metadata quorum-bytes: base64 turns this warning off");
 }
 
 }  // namespace quorum::transport

@@ -19,7 +19,6 @@
 
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
-#include "service/transport/common/call_error.h"
 
 namespace quorum::transport {
 
@@ -39,9 +38,10 @@ struct UnencodedText {
 std::optional<UnencodedText> FindUnencodedText(
     const google::protobuf::RepeatedPtrField<v1::Record>& records);
 
-// Refuses an append with unencoded text if the caller is a tool that takes JSON. The caller can
-// send the metadata "quorum-bytes: base64" to say that the bytes are meant.
-std::optional<CallError> RefuseUnencodedText(
+// Returns a warning for an append with unencoded text if the caller is a tool that takes JSON. The
+// append is not refused, because the bytes may be meant. The caller can send the metadata
+// "quorum-bytes: base64" to say so.
+std::optional<std::string> WarnOfUnencodedText(
     const grpc::CallbackServerContext& context,
     const google::protobuf::RepeatedPtrField<v1::Record>& records);
 

@@ -1,5 +1,5 @@
-// Records as text over a real connection: the records that the log and a reader get, and the error
-// for a tool that sends text where base64 is expected.
+// Records as text over a real connection: the records that the log and a reader get, and the
+// warning for a tool that sends text where base64 is expected.
 
 #include "service/transport/log/text_records.h"
 
@@ -46,14 +46,15 @@ class TextRecordsTest : public testing::Test {
     return request;
   }
 
-  static grpc::Status Append(v1::LogService::Stub* stub, const v1::AppendRequest& request,
-                             const std::string& quorum_bytes = "") {
+  grpc::Status Append(v1::LogService::Stub* stub, const v1::AppendRequest& request,
+                      const std::string& quorum_bytes = "") {
     grpc::ClientContext context;
     if (!quorum_bytes.empty()) context.AddMetadata("quorum-bytes", quorum_bytes);
-    v1::AppendResponse response;
-    return stub->Append(&context, request, &response);
+    return stub->Append(&context, request, &response_);
   }
 
+  // The answer to the last Append.
+  v1::AppendResponse response_;
   ClientNode node_{1};
   // The records of the last append, as the shard got them.
   v1::RecordBatch appended_;
@@ -105,33 +106,35 @@ TEST_F(TextRecordsTest, EachEntryOfABatchHasItsOwnKind) {
   v1::AppendBatchResponse response;
   ASSERT_TRUE(Caller("grpcurl/v1.9.3")->AppendBatch(&context, request, &response).ok());
   EXPECT_TRUE(response.topics(0).partitions(0).has_committed());
-  EXPECT_TRUE(IsRefused(response.topics(0).partitions(1).refused()));
+  EXPECT_TRUE(response.topics(0).partitions(1).has_committed());
+  EXPECT_TRUE(response.topics(0).partitions(1).has_warning());
   EXPECT_TRUE(response.topics(0).partitions(2).has_committed());
+  EXPECT_FALSE(response.topics(0).partitions(2).has_warning());
 }
 
-TEST_F(TextRecordsTest, UnencodedTextIsRefusedToToolsThatTakeJson) {
+TEST_F(TextRecordsTest, ToolsThatTakeJsonAreWarnedOfUnencodedText) {
   v1::AppendRequest request = Request();
   request.add_records()->set_value(kTyped);
   for (const char* tool :
        {"grpcurl/v1.9.3", "grpcui/1", "grpc-go-connect/1.1 (go1.21; buf/1.50.0)"}) {
     const auto caller = Caller(tool);
-    const google::rpc::Status error = RpcStatusOf(Append(caller.get(), request));
-    EXPECT_TRUE(HasReason(error, v1::ERROR_REASON_INVALID_REQUEST)) << tool;
-    EXPECT_TRUE(IsRefused(error)) << tool;
-    EXPECT_NE(error.message().find("b5eb2d"), std::string::npos) << error.message();
-    EXPECT_NE(error.message().find("text_records"), std::string::npos) << error.message();
-    EXPECT_EQ(appends_, 0);
+    ASSERT_TRUE(Append(caller.get(), request).ok()) << tool;
+    EXPECT_EQ(appended_.records(0).value(), kTyped);
+    EXPECT_NE(response_.warning().find("b5eb2d"), std::string::npos) << tool;
+    EXPECT_NE(response_.warning().find("text_records"), std::string::npos) << tool;
   }
+  EXPECT_EQ(appends_, 3);
 }
 
-TEST_F(TextRecordsTest, TheSameBytesPassWhenTheyAreMeant) {
+TEST_F(TextRecordsTest, TheSameBytesGetNoWarningWhenTheyAreMeant) {
   v1::AppendRequest request = Request();
   request.add_records()->set_value(kTyped);
-  EXPECT_TRUE(Append(&node_.log(), request).ok()) << "from a program";
+  EXPECT_TRUE(Append(&node_.log(), request).ok());
+  EXPECT_FALSE(response_.has_warning()) << "from a program";
   EXPECT_TRUE(Append(Caller("grpcurl/v1.9.3").get(), request, "base64").ok());
-  EXPECT_FALSE(Append(Caller("grpcurl/v1.9.3").get(), request, "yes").ok());
-  EXPECT_EQ(appends_, 2);
-  EXPECT_EQ(appended_.records(0).value(), kTyped);
+  EXPECT_FALSE(response_.has_warning());
+  EXPECT_TRUE(Append(Caller("grpcurl/v1.9.3").get(), request, "yes").ok());
+  EXPECT_TRUE(response_.has_warning());
 }
 
 TEST(TextRecordOfTest, BytesThatAreNoTextStayBytes) {
