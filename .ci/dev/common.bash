@@ -15,9 +15,9 @@ source "${QUORUM_ROOT}/.ci/dev/progress.bash"
 BUILD_PACKAGES=(
   bazel-bootstrap bazel-platforms bazel-rules-java bazel-rules-proto bazel-skylib
   clang lld g++
-  libabsl-dev libcivetweb-dev libcli11-dev libgflags-dev libgmock-dev libgoogle-glog-dev
+  libabsl-dev libcli11-dev libgflags-dev libgmock-dev libgoogle-glog-dev
   libgrpc++-dev libgtest-dev libisal-dev libprotobuf-dev librocksdb-dev
-  libssl-dev
+  libmicrohttpd-dev libssl-dev
   nlohmann-json3-dev pkg-config prometheus-cpp-dev
   protobuf-compiler protobuf-compiler-grpc
 )

@@ -77,7 +77,7 @@ LIBRARIES = {
         "service/transport/", "service/server/", "client/",
     ],
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],
-    re.compile(r"^(prometheus/|civetweb|CivetServer)"): ["service/server/"],
+    re.compile(r"^(prometheus/|microhttpd)"): ["service/server/"],
     re.compile(r"^(CLI/|nlohmann/)"): ["service/server/", "client/"],
     re.compile(r"^gflags/"): ["service/server/", "client/"],
 }

@@ -1,54 +1,102 @@
 #include "service/server/health/http_pages.h"
 
-#include <civetweb.h>
+#include <microhttpd.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
+#include <cerrno>
 #include <cstring>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/server/process/address.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {
 namespace {
 
 // A page never waits, so two threads are enough for Prometheus and a probe.
-constexpr char kThreads[] = "2";
-constexpr char kRequestTimeoutMs[] = "5000";
+constexpr unsigned kPageThreads = 2;
+// Further connections wait in the kernel until one of these has ended.
+constexpr unsigned kPageConnectionsMax = 1000;
+// A connection is closed after it has been silent for so long.
+constexpr unsigned kPageSilenceSecondsMax = 5;
 
-const char* Reason(int status) {
-  if (status == 200) return "OK";
-  if (status == 404) return "Not Found";
-  if (status == 405) return "Method Not Allowed";
-  return "Service Unavailable";
+FatalError CannotBind(const char* reason, const std::string& address, const char* why) {
+  return ConfigError(reason, absl::StrCat("Cannot bind --http-address ", address, ": ", why, "."));
 }
 
-void Send(mg_connection* connection, const HttpAnswer& answer, bool head) {
-  mg_printf(connection,
-            "HTTP/1.1 %d %s\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n"
-            "Content-Length: %zu\r\nConnection: close\r\n\r\n",
-            answer.status, Reason(answer.status), answer.text.size());
-  if (!head) mg_write(connection, answer.text.data(), answer.text.size());
+// Returns a listening socket, or -1 with the reason in errno.
+int ListenAt(const addrinfo& at) {
+  const int listener = socket(at.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (listener < 0) return -1;
+  const int on = 1;
+  const int off = 0;
+  // [::] takes IPv4 connections too, as it does for --listen-address.
+  const bool listens = setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+                       (at.ai_family != AF_INET6 ||
+                        setsockopt(listener, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) == 0) &&
+                       bind(listener, at.ai_addr, at.ai_addrlen) == 0 &&
+                       listen(listener, SOMAXCONN) == 0;
+  if (listens) return listener;
+  const int error = errno;
+  close(listener);
+  errno = error;
+  return -1;
+}
+
+// The socket is made here, because the library does not say why it cannot bind one.
+std::optional<FatalError> OpenPageListener(const std::string& address, int* listener) {
+  const std::optional<Address> parsed = ParseAddress(address);
+  if (!parsed.has_value()) return CannotBind(kBadConfig, address, "it is not HOST:PORT");
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  const int failure =
+      getaddrinfo(parsed->host.c_str(), absl::StrCat(parsed->port).c_str(), &hints, &found);
+  if (failure != 0) return CannotBind(kBadConfig, address, gai_strerror(failure));
+  // A name with addresses of both kinds, such as localhost, means its IPv4 address.
+  const addrinfo* chosen = found;
+  while (chosen != nullptr && chosen->ai_family != AF_INET) chosen = chosen->ai_next;
+  *listener = ListenAt(chosen != nullptr ? *chosen : *found);
+  const int error = errno;
+  freeaddrinfo(found);
+  if (*listener >= 0) return std::nullopt;
+  if (error == EADDRINUSE) return CannotBind(kPortInUse, address, "another process uses the port");
+  return CannotBind(kBadConfig, address, std::strerror(error));
+}
+
+// The library leaves the text out if the request was HEAD.
+MHD_Result SendPage(MHD_Connection* connection, HttpAnswer answer) {
+  MHD_Response* const response = MHD_create_response_from_buffer(
+      answer.text.size(), answer.text.data(), MHD_RESPMEM_MUST_COPY);
+  if (response == nullptr) return MHD_NO;
+  MHD_add_response_header(response, "Content-Type", "text/plain; version=0.0.4; charset=utf-8");
+  MHD_add_response_header(response, "Connection", "close");
+  const MHD_Result queued =
+      MHD_queue_response(connection, static_cast<unsigned>(answer.status), response);
+  MHD_destroy_response(response);
+  return queued;
 }
 
 }  // namespace
 
 struct HttpPages::Impl {
   Pages pages;
-  mg_context* context = nullptr;
+  MHD_Daemon* server = nullptr;
 
-  static int Handle(mg_connection* connection, void* data) {
-    const Impl& impl = *static_cast<Impl*>(data);
-    const mg_request_info* request = mg_get_request_info(connection);
-    const bool head = std::strcmp(request->request_method, "HEAD") == 0;
-    const auto found = impl.pages.find(request->local_uri);
-    HttpAnswer answer{404, "no such page\n"};
-    if (!head && std::strcmp(request->request_method, "GET") != 0) {
-      answer = {405, "GET only\n"};
-    } else if (found != impl.pages.end()) {
-      answer = found->second();
+  static MHD_Result Handle(void* data, MHD_Connection* connection, const char* path,
+                           const char* method, const char* /*version*/, const char* /*body*/,
+                           size_t* /*body_size*/, void** /*state*/) {
+    if (std::strcmp(method, "GET") != 0 && std::strcmp(method, "HEAD") != 0) {
+      return SendPage(connection, HttpAnswer{405, "GET only\n"});
     }
-    Send(connection, answer, head);
-    return answer.status;
+    const Impl& impl = *static_cast<const Impl*>(data);
+    const auto found = impl.pages.find(path);
+    if (found == impl.pages.end()) return SendPage(connection, HttpAnswer{404, "no such page\n"});
+    return SendPage(connection, found->second());
   }
 };
 
@@ -56,24 +104,25 @@ HttpPages::HttpPages(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 std::optional<FatalError> HttpPages::Start(const std::string& address, Pages pages,
                                            std::unique_ptr<HttpPages>* started) {
+  int listener = -1;
+  if (auto error = OpenPageListener(address, &listener)) return error;
   auto impl = std::make_unique<Impl>();
   impl->pages = std::move(pages);
-  const char* options[] = {
-      "listening_ports",    address.c_str(),   "num_threads", kThreads, "enable_keep_alive", "no",
-      "request_timeout_ms", kRequestTimeoutMs, nullptr};
-  mg_callbacks callbacks{};
-  // Silences civetweb's own message, because the error below says the same.
-  callbacks.log_message = [](const mg_connection*, const char*) { return 1; };
-  impl->context = mg_start(&callbacks, impl.get(), options);
-  if (impl->context == nullptr) {
-    return ConfigError(kPortInUse, absl::StrCat("Cannot bind --http-address ", address,
-                                                "; another process may use the port."));
+  // The library owns the socket from here on.
+  impl->server = MHD_start_daemon(
+      MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC, /*port=*/0, nullptr, nullptr, &Impl::Handle,
+      impl.get(), MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_THREAD_POOL_SIZE, kPageThreads,
+      MHD_OPTION_CONNECTION_LIMIT, kPageConnectionsMax, MHD_OPTION_CONNECTION_TIMEOUT,
+      kPageSilenceSecondsMax, MHD_OPTION_END);
+  if (impl->server == nullptr) {
+    return ConfigError(kBadConfig,
+                       absl::StrCat("Cannot serve --http-address ", address,
+                                    ". Raise the limits of this process for threads and files."));
   }
-  mg_set_request_handler(impl->context, "/", &Impl::Handle, impl.get());
   started->reset(new HttpPages(std::move(impl)));
   return std::nullopt;
 }
 
-HttpPages::~HttpPages() { mg_stop(impl_->context); }
+HttpPages::~HttpPages() { MHD_stop_daemon(impl_->server); }
 
 }  // namespace quorum::server

@@ -1,5 +1,7 @@
 // HttpPages: a few read-only pages over plain HTTP. GET and HEAD only.
 //
+// A connection holds no thread while it is silent, so it does not delay the others.
+//
 // Thread: the pages are made on the two threads of the HTTP server.
 
 #pragma once
@@ -24,7 +26,8 @@ class HttpPages {
   // By path, such as "/metrics". The function is called for each request, and must return at once.
   using Pages = std::map<std::string, std::function<HttpAnswer()>>;
 
-  // Returns PORT_IN_USE if `address`, HOST:PORT, cannot be bound.
+  // `address` is HOST:PORT. Returns PORT_IN_USE if it is taken, and BAD_CONFIG if it cannot be
+  // bound for another reason.
   static std::optional<FatalError> Start(const std::string& address, Pages pages,
                                          std::unique_ptr<HttpPages>* started);
   // Returns when no page is being made.

@@ -1,6 +1,10 @@
 #include "service/server/process/address.h"
 
+#include <arpa/inet.h>
+#include <netinet/in.h>
+
 #include <algorithm>
+#include <cstring>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
@@ -22,7 +26,12 @@ bool IsAddressCharacter(unsigned char c) {
 
 }  // namespace
 
-bool Address::IsWildcard() const { return host == "0.0.0.0" || host == "::"; }
+bool Address::IsWildcard() const {
+  // An IPv6 address has many spellings, such as "::" and "::0".
+  in6_addr bits{};
+  if (inet_pton(AF_INET6, host.c_str(), &bits) != 1) return host == "0.0.0.0";
+  return std::memcmp(&bits, &in6addr_any, sizeof(bits)) == 0;
+}
 
 std::string Address::ToString() const {
   if (host.find(':') != std::string::npos) return absl::StrCat("[", host, "]:", port);

@@ -1,7 +1,7 @@
-// accept and accept4 at the end of this file replace the functions of libc. gRPC and civetweb call
-// them, and continue after two errors only: after EINTR they ask for the next connection, and after
-// EAGAIN they wait for one. So Translate turns each error that concerns one connection, or a lack
-// of resources, into one of these two.
+// accept and accept4 at the end of this file replace the functions of libc. gRPC and libmicrohttpd
+// call them, and both continue after two errors: after EINTR they ask for the next connection, and
+// after EAGAIN they wait for one. So Translate turns each error that concerns one connection, or a
+// lack of resources, into one of these two.
 
 #include "service/transport/listener/accept_guard.h"
 

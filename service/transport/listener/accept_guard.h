@@ -2,7 +2,7 @@
 //
 // The problem: accept4 fails with EMFILE when the process may not open another file. gRPC 1.51 then
 // stops listening permanently (CVE-2023-4785), while the process goes on and its health probes
-// succeed. civetweb tries again at once, in an endless loop that uses a whole core.
+// succeed. libmicrohttpd stops accepting until one of its own connections ends.
 //
 // The idea: both libraries call accept4 and accept of libc by name, and the dynamic linker looks
 // for these names in the program first. So this program defines functions with these names. They

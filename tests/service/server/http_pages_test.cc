@@ -98,5 +98,12 @@ TEST_F(HttpPagesTest, APortInUseIsBadConfiguration) {
   EXPECT_EQ(error->reason, kPortInUse);
 }
 
+TEST_F(HttpPagesTest, AnAddressOfAnotherMachineIsNotCalledAPortInUse) {
+  std::unique_ptr<HttpPages> second;
+  const auto error = HttpPages::Start(absl::StrCat("192.0.2.1:", port_), {}, &second);
+  ASSERT_TRUE(error.has_value());
+  EXPECT_EQ(error->reason, kBadConfig);
+}
+
 }  // namespace
 }  // namespace quorum::server
