@@ -2,7 +2,6 @@
 
 #include <gflags/gflags.h>
 #include <glog/logging.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -15,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/server/cli/initial_voters.h"
 #include "service/server/process/address.h"
+#include "service/server/process/cpu_limit.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/memory_limit.h"
 #include "service/server/process/version.h"
@@ -135,8 +135,9 @@ QUORUM_NUMBER_FLAG(metrics_partitions_max, 100, 0, 10000,
 
 // --- serve: size of the node ---
 QUORUM_NUMBER_FLAG(shards, 0, 0, 1024,
-                   "[stable] Number of event loops, each with its own thread. 0: half the cores, "
-                   "at least 1, because gRPC and compaction need the rest.");
+                   "[stable] Number of event loops, each with its own thread. 0: half the cores "
+                   "that the affinity and the CPU quota allow, at least 1, because gRPC and "
+                   "compaction need the rest. A node has no more shards than lanes.");
 QUORUM_NUMBER_FLAG(reader_threads, 2, 1, 256,
                    "[advanced] Number of threads that read data which is no longer in the cache. "
                    "With 2, one slow read does not stop all others.");
@@ -332,8 +333,7 @@ std::optional<FatalError> CheckIdentityFlags() {
 
 size_t ShardCount() {
   if (FLAGS_shards > 0) return static_cast<size_t>(FLAGS_shards);
-  const long cores = sysconf(_SC_NPROCESSORS_ONLN);
-  return cores < 4 ? 1 : static_cast<size_t>(cores) / 2;
+  return std::max<size_t>(1, CpuLimit() / 2);
 }
 
 // The least memory that is useful: room for a few of the largest messages.

@@ -522,7 +522,7 @@ std::optional<FatalError> Server::Start(const ServeConfig& config,
   LOG(INFO) << "serving node=" << identity.node << " cluster=" << identity.cluster_id
             << " directory=" << identity.directory << " incarnation=" << identity.incarnation
             << " listen=" << config.listen_address << " advertised=" << config.advertised_address
-            << " shards=" << config.shards << " lanes=" << identity.lanes
+            << " shards=" << made->node_->shards->stats().size() << " lanes=" << identity.lanes
             << " replicas=" << replicas << " seed=" << config.seed
             << " format_level=" << made->node_->store_state.format_level
             << " version=" << kSoftwareVersion;
