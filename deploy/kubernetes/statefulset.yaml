@@ -14,7 +14,8 @@ spec:
   # All pods start at once, because a pod becomes ready only after it has found the cluster. On a
   # first start, the pods therefore need each other.
   podManagementPolicy: Parallel
-  # A rolling update continues with the next pod after a pod has been ready for this time.
+  # A pause between two pods of a rolling update. Older versions of Kubernetes ignore it with the
+  # policy Parallel, so nothing relies on it: readiness and the preStop hook protect the majority.
   minReadySeconds: 10
   updateStrategy:
     type: RollingUpdate

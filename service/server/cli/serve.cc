@@ -39,7 +39,8 @@ int RunServe(ServeConfig config) {
   std::unique_ptr<Server> server;
   if (auto error = Server::Start(config, &server)) return Report(*error);
   const int signal = WaitForStopSignal();
-  LOG(INFO) << "stopping on signal " << signal << "; a second one ends the process at once";
+  LOG(INFO) << "stopping on signal " << signal
+            << "; SIGTERM or SIGINT now ends the process at once";
   ExitAtNextStopSignal();
   server->Stop();
   server.reset();

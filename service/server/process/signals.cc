@@ -11,11 +11,22 @@
 namespace quorum::server {
 namespace {
 
-sigset_t StopSignals() {
+// The signals that end the process at once if they come during a stop. SIGHUP is not among them,
+// because a terminal that closes may send it twice.
+sigset_t UrgentSignals() {
   sigset_t signals;
   sigemptyset(&signals);
   sigaddset(&signals, SIGTERM);
   sigaddset(&signals, SIGINT);
+  return signals;
+}
+
+// Linux delivers a blocked signal even if it is ignored. So SIGHUP is left out under nohup.
+sigset_t StopSignals() {
+  sigset_t signals = UrgentSignals();
+  struct sigaction hang_up {};
+  CHECK_EQ(sigaction(SIGHUP, nullptr, &hang_up), 0);
+  if (hang_up.sa_handler != SIG_IGN) sigaddset(&signals, SIGHUP);
   return signals;
 }
 
@@ -50,7 +61,7 @@ void ExitAtNextStopSignal() {
   exit_now.sa_handler = &ExitNow;
   CHECK_EQ(sigaction(SIGTERM, &exit_now, nullptr), 0);
   CHECK_EQ(sigaction(SIGINT, &exit_now, nullptr), 0);
-  const sigset_t signals = StopSignals();
+  const sigset_t signals = UrgentSignals();
   CHECK_EQ(pthread_sigmask(SIG_UNBLOCK, &signals, nullptr), 0);
 }
 
