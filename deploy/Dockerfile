@@ -10,6 +10,8 @@ FROM ${BASE} AS build
 SHELL ["/bin/bash", "-o", "pipefail", "-c"]
 WORKDIR /quorum
 COPY . .
+# The context has no .git. For the commit in --version: --build-arg QUORUM_COMMIT="$(git rev-parse --short HEAD)"
+ARG QUORUM_COMMIT=unknown
 # Also installs Bazel, clang and the headers of the libraries.
 RUN ./dev build //service/server:quorumd //client/quorumctl \
     && strip -o /usr/local/bin/quorumd bazel-bin/service/server/quorumd \

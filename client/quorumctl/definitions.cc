@@ -9,6 +9,7 @@
 #include "client/quorumctl/help.h"
 #include "client/version.h"
 #include "service/base/check.h"
+#include "service/base/stamp/commit.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -70,7 +71,9 @@ VerbHelp TreeOf(const CLI::App& app) {
 Definitions::Definitions() : app_(kHelp, "quorumctl") {
   app_.formatter(std::make_shared<Formatter>());
   app_.footer(kExitCodesHelp);
-  app_.set_version_flag("--version", absl::StrCat("quorumctl ", kVersion), "Print the version");
+  app_.set_version_flag("--version",
+                        absl::StrCat("quorumctl ", kVersion, " (commit ", BuildCommit(), ")"),
+                        "Print the version");
   app_.require_subcommand(1);
   app_.add_option("--bootstrap", words_.bootstrap, "Some nodes of the cluster: HOST:PORT,...")
       ->envname("QUORUM_BOOTSTRAP")

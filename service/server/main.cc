@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/stamp/commit.h"
 #include "service/server/cli/command_line.h"
 #include "service/server/cli/flags.h"
 #include "service/server/cli/serve.h"
@@ -83,6 +84,9 @@ int main(int argc, char** argv) {
   quorum::server::InstallCrashTrace();
   if (error.has_value()) return quorum::server::Report(*error);
   if (line.help) std::cout << quorum::server::HelpText();
-  if (line.version) std::cout << "quorumd " << quorum::server::kSoftwareVersion << std::endl;
+  if (line.version) {
+    std::cout << "quorumd " << quorum::server::kSoftwareVersion << " (commit "
+              << quorum::BuildCommit() << ")" << std::endl;
+  }
   return line.help || line.version ? quorum::server::kExitStopped : quorum::server::Run(line);
 }

@@ -353,7 +353,7 @@ TEST_F(CommandLineTest, HelpOfAVerb_ShowsItsExamples) {
 TEST_F(CommandLineTest, Version_IsOneLine) {
   const Outcome outcome = Parse({"--version"});
   EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kDone);
-  EXPECT_EQ(outcome.out, "quorumctl 0.1.0\n");
+  EXPECT_THAT(outcome.out, testing::MatchesRegex("quorumctl 0[.]2[.]0 [(]commit [^ ]+[)]\n"));
 }
 
 TEST(ParseTimeoutTest, Forms) {

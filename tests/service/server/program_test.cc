@@ -76,7 +76,7 @@ TEST_F(ProgramTest, HelpAndVersionAreNoErrors) {
   EXPECT_THAT(help.output, HasSubstr("quorumd format --data-dir=DIR"));
   const Result version = Run({"--version"});
   EXPECT_EQ(version.exit_code, 0);
-  EXPECT_EQ(version.output, "quorumd 0.1.0\n");
+  EXPECT_THAT(version.output, testing::MatchesRegex("quorumd 0[.]2[.]0 [(]commit [^ ]+[)]\n"));
 }
 
 TEST_F(ProgramTest, AVerbThatDoesNotExistIsUsage) {
