@@ -21,6 +21,7 @@ import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
@@ -39,15 +40,29 @@ final class QuorumLog {
         new InputStreamReader(QuorumLog.class.getResourceAsStream("/service_config.json"))) {
       @SuppressWarnings("unchecked")
       Map<String, ?> serviceConfig = new Gson().fromJson(config, Map.class);
-      return ManagedChannelBuilder.forTarget("nodes:///" + nodes)
-          .defaultServiceConfig(serviceConfig)
-          // If a node hangs, calls to it fail after 15 seconds, so that they can go to another
-          // node.
-          .keepAliveTime(10, TimeUnit.SECONDS)
-          .keepAliveTimeout(5, TimeUnit.SECONDS)
-          .usePlaintext()
-          .build();
+      ManagedChannel channel =
+          ManagedChannelBuilder.forTarget("nodes:///" + nodes)
+              .defaultServiceConfig(serviceConfig)
+              // If a node hangs, calls to it fail after 15 seconds, so that they can go to another
+              // node.
+              .keepAliveTime(10, TimeUnit.SECONDS)
+              .keepAliveTimeout(5, TimeUnit.SECONDS)
+              .usePlaintext()
+              .build();
+      reconnectEverySecond(channel);
+      return channel;
     }
+  }
+
+  /**
+   * gRPC tries an address that was dead for long only every two minutes, and Java has no option for
+   * that time.
+   */
+  private static void reconnectEverySecond(ManagedChannel channel) {
+    if (channel.isShutdown()) return;
+    channel.resetConnectBackoff();
+    CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS)
+        .execute(() -> reconnectEverySecond(channel));
   }
 
   /**
@@ -145,8 +160,9 @@ final class QuorumLog {
       for (String node : target.getPath().substring(1).split(",")) {
         int colon = node.lastIndexOf(':');
         int port = Integer.parseInt(node.substring(colon + 1));
-        nodes.add(
-            new EquivalentAddressGroup(new InetSocketAddress(node.substring(0, colon), port)));
+        // The name is looked up for each connection, because a node may return at another address.
+        var address = InetSocketAddress.createUnresolved(node.substring(0, colon), port);
+        nodes.add(new EquivalentAddressGroup(address));
       }
       return new NameResolver() {
         @Override
