@@ -9,8 +9,8 @@
 namespace quorum::server {
 
 // Runs until the process ends. Returns only if the node cannot serve, with the exit code. The first
-// SIGTERM or SIGINT hands over leadership and stops in order; a second one ends the process at
-// once.
+// SIGTERM, SIGINT or SIGHUP hands over leadership and stops in order. A later SIGTERM or SIGINT
+// ends the process at once.
 int RunServe(ServeConfig config);
 
 }  // namespace quorum::server

@@ -98,9 +98,9 @@ TEST_F(HttpPagesTest, APortInUseIsBadConfiguration) {
   EXPECT_EQ(error->reason, kPortInUse);
 }
 
-TEST_F(HttpPagesTest, AnAddressOfAnotherMachineIsNotCalledAPortInUse) {
+TEST_F(HttpPagesTest, AMalformedAddressIsNotCalledAPortInUse) {
   std::unique_ptr<HttpPages> second;
-  const auto error = HttpPages::Start(absl::StrCat("192.0.2.1:", port_), {}, &second);
+  const auto error = HttpPages::Start("127.0.0.1:http", {}, &second);
   ASSERT_TRUE(error.has_value());
   EXPECT_EQ(error->reason, kBadConfig);
 }
