@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 
 /**
@@ -56,7 +57,7 @@ final class QuorumLog {
 
   /**
    * gRPC tries an address that was dead for long only every two minutes, and Java has no option for
-   * that time.
+   * that time. The reset also makes NodeList look the names up again.
    */
   private static void reconnectEverySecond(ManagedChannel channel) {
     if (channel.isShutdown()) return;
@@ -156,15 +157,13 @@ final class QuorumLog {
 
     @Override
     public NameResolver newNameResolver(URI target, NameResolver.Args args) {
-      List<EquivalentAddressGroup> nodes = new ArrayList<>();
-      for (String node : target.getPath().substring(1).split(",")) {
-        int colon = node.lastIndexOf(':');
-        int port = Integer.parseInt(node.substring(colon + 1));
-        // The name is looked up for each connection, because a node may return at another address.
-        var address = InetSocketAddress.createUnresolved(node.substring(0, colon), port);
-        nodes.add(new EquivalentAddressGroup(address));
-      }
+      String list = target.getPath().substring(1);
+      // The first look-up is here, so that a malformed list fails the caller of connect.
+      List<EquivalentAddressGroup> first = lookUp(list);
       return new NameResolver() {
+        private final AtomicBoolean looking = new AtomicBoolean();
+        private Listener2 listener;
+
         @Override
         public String getServiceAuthority() {
           return "nodes";
@@ -172,6 +171,19 @@ final class QuorumLog {
 
         @Override
         public void start(Listener2 listener) {
+          this.listener = listener;
+          publish(first);
+        }
+
+        /** A node may return at another IP address. A look-up blocks, so gRPC's thread is left. */
+        @Override
+        public void refresh() {
+          if (looking.getAndSet(true)) return;
+          CompletableFuture.runAsync(() -> publish(lookUp(list)))
+              .whenComplete((done, error) -> looking.set(false));
+        }
+
+        private void publish(List<EquivalentAddressGroup> nodes) {
           listener.onResult(
               ResolutionResult.newBuilder().setAddressesOrError(StatusOr.fromValue(nodes)).build());
         }
@@ -179,6 +191,17 @@ final class QuorumLog {
         @Override
         public void shutdown() {}
       };
+    }
+
+    private static List<EquivalentAddressGroup> lookUp(String list) {
+      List<EquivalentAddressGroup> nodes = new ArrayList<>();
+      for (String node : list.split(",")) {
+        int colon = node.lastIndexOf(':');
+        int port = Integer.parseInt(node.substring(colon + 1));
+        nodes.add(
+            new EquivalentAddressGroup(new InetSocketAddress(node.substring(0, colon), port)));
+      }
+      return nodes;
     }
   }
 }
