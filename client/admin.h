@@ -57,8 +57,8 @@ struct TopicSpec {
   std::string name;
   // Range [1, 10000]; empty: 1.
   std::optional<uint32_t> partitions = {};
-  // Replicas of each partition. Range [1, number of live nodes]; empty: 3, or the number of live
-  // nodes if that is smaller.
+  // Replicas of each partition. Range [1, number of live nodes]; empty: 3, or fewer if there
+  // are too few nodes (CreateTopicRequest in admin.proto).
   std::optional<uint32_t> replicas = {};
   // Empty: the logs are kept whole. This member and the next two need format level 1.
   TopicConfig config = {};

@@ -148,7 +148,7 @@ void Definitions::DefineTopicVerbs() {
   create
       ->add_option(
           "--replicas", words_.replicas,
-          "Replicas of each partition; default 3, or the number of live nodes if that is smaller")
+          "Replicas of each partition; default 3, or the number of nodes if that is smaller")
       ->check(InRange(1, 1000));
   AddConfig(create);
   CLI::App* remove = AddVerb(topic, "delete", kTopicDeleteHelp,

@@ -252,9 +252,13 @@ is 0. A partition with one or two replicas always loses its majority when one of
 it counts only while a replica is missing.
 
 STATE is leaderless, last-majority (the second number), short-of-voters, behind (a voter lacks more
-than 1000 records) or well. A voter is live if its leader has heard from it in the last 3 seconds.
-A question mark means that the leader has not heard from the node in its epoch. LAG is the largest
-number of records that a voter lacks.
+than 1000 records) or well. A question mark means that the leader has not heard from the node in its
+epoch. LAG is the largest number of records that a voter lacks.
+
+A voter is live if it would carry the majority now. Its leader must hear it, and it must have none
+of these marks: no-room (its disk is nearly full), stalled (it lacks records and gets none), behind
+(it has lagged for long), unreachable (another voter cannot connect to it), rolled-back (it has lost
+records in a restart).
 
 STATE is moving while the voters change and enough of them are live. A partition that lacks an
 assigned voter is short of voters until that voter has caught up. Lines below the table say what

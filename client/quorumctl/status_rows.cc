@@ -7,30 +7,34 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-// True if the leader has heard from the voter in its epoch, and not too long ago.
-bool IsHeard(const v1::DescribeQuorumResponse::ReplicaState& voter) {
-  return voter.has_log_end_offset() && voter.last_fetch_age().seconds() < kSilenceMaxSeconds;
+bool IsSound(const v1::DescribeQuorumResponse::ReplicaState& voter) {
+  if (voter.soundness() != v1::SOUNDNESS_UNSPECIFIED) {
+    return voter.soundness() == v1::SOUNDNESS_SOUND;
+  }
+  // A leader of an earlier version does not judge its voters.
+  return voter.has_log_end_offset() && voter.last_fetch_age().seconds() < kSilenceMaxSeconds &&
+         !voter.refilling() && !voter.has_loading_snapshot();
 }
 
 StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
   StatusRow row;
   row.partition = {topic, quorum.partition()};
   const int voters = quorum.current_voters_size();
-  int heard = 0;
+  int sound = 0;
+  bool all_heard = quorum.has_log_end_offset() && voters > 0;
   int64_t lag = 0;
   for (const auto& voter : quorum.current_voters()) {
-    // A voter that copies the partition again cannot acknowledge new records.
-    heard += IsHeard(voter) && !voter.refilling() && !voter.has_loading_snapshot() ? 1 : 0;
+    sound += IsSound(voter) ? 1 : 0;
+    all_heard = all_heard && (IsSound(voter) || !WeaknessOf(voter.soundness()).empty());
     lag = std::max(lag, quorum.log_end_offset() - voter.log_end_offset());
   }
-  const bool all_heard = quorum.has_log_end_offset() && voters > 0 && heard == voters;
   if (all_heard) row.lag = lag;
   if (quorum.has_error() || !quorum.has_leader_id()) {
     row.state = StatusRow::State::kLeaderless;
-  } else if (heard < std::max(voters, quorum.target_replicas_size())) {
+  } else if (sound < std::max(voters, quorum.target_replicas_size())) {
     const int majority = voters / 2 + 1;
     row.state =
-        heard > majority ? StatusRow::State::kShortOfVoters : StatusRow::State::kAtLastMajority;
+        sound > majority ? StatusRow::State::kShortOfVoters : StatusRow::State::kAtLastMajority;
   } else if (quorum.restoring()) {
     row.state = StatusRow::State::kRestoring;
   } else if (!quorum.alarm().empty()) {
@@ -45,6 +49,15 @@ StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
 }
 
 }  // namespace
+
+std::string WeaknessOf(v1::Soundness soundness) {
+  if (soundness == v1::SOUNDNESS_NO_ROOM) return "(no-room)";
+  if (soundness == v1::SOUNDNESS_ROLLED_BACK) return "(rolled-back)";
+  if (soundness == v1::SOUNDNESS_STALLED) return "(stalled)";
+  if (soundness == v1::SOUNDNESS_BEHIND) return "(behind)";
+  if (soundness == v1::SOUNDNESS_UNREACHABLE) return "(unreachable)";
+  return "";
+}
 
 void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows) {
   for (PartitionQuorum& quorum : *topic.mutable_partitions()) {

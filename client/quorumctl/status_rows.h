@@ -19,7 +19,7 @@ struct StatusRow {
   enum class State {
     // No leader is known, so nothing can be appended.
     kLeaderless,
-    // The leader does not hear from some voters, or fewer voters are live than assigned. If it
+    // Some voters would not carry the majority, or there are fewer than assigned. If the leader
     // loses one more, it has no majority.
     kAtLastMajority,
     // The same, but the leader can lose one more.
@@ -43,9 +43,11 @@ struct StatusRow {
 
 // A voter that lacks up to this many records is not behind: some records are always on their way.
 inline constexpr int64_t kLagMax = 1000;
-// A voter counts as missing after this silence. A live voter fetches several times a second, even
-// if the partition is idle.
+// If its leader does not judge it, a voter counts as missing after this silence.
 inline constexpr int64_t kSilenceMaxSeconds = 3;
+
+// "(no-room)" for a replica that its leader hears and cannot rely on; empty for any other.
+std::string WeaknessOf(v1::Soundness soundness);
 
 void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows);
 
@@ -61,10 +63,10 @@ template <typename Replicas>
 std::string HeardNodesOf(const Replicas& replicas) {
   std::string nodes;
   for (const auto& replica : replicas) {
-    absl::StrAppend(&nodes, nodes.empty() ? "" : ",", replica.node_id(),
-                    replica.has_log_end_offset() ? "" : "?",
-                    replica.refilling() ? "(refilling)" : "",
-                    replica.has_loading_snapshot() ? "(loading)" : "");
+    absl::StrAppend(
+        &nodes, nodes.empty() ? "" : ",", replica.node_id(),
+        replica.has_log_end_offset() ? "" : "?", replica.refilling() ? "(refilling)" : "",
+        replica.has_loading_snapshot() ? "(loading)" : "", WeaknessOf(replica.soundness()));
   }
   return nodes;
 }

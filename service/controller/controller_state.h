@@ -294,6 +294,8 @@ struct ControllerState {
 
   // --- liveness.cc ---
   std::set<NodeId> live;
+  // The nodes whose replica of the catalog is weak (soundness.h). New replicas avoid them.
+  std::set<NodeId> weak;
   // The voters of `__metadata` when `live` was made.
   VoterSet metadata_voters;
   // When `live` was made, and when each registered directory had been heard last by then. A

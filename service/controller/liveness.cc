@@ -41,7 +41,10 @@ bool CountLive(ControllerState& state, const shard::PartitionDescription& metada
     state.heard_at[key] = std::max(state.heard_at[key], at);
     if (metadata.now - at <= state.config.fetch_timeout * 3 / 2) live.insert(key.id);
   };
+  state.weak.clear();
   for (const raft::ReplicaDescription& row : metadata.replicas) {
+    const bool weak = row.soundness.has_value() && raft::IsWeak(*row.soundness);
+    if (weak && IsCurrent(state.catalog, row.key)) state.weak.insert(row.key.id);
     if (row.last_fetch.has_value()) hear(row.key, *row.last_fetch);
   }
   for (const auto& [key, at] : state.reported_at) hear(key, at);

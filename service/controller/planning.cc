@@ -59,6 +59,7 @@ bool IsStalled(const ControllerState& state, PartitionId id) {
 Survey TakeSurvey(const ControllerState& state) {
   Survey survey;
   survey.live = state.live;
+  survey.weak = state.weak;
   survey.metadata_voters = state.metadata_voters;
   for (const auto& [id, node] : state.planning.nodes) {
     if (node.live && HasLasted(state, node.since, state.config.balance_after)) {

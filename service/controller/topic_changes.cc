@@ -33,6 +33,22 @@ std::vector<ReplicaKey> LiveReplicas(const ControllerState& state) {
   return live;
 }
 
+// The node that gets the third default replica while only two nodes are alive. Those two are a
+// majority, so the topic works at once, and it is whole when the node is back.
+std::optional<ReplicaKey> FindAbsentTaker(const ControllerState& state) {
+  std::vector<ReplicaKey> known;
+  for (const auto& [id, broker] : state.catalog.brokers()) known.push_back(broker.key);
+  // A founder may never have registered.
+  for (const Voter& voter : state.metadata_voters) known.push_back(voter.key);
+  std::optional<ReplicaKey> best;
+  for (const ReplicaKey& key : known) {
+    if (state.live.count(key.id) > 0 || state.catalog.IsLost(key)) continue;
+    if (state.catalog.FindDrain(key.id) != nullptr) continue;
+    if (!best.has_value() || SilenceOf(state, key) < SilenceOf(state, *best)) best = key;
+  }
+  return best;
+}
+
 std::optional<Judgement> RefuseSettings(const ControllerState& state) {
   return RefuseFeature(state, Feature::kTopicSettings, "topic settings and restores");
 }
@@ -103,6 +119,8 @@ Judgement PlaceTopic(const ControllerState& state, const TopicCreation& creation
   const std::vector<ReplicaKey> live = LiveReplicas(state);
   const auto live_count = static_cast<uint32_t>(live.size());
   const uint32_t replicas = creation.replicas.value_or(std::min(kReplicasDefault, live_count));
+  const bool lacks_one = !creation.replicas.has_value() && replicas + 1 == kReplicasDefault;
+  const std::optional<ReplicaKey> absent = lacks_one ? FindAbsentTaker(state) : std::nullopt;
   if (replicas > live_count || replicas == 0) {
     Judgement judgement = Refuse(
         state, ControllerError::kNotEnoughNodes,
@@ -116,14 +134,16 @@ Judgement PlaceTopic(const ControllerState& state, const TopicCreation& creation
     judgement.records = EncodeDeletion(state.catalog, *state.catalog.FindTopic(*creation.replaces));
   }
   judgement.topic = state.catalog.next_topic_id();
-  judgement.records.push_back(EncodeCatalogRecord(Topic{
-      judgement.topic, creation.name, creation.partitions, replicas, policy, creation.replaces}));
+  judgement.records.push_back(EncodeCatalogRecord(
+      Topic{judgement.topic, creation.name, creation.partitions,
+            absent.has_value() ? kReplicasDefault : replicas, policy, creation.replaces}));
   const auto assignments = Place(live, creation.partitions, replicas, CountLoad(state.catalog),
-                                 ListRacks(state.catalog));
+                                 ListRacks(state.catalog), state.weak);
   for (uint32_t index = 0; index < creation.partitions; ++index) {
     PartitionPlan plan;
     plan.id = PartitionId{judgement.topic, index};
     plan.assignment = assignments[index];
+    if (absent.has_value()) plan.assignment.push_back(*absent);
     plan.origin = OriginOf(creation, index);
     judgement.records.push_back(EncodeCatalogRecord(plan));
   }

@@ -10,11 +10,14 @@
 namespace quorum::raft {
 namespace {
 
+constexpr char kUnknownSource[] =
+    "neither its source nor the leader is known to hold this partition";
+
 void EmitRefusal(const State& state, TraceKind kind, const ReplicaKey& peer, const char* reason,
-                 StepContext& context) {
+                 StepContext& context, bool sender_unknown = false) {
   const RoleKind role = KindOf(state.role);
   context.Emit(Trace{TraceEvent{kind, state.election.epoch, role, role, state.election.leader, peer,
-                                state.log.end(), reason}});
+                                state.log.end(), reason, sender_unknown}});
 }
 
 // Returns why the replica does not accept a claim that would change something; null if it accepts
@@ -30,9 +33,8 @@ const char* FindDoubt(const State& state, const Claim& claim) {
   if (IsKnown(state, claim.source)) return nullptr;
   if (claim.leader.has_value() && IsKnown(state, *claim.leader)) return nullptr;
   // The winner may need this replica for its majority, and nobody else may be left to name it.
-  if (same_epoch && claim.leader.has_value() && claim.leader == state.election.voted)
-    return nullptr;
-  return "neither its source nor the leader is known to hold this partition";
+  const bool has_vote = claim.leader.has_value() && claim.leader == state.election.voted;
+  return same_epoch && has_vote ? nullptr : kUnknownSource;
 }
 
 }  // namespace
@@ -66,7 +68,8 @@ bool Adopt(State& state, const Claim& claim, StepContext& context) {
   }
   const char* doubt = FindDoubt(state, claim);
   if (doubt != nullptr) {
-    RefuseClaim(state, claim.source, doubt, context);
+    const bool unknown = doubt == static_cast<const char*>(kUnknownSource);
+    EmitRefusal(state, TraceKind::kClaimRefused, claim.source, doubt, context, unknown);
     return false;
   }
   if (claim.leader.has_value()) {
@@ -92,6 +95,11 @@ RaftError AdoptFromLeader(State& state, const ReplicaKey& voter, const Claim& cl
 void RefuseClaim(const State& state, const ReplicaKey& source, const char* reason,
                  StepContext& context) {
   EmitRefusal(state, TraceKind::kClaimRefused, source, reason, context);
+}
+
+void RefuseUnknownSender(const State& state, const ReplicaKey& source, StepContext& context) {
+  EmitRefusal(state, TraceKind::kClaimRefused, source,
+              "its sender is not known to hold this partition", context, /*sender_unknown=*/true);
 }
 
 void RefuseAnswer(const State& state, const ReplicaKey& peer, const char* reason,

@@ -49,6 +49,8 @@ RaftError AdoptFromLeader(State& state, const ReplicaKey& voter, const Claim& cl
 // Traces that the replica does not accept a claim of `source`, and why.
 void RefuseClaim(const State& state, const ReplicaKey& source, const char* reason,
                  StepContext& context);
+// The same, if the only reason is that the replica does not know `source`.
+void RefuseUnknownSender(const State& state, const ReplicaKey& source, StepContext& context);
 // Traces that the replica could not use an answer of `peer`, and why. Such an answer never
 // quarantines the replica, because other versions of this program may send answers that this one
 // cannot use.

@@ -252,8 +252,7 @@ void OnVoteRequest(State& state, const VoteRequested& event, StepContext& contex
   }
   if (request.epoch > state.election.epoch) {
     if (!MayRaiseEpoch(state, request)) {
-      RefuseClaim(state, request.candidate, "its sender is not known to hold this partition",
-                  context);
+      RefuseUnknownSender(state, request.candidate, context);
       ReplyToVote(state, event.token, RaftError::kInconsistentVoterSet, false, context);
       return;
     }

@@ -28,6 +28,7 @@
 #include "service/raft/config.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
+#include "service/raft/soundness.h"
 #include "service/raft/state.h"
 
 namespace quorum::raft {
@@ -73,6 +74,8 @@ struct ReplicaDescription {
   std::optional<OffsetAndEpoch> loading = std::nullopt;
   // The replica is below its promised end.
   bool refilling = false;
+  // The shard adds this, because the core knows nothing of disks and connections.
+  std::optional<Soundness> soundness = std::nullopt;
 };
 
 class Replica {

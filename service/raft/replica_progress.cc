@@ -21,6 +21,7 @@ bool ReplicaProgress::OnFetch(Offset offset, Incarnation from, Offset leader_end
   last_fetch = now;
   fetched_at = now;
   leader_end_at_last_fetch = leader_end;
+  if (durable_end != offset) advanced_at = now;
   durable_end = offset;
   return true;
 }

@@ -34,6 +34,8 @@ struct ReplicaProgress {
   // through the session does not change them, because the leader's log may have grown meanwhile.
   std::optional<MonoTime> fetched_at;
   Offset leader_end_at_last_fetch;
+  // When durable_end has changed last.
+  MonoTime advanced_at = {};
   // The watermark that the replica has named in a Fetch.
   std::optional<Offset> known_high_watermark;
   bool rolled_back = false;

@@ -52,6 +52,8 @@ struct TraceEvent {
   Offset offset;
   // A short reason in this program's own words. It never contains bytes of a peer.
   const char* reason = "";
+  // Only for kClaimRefused: the claim may be true, but the replica does not know its sender.
+  bool sender_unknown = false;
 };
 
 }  // namespace quorum::raft

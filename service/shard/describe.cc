@@ -73,6 +73,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.replicas = replica.Describe(context_.now);
   for (raft::ReplicaDescription& row : description.replicas) {
     leader_sessions_.Complete(hosted, &row);
+    row.soundness = soundness_.Judge(hosted, row.key);
   }
   // The caller must not see an election state that a crash could take back.
   AfterWrite(hosted.election_write, call.partition,

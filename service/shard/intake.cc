@@ -205,6 +205,7 @@ void Router::OnCall(ShardCall call) {
           [&](ShutdownCall& c) { OnShutdown(std::move(c)); },
           [&](ResignAllCall&) { OnResignAll(); },
           [&](DiskRoomCall& c) { OnDiskRoom(c); },
+          [&](CutsCall& c) { soundness_.SetCuts(std::move(c.cuts)); },
           [&](ReadImageCall& c) { pieces_.OnCall(std::move(c)); },
           [&](TrimCall& c) { start_calls_.OnCall(std::move(c)); },
           [&](UploadCall& c) { start_calls_.OnCall(std::move(c)); },

@@ -72,6 +72,7 @@ Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<Mailb
       follower_sessions_(context_),
       timers_(context_, &replicas_, leader_sessions_, follower_sessions_),
       rooms_(context_, leader_sessions_),
+      soundness_(context_, leader_sessions_, rooms_),
       log_(context_, &replicas_, &writer_),
       agenda_(context_),
       shelf_(context_, &agenda_),

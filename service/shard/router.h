@@ -52,6 +52,7 @@
 #include "service/shard/peers/peer_links.h"
 #include "service/shard/peers/replica_timers.h"
 #include "service/shard/peers/session_tables.h"
+#include "service/shard/peers/soundness_judge.h"
 #include "service/shard/peers/witnesses.h"
 #include "service/shard/snapshots/cleaner.h"
 #include "service/shard/snapshots/downloads.h"
@@ -90,7 +91,7 @@ class Router {
 
   // For checks and debug pages; Shard describes them.
   const ReplicaTable& replicas() const { return replicas_; }
-  const LeaderSessions& leader_sessions() const { return leader_sessions_; }
+  const SoundnessJudge& soundness() const { return soundness_; }
   const VoterPlans& plans() const { return plans_; }
   const RoundWriter& writer() const { return writer_; }
   const LogKeeper& log() const { return log_; }
@@ -186,6 +187,7 @@ class Router {
   FollowerSessions follower_sessions_;
   ReplicaTimers timers_;
   DiskRooms rooms_;
+  SoundnessJudge soundness_;
   LogKeeper log_;
   Agenda agenda_;
   ImageShelf shelf_;

@@ -1,6 +1,5 @@
 #include "service/shard/shard.h"
 
-#include <algorithm>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -117,11 +116,13 @@ void Shard::ForEach(const std::function<void(PartitionId, const raft::Replica&)>
 
 uint64_t Shard::step_count() const { return impl_->router.steps(); }
 
-std::vector<std::pair<NodeId, bool>> Shard::HeardVoters(PartitionId partition) const {
+std::vector<std::pair<NodeId, raft::Soundness>> Shard::JudgeVoters(PartitionId partition) const {
   const HostedReplica* found = impl_->router.replicas().Find(partition);
-  return found == nullptr ? std::vector<std::pair<NodeId, bool>>()
-                          : impl_->router.leader_sessions().HeardVoters(*found);
+  if (found == nullptr) return {};
+  return impl_->router.soundness().JudgeVoters(*found);
 }
+
+bool Shard::KnowsWeakNode() const { return impl_->router.soundness().KnowsWeakNode(); }
 
 const raft::VoterPlan* Shard::FindPlan(PartitionId partition) const {
   const HostedReplica* found = impl_->router.replicas().Find(partition);
@@ -153,16 +154,12 @@ const LogStart* Shard::FindStart(PartitionId partition) const {
   return found == nullptr ? nullptr : &found->points().start();
 }
 
-uint64_t Shard::LargestFold() const {
-  uint64_t largest = 0;
-  for (const auto& [id, hosted] : impl_->router.replicas()) {
-    if (hosted.policy.kind != CleanupPolicy::Kind::kCompact) continue;
-    // In the worst case each record of the log has a new key.
-    const LogStart& start = hosted.points().start();
-    largest =
-        std::max(largest, start.image.size + hosted.log.derived.BytesAbove(start.state.get()));
-  }
-  return largest;
+uint64_t Shard::FoldBytes(PartitionId partition) const {
+  const HostedReplica* found = impl_->router.replicas().Find(partition);
+  if (found == nullptr || found->policy.kind != CleanupPolicy::Kind::kCompact) return 0;
+  // In the worst case each record of the log has a new key.
+  const LogStart& start = found->points().start();
+  return start.image.size + found->log.derived.BytesAbove(start.state.get());
 }
 
 }  // namespace quorum::shard

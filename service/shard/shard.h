@@ -27,6 +27,7 @@
 #include "service/base/log_start.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
+#include "service/raft/soundness.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
@@ -62,9 +63,9 @@ class Shard : public ShardApi {
   // The number of steps of all replicas so far. While it does not change, nothing about the
   // replicas changes except their lag.
   uint64_t step_count() const;
-  // The voters of a partition that is led here, and whether the leader hears from each of them. The
-  // leader counts as heard. Empty if the partition is not led here.
-  std::vector<std::pair<NodeId, bool>> HeardVoters(PartitionId partition) const;
+  // See SoundnessJudge. The list is empty if the partition is not led here.
+  std::vector<std::pair<NodeId, raft::Soundness>> JudgeVoters(PartitionId partition) const;
+  bool KnowsWeakNode() const;
   // The plan of the last PlanCall; null if there was none, or if the partition is not open here.
   const raft::VoterPlan* FindPlan(PartitionId partition) const;
   // Only the fields of a description that are about changes of the voters.
@@ -80,9 +81,8 @@ class Shard : public ShardApi {
   size_t cached_bytes() const;
   // The start of a log; null if the partition is not open here.
   const LogStart* FindStart(PartitionId partition) const;
-  // The size of the largest image that a fold of this shard may have to build. The call looks at
-  // every replica.
-  uint64_t LargestFold() const;
+  // The size of the largest image that a fold of the partition may have to build now.
+  uint64_t FoldBytes(PartitionId partition) const;
 
  private:
   struct Impl;

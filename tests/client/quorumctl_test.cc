@@ -456,6 +456,11 @@ TEST_F(QuorumctlTest, Status_BeginsWithThePartitionsThatHaveLostVoters) {
       AllOf(StartsWith("partitions with fewer live voters than assigned: 0  would lose their "
                        "majority with one more node: 0\n"),
             HasSubstr("0 behind, 1 well")));
+  quorum->mutable_current_voters(2)->set_soundness(v1::SOUNDNESS_STALLED);
+  SetAnswer(node_.describe_quorum, answer);
+  EXPECT_THAT(Run({"status", "orders"}).out,
+              AllOf(HasSubstr("last-majority"), HasSubstr("(stalled)")));
+  quorum->mutable_current_voters(2)->clear_soundness();
   quorum->mutable_current_voters(2)->mutable_last_fetch_age()->set_seconds(3600);
   SetAnswer(node_.describe_quorum, answer);
   EXPECT_THAT(

@@ -245,7 +245,7 @@ struct TopicCreation {
   std::string name;
   // Range [1, 10000].
   uint32_t partitions = 1;
-  // At least 1. Absent: 3, or the number of live nodes where that is smaller.
+  // At least 1. Absent: 3, or fewer if there are too few nodes; see CreateTopicRequest.
   std::optional<uint32_t> replicas;
   MonoTime deadline = kNever;
   // Checked by the controller. Any value other than its default needs kLevelOfPoints.

@@ -85,7 +85,8 @@ Arranger::Arranger(const Catalog& catalog, const Survey& survey, const Controlle
   for (const auto& [id, broker] : catalog.brokers()) {
     if (survey.live.count(id) == 0) {
       if (load_[id].replicas > 0) silent_.insert(id);
-    } else if (catalog.FindDrain(id) == nullptr && !catalog.IsLost(broker.key)) {
+    } else if (catalog.FindDrain(id) == nullptr && !catalog.IsLost(broker.key) &&
+               survey.weak.count(id) == 0) {
       takers_.push_back(broker.key);
     }
   }
@@ -256,9 +257,11 @@ void Arranger::Balance() {
     Replicas target = plan->assignment;
     target[swap->place] = swap->taker;
     // The node gets its share of the leaderships with its replicas.
-    const auto idlest = std::min_element(
-        target.begin(), target.end(),
-        [this](const auto& a, const auto& b) { return load_[a.id].leaders < load_[b.id].leaders; });
+    const auto idlest =
+        std::min_element(target.begin(), target.end(), [this](const auto& a, const auto& b) {
+          return std::make_pair(survey_.weak.count(a.id), load_[a.id].leaders) <
+                 std::make_pair(survey_.weak.count(b.id), load_[b.id].leaders);
+        });
     if (swap->place == 0 || load_[target.front().id].leaders > load_[idlest->id].leaders + 1) {
       std::iter_swap(target.begin(), idlest);
     }
@@ -278,8 +281,9 @@ void Arranger::Propose(const PartitionPlan& plan, Replicas target, MoveReason re
 
 void Arranger::ExplainHolds() {
   for (const auto& [id, count] : stranded_) {
-    result_.holds[id] = absl::StrCat("no live node can take ", count,
-                                     " of its replicas; start a stopped node, or add one");
+    result_.holds[id] = absl::StrCat(
+        "no live node can take ", count, " of its replicas; start a stopped node, or add one",
+        survey_.weak.empty() ? "" : ". Nodes that lack room, lag or cannot be reached take none");
   }
   if (!IsFrozen()) return;
   const std::string nodes = absl::StrJoin(

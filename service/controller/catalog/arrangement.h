@@ -28,6 +28,9 @@ namespace quorum::controller {
 // The facts that the controller knows in addition to the catalog.
 struct Survey {
   std::set<NodeId> live;
+  // Nodes that would not carry a majority, for example because they lack room. They get no
+  // replicas.
+  std::set<NodeId> weak;
   // Nodes that have been alive for ControllerConfig::balance_after.
   std::set<NodeId> steady;
   // Nodes that have been silent for ControllerConfig::move_after.
@@ -37,7 +40,7 @@ struct Survey {
   size_t moves = 0;
 
   friend bool operator==(const Survey& a, const Survey& b) {
-    return a.live == b.live && a.steady == b.steady && a.overdue == b.overdue &&
+    return a.live == b.live && a.weak == b.weak && a.steady == b.steady && a.overdue == b.overdue &&
            a.metadata_voters == b.metadata_voters && a.moves == b.moves;
   }
 };

@@ -9,14 +9,18 @@
 namespace quorum::controller {
 namespace {
 
-// Takes `count` of the nodes: each time the first one among those in the emptiest racks.
-std::vector<ReplicaKey> Spread(std::vector<ReplicaKey> order, uint32_t count, const Racks& racks) {
+// Takes `count` of the nodes: each time the first one among those in the emptiest racks. Weak
+// nodes come after all others.
+std::vector<ReplicaKey> Spread(std::vector<ReplicaKey> order, uint32_t count, const Racks& racks,
+                               const std::set<NodeId>& weak) {
   std::vector<ReplicaKey> chosen;
+  const auto cost = [&](const ReplicaKey& key) {
+    return std::make_pair(weak.count(key.id), CountRackMates(racks, chosen, key.id));
+  };
   while (chosen.size() < count) {
     const auto next =
-        std::min_element(order.begin(), order.end(), [&](const auto& a, const auto& b) {
-          return CountRackMates(racks, chosen, a.id) < CountRackMates(racks, chosen, b.id);
-        });
+        std::min_element(order.begin(), order.end(),
+                         [&](const auto& a, const auto& b) { return cost(a) < cost(b); });
     chosen.push_back(*next);
     order.erase(next);
   }
@@ -53,7 +57,8 @@ int64_t CountRackMates(const Racks& racks, const std::vector<ReplicaKey>& replic
 
 std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
                                            uint32_t partition_count, uint32_t replica_count,
-                                           std::map<NodeId, NodeLoad> load, const Racks& racks) {
+                                           std::map<NodeId, NodeLoad> load, const Racks& racks,
+                                           const std::set<NodeId>& weak) {
   CHECK_GE(replica_count, 1u);
   CHECK_GE(live.size(), replica_count);
   std::vector<std::vector<ReplicaKey>> assignments;
@@ -67,9 +72,10 @@ std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
     std::stable_sort(order.begin(), order.end(), [&load](const auto& a, const auto& b) {
       return load[a.id].replicas < load[b.id].replicas;
     });
-    order = Spread(std::move(order), replica_count, racks);
-    std::stable_sort(order.begin(), order.end(), [&load](const auto& a, const auto& b) {
-      return load[a.id].leaders < load[b.id].leaders;
+    order = Spread(std::move(order), replica_count, racks, weak);
+    std::stable_sort(order.begin(), order.end(), [&](const auto& a, const auto& b) {
+      return std::make_pair(weak.count(a.id), load[a.id].leaders) <
+             std::make_pair(weak.count(b.id), load[b.id].leaders);
     });
     for (const ReplicaKey& key : order) ++load[key.id].replicas;
     ++load[order.front().id].leaders;

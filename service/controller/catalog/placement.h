@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,10 +37,11 @@ int64_t CountRackMates(const Racks& racks, const std::vector<ReplicaKey>& replic
 // different nodes, and spread over as many racks as possible. They go to the nodes that have the
 // fewest replicas, and among these the node that is the preferred leader of the fewest partitions
 // comes first. The order of equal nodes rotates with the partition's index, so that they take
-// turns. `live` must hold at least `replica_count` nodes.
+// turns. `live` must hold at least `replica_count` nodes. Those in `weak` get a replica only if the
+// others are too few, and come last.
 std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
                                            uint32_t partition_count, uint32_t replica_count,
-                                           std::map<NodeId, NodeLoad> load,
-                                           const Racks& racks = {});
+                                           std::map<NodeId, NodeLoad> load, const Racks& racks = {},
+                                           const std::set<NodeId>& weak = {});
 
 }  // namespace quorum::controller

@@ -26,9 +26,6 @@ namespace {
 // waits for this node.
 constexpr Duration kAskPeriod = std::chrono::seconds(1);
 constexpr Duration kAskPeriodAtStart = std::chrono::milliseconds(250);
-// The time after which the reports of the leaders are new enough. They count their voters once a
-// second, so before that they may still count the disk that this one replaces.
-constexpr Duration kSettleTime = std::chrono::milliseconds(2500);
 // A quarantined replica is logged with the name of its topic. The log line waits this long for the
 // catalog, which tells the name.
 constexpr Duration kNameWait = std::chrono::seconds(10);
@@ -68,27 +65,36 @@ bool NamesEarlierDisk(const std::vector<ReplicaKey>& keys, const ReplicaKey& sel
                      [&self](const ReplicaKey& key) { return key.id == self.id && key != self; });
 }
 
-bool ReplacesADisk(const controller::CatalogView& view, const ReplicaKey& self) {
-  return CountPartitions(view, true, [&self](const controller::PartitionView& partition) {
-           return NamesEarlierDisk(partition.assignment, self) ||
-                  NamesEarlierDisk(partition.leaving, self);
-         }) > 0;
-}
+// The partitions in which this disk has to take the vote of an earlier one, by the catalog.
+struct Successions {
+  // The controller has not given them to this disk yet, because it limits its moves.
+  size_t queued = 0;
+  // They move to this disk. Their replicas here may not be open yet, or may know no leader yet.
+  size_t moving = 0;
+};
 
-// Counts the partitions that the controller will give to this disk, but has not yet, because it
-// limits its moves. They have no replica here that could count itself. A partition that has lost
-// its majority does not count, because its move cannot end.
-size_t CountQueued(const controller::CatalogView& view, const ReplicaKey& self) {
-  if (view.FormatLevel() < kLevelOfVoterChanges) return 0;
-  std::set<ReplicaKey> current;
-  for (const controller::NodeView& node : view.Nodes()) current.insert(node.key);
-  return CountPartitions(view, true, [&](const controller::PartitionView& partition) {
+// A partition that has lost its majority does not count, because its move cannot end.
+Successions CountSuccessions(const controller::CatalogView& view, const ReplicaKey& self) {
+  Successions found;
+  if (view.FormatLevel() < kLevelOfVoterChanges) return found;
+  std::set<ReplicaKey> others;
+  for (const controller::NodeView& node : view.Nodes()) {
+    if (node.key != self) others.insert(node.key);
+  }
+  const size_t all = CountPartitions(view, true, [&](const controller::PartitionView& partition) {
     const std::vector<ReplicaKey>& keys = partition.assignment;
-    if (!partition.created || !NamesEarlierDisk(keys, self)) return false;
+    const bool queued = NamesEarlierDisk(keys, self);
+    const bool moves =
+        NamesEarlierDisk(partition.leaving, self) && std::count(keys.begin(), keys.end(), self) > 0;
+    if (!partition.created || (!queued && !moves)) return false;
     const auto left = std::count_if(keys.begin(), keys.end(),
-                                    [&](const ReplicaKey& key) { return current.count(key) > 0; });
-    return static_cast<size_t>(left) > keys.size() / 2;
+                                    [&](const ReplicaKey& key) { return others.count(key) > 0; });
+    if (static_cast<size_t>(left) <= keys.size() / 2) return false;
+    if (queued) ++found.queued;
+    return true;
   });
+  found.moving = all - found.queued;
+  return found;
 }
 
 }  // namespace
@@ -98,26 +104,52 @@ std::string TopicName(const controller::CatalogView& catalog, TopicId id) {
   return topic == nullptr ? absl::StrCat("#", id.value()) : topic->name;
 }
 
+bool IsMember(const controller::CatalogView& catalog, const ReplicaKey& key) {
+  const auto nodes = catalog.Nodes();
+  return std::any_of(nodes.begin(), nodes.end(),
+                     [&key](const controller::NodeView& node) { return node.key == key; });
+}
+
 HealthWatch::HealthWatch(Self self, const Parts& parts)
-    : self_(std::move(self)), parts_(parts), poll_(self_.cluster_id, parts.clock, parts.channels) {}
+    : self_(std::move(self)),
+      parts_(parts),
+      poll_(self_.cluster_id, parts.clock, parts.channels),
+      started_at_(parts.clock.Now()) {}
 
 bool HealthWatch::Update(HealthInputs inputs) {
   const MonoTime now = parts_.clock.Now();
   // This order matters: a replica whose quarantine ends in between counts as refilling already.
   AddQuarantined(now, &inputs);
-  AddStanding(&inputs);
+  NoteEvents(inputs);
+  const Census census = parts_.shards.census();
+  AddStanding(census, &inputs);
   AddLostFiles(&inputs);
-  AddMargin(now, &inputs);
+  const Heard heard = ExchangeReports(now, census);
+  TellCuts(heard);
+  AddMargin(now, census, heard, &inputs);
   return parts_.health.Update(inputs);
 }
 
-void HealthWatch::AddStanding(HealthInputs* inputs) {
-  const ShardPool::Standing standing = parts_.shards.standing();
-  inputs->in_step = standing.in_step;
-  inputs->catching_up = standing.catching_up;
-  inputs->lag = standing.lag;
-  inputs->loading = standing.loading;
-  inputs->refilling = standing.refilling;
+// Asks for a new census after each event that makes the last one misleading.
+void HealthWatch::NoteEvents(const HealthInputs& inputs) {
+  uint64_t refills = 0;
+  for (const ShardStats* stats : parts_.shards.stats()) refills += stats->refills.load();
+  const MonoTime now = parts_.clock.Now();
+  if (std::exchange(refills_, refills) != refills) refilled_at_ = now;
+  if (inputs.caught_up && !registered_at_.has_value()) registered_at_ = now;
+  const bool wished = parts_.board.TakeWish();
+  if (wished || refilled_at_ == now || registered_at_ == now) parts_.shards.AskForCensus(now);
+}
+
+void HealthWatch::AddStanding(const Census& census, HealthInputs* inputs) {
+  // Replicas that the census has missed must not make the node look ready.
+  const bool misses_replicas = census.replicas != parts_.shards.replica_count();
+  const bool misses_refill = refilled_at_.has_value() && census.as_of < *refilled_at_;
+  inputs->in_step = census.in_step;
+  inputs->catching_up = std::max<size_t>(census.catching_up, misses_replicas ? 1 : 0);
+  inputs->lag = census.lag;
+  inputs->loading = census.loading_members;
+  inputs->refilling = std::max<size_t>(census.refilling, misses_refill ? 1 : 0);
   if (inputs->caught_up && !parts_.health.ready()) {
     inputs->assigned = CountAssigned(parts_.catalog, self_.key);
   }
@@ -161,44 +193,80 @@ void HealthWatch::AddLostFiles(HealthInputs* inputs) {
   inputs->faults.push_back(text);
 }
 
-void HealthWatch::AddMargin(MonoTime now, HealthInputs* inputs) {
-  const ShardPool::Voters voters = parts_.shards.voters();
-  parts_.board.Set(voters.margin);
+HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& census) {
   std::vector<NodeId> others;
   for (const controller::NodeView& node : parts_.catalog.Nodes()) {
     if (node.key.id != self_.key.id) others.push_back(node.key.id);
   }
   if (now >= ask_at_) {
     ask_at_ = now + (parts_.health.ready() ? kAskPeriod : kAskPeriodAtStart);
-    poll_.Ask(others);
+    poll_.Ask(others, registered_at_);
   }
-  if (inputs->caught_up && !settled_at_.has_value()) {
-    settled_at_ = now + (ReplacesADisk(parts_.catalog, self_.key) ? kSettleTime : Duration::zero());
-  }
-  transport::MarginPoll::Heard heard = poll_.Sum(others);
-  heard.margin.Add(voters.margin);
-  cluster_margin_.Set(heard.margin);
-  if (!self_.await_voters) return;
-  const size_t queued = parts_.health.was_ready() ? 0 : CountQueued(parts_.catalog, self_.key);
-  // The last of these replicas needs a moment to open and to find its leader.
-  if (queued > 0) opened_at_ = now + kSettleTime;
-  inputs->replacing = std::max<size_t>(voters.replacing + queued, now < opened_at_ ? 1 : 0);
-  const bool settled = settled_at_.has_value() && now >= *settled_at_;
-  inputs->margin = settled ? JudgeMargin(heard, voters) : std::nullopt;
+  Heard heard = poll_.Collect(others);
+  const transport::MarginReport own{census.margin, census.as_of, heard.reached};
+  parts_.board.Set(own);
+  heard.reports[self_.key.id] = own;
+  return heard;
 }
 
-// The margin is unknown if a replica here knows no leader, or if a leader has not answered. A new,
-// empty disk knows no leaders yet, so `heard.complete` demands that all nodes were asked.
-std::optional<HealthInputs::Margin> HealthWatch::JudgeMargin(
-    const transport::MarginPoll::Heard& heard, const ShardPool::Voters& voters) const {
-  if (voters.leaderless > 0 || !heard.complete) return std::nullopt;
-  for (const NodeId& leader : voters.leaders) {
-    if (std::find(heard.nodes.begin(), heard.nodes.end(), leader) == heard.nodes.end()) {
-      return std::nullopt;
+// The leaders here need the cuts between all nodes, because any two voters may have to elect the
+// next leader.
+void HealthWatch::TellCuts(const Heard& heard) {
+  shard::Cuts cuts;
+  for (const auto& [from, report] : heard.reports) {
+    if (report.ReachesNobody()) continue;
+    for (const auto& [to, at] : report.reached) {
+      if (!at.has_value()) cuts.emplace(from, to);
     }
   }
-  const transport::VoterMargin::Node own = heard.margin.Of(self_.key.id);
-  return HealthInputs::Margin{own.assigned, own.live};
+  if (told_cuts_ == cuts) return;
+  told_cuts_.reset();
+  if (parts_.shards.PostAll([&cuts] { return shard::ShardCall(shard::CutsCall{cuts}); })) {
+    told_cuts_ = std::move(cuts);
+  }
+}
+
+void HealthWatch::AddMargin(MonoTime now, const Census& census, const Heard& heard,
+                            HealthInputs* inputs) {
+  transport::VoterMargin sum;
+  for (const auto& [node, report] : heard.reports) sum.Add(report.margin);
+  cluster_margin_.Set(sum);
+  if (!self_.await_voters) return;
+  const transport::VoterMargin::Node own = sum.Of(self_.key.id);
+  inputs->margin.reset();
+  if (KnowsMargin(census, heard)) inputs->margin = HealthInputs::Margin{own.assigned, own.live};
+  weak_since_ = own.weak == 0 ? std::nullopt : std::make_optional(weak_since_.value_or(now));
+  inputs->weak = own.weak;
+  inputs->weakness = own.weakness;
+  inputs->weak_for = now - weak_since_.value_or(now);
+  if (parts_.health.was_ready()) return;
+  const Successions successions = CountSuccessions(parts_.catalog, self_.key);
+  inputs->replacing = successions.queued + std::max(successions.moving, census.replacing);
+  inputs->not_reached_by = NotReachedBy(census, heard);
+}
+
+// The margin is unknown if a replica here knows no leader, or if a leader has not answered with
+// counts that are new enough. A new, empty disk knows no leaders yet, so `heard.complete` demands
+// that all nodes were asked.
+bool HealthWatch::KnowsMargin(const Census& census, const Heard& heard) const {
+  if (!registered_at_.has_value() || census.leaderless > 0 || !heard.complete) return false;
+  const auto has_answered = [&heard](NodeId node) { return heard.reports.count(node) > 0; };
+  const auto is_new = [this](const auto& entry) { return entry.second.as_of >= *registered_at_; };
+  return std::all_of(census.leaders.begin(), census.leaders.end(), has_answered) &&
+         std::all_of(heard.reports.begin(), heard.reports.end(), is_new);
+}
+
+// A cut shows only when a call has timed out, and a quick restart is over by then. So a start waits
+// for proof. Nodes that are silent, or whose version gives no proof, are not waited for.
+std::vector<NodeId> HealthWatch::NotReachedBy(const Census& census, const Heard& heard) const {
+  std::vector<NodeId> nodes;
+  for (const auto& [node, report] : heard.reports) {
+    const auto found = report.reached.find(self_.key.id);
+    if (found == report.reached.end() || census.voters.count(node) == 0) continue;
+    const bool proved = found->second.has_value() && *found->second >= started_at_;
+    if (!proved && !report.ReachesNobody()) nodes.push_back(node);
+  }
+  return nodes;
 }
 
 HttpPages::Pages HealthPages(const NodeHealth& health) {

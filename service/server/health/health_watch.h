@@ -16,11 +16,14 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/server/health/census.h"
 #include "service/server/health/http_pages.h"
 #include "service/server/health/node_health.h"
 #include "service/server/health/shard_pool.h"
+#include "service/shard/api/client_calls.h"
 #include "service/transport/common/peer_channels.h"
 #include "service/transport/peers/margin_poll.h"
+#include "service/transport/peers/margin_report.h"
 #include "service/transport/peers/voter_margin.h"
 
 namespace quorum::server {
@@ -28,15 +31,18 @@ namespace quorum::server {
 // The name of a topic; "#17" if this node has not read it in the catalog.
 std::string TopicName(const controller::CatalogView& catalog, TopicId id);
 
+// True if the catalog lists this directory as the present one of its node.
+bool IsMember(const controller::CatalogView& catalog, const ReplicaKey& key);
+
 class HealthWatch {
  public:
   // All of them outlive the watch.
   struct Parts {
     const Clock& clock;
-    const ShardPool& shards;
+    ShardPool& shards;
     const controller::CatalogView& catalog;
     transport::PeerChannels& channels;
-    // Shows the other nodes how many voters this node's leaders hear from.
+    // Shows the other nodes the report of this one.
     transport::VoterMarginBoard& board;
     NodeHealth& health;
     // Like TopicName, but may also know names from before the catalog was read.
@@ -65,21 +71,35 @@ class HealthWatch {
   void Shutdown() { poll_.Shutdown(); }
 
  private:
-  void AddStanding(HealthInputs* inputs);
+  using Heard = transport::MarginPoll::Heard;
+
   void AddQuarantined(MonoTime now, HealthInputs* inputs);
+  void NoteEvents(const HealthInputs& inputs);
+  void AddStanding(const Census& census, HealthInputs* inputs);
   void AddLostFiles(HealthInputs* inputs);
-  void AddMargin(MonoTime now, HealthInputs* inputs);
-  std::optional<HealthInputs::Margin> JudgeMargin(const transport::MarginPoll::Heard& heard,
-                                                  const ShardPool::Voters& voters) const;
+  // Publishes the report of this node, and returns those of all nodes, this one included.
+  Heard ExchangeReports(MonoTime now, const Census& census);
+  void TellCuts(const Heard& heard);
+  void AddMargin(MonoTime now, const Census& census, const Heard& heard, HealthInputs* inputs);
+  bool KnowsMargin(const Census& census, const Heard& heard) const;
+  std::vector<NodeId> NotReachedBy(const Census& census, const Heard& heard) const;
 
   const Self self_;
   const Parts parts_;
   transport::MarginPoll poll_;
   MonoTime ask_at_;
-  // From this time on, the reports of the other nodes are not older than this process.
-  std::optional<MonoTime> settled_at_;
-  // From this time on, the replicas that take the votes of a replaced disk count themselves.
-  MonoTime opened_at_ = MonoTime::min();
+  // A call that has begun after this time cannot have reached an earlier process of this node.
+  const MonoTime started_at_;
+  // When the catalog had registered this process. Older counts may speak of an earlier process, or
+  // of the disk that this one replaces.
+  std::optional<MonoTime> registered_at_;
+  // The refills that have begun, and when the last one was noticed. An older census misses it.
+  uint64_t refills_ = 0;
+  std::optional<MonoTime> refilled_at_;
+  // Since then some voter of this node has been weak.
+  std::optional<MonoTime> weak_since_;
+  // The cuts that all shards know; absent if the shards differ.
+  std::optional<shard::Cuts> told_cuts_ = shard::Cuts();
   Board<transport::VoterMargin> cluster_margin_;
   Board<std::vector<std::string>> lost_files_;
   // When each replica was first seen quarantined; kNever once it is logged. Bounded by the replicas

@@ -74,6 +74,11 @@ void NodeHealth::JudgeStart(const HealthInputs& inputs, std::vector<std::string>
     why->push_back(absl::StrCat("replicas that have not taken the vote of the replaced disk yet: ",
                                 inputs.replacing, "; `quorumctl status` says why"));
   }
+  for (const NodeId& node : inputs.not_reached_by) {
+    why->push_back(absl::StrCat("node ", node.value(),
+                                " has not reached this process yet; if that lasts, check "
+                                "--advertised-address, DNS and the firewall"));
+  }
   if (!inputs.margin.has_value()) {
     why->push_back(kMarginUnknown);
   } else if (inputs.margin->assigned > 0) {
@@ -81,6 +86,14 @@ void NodeHealth::JudgeStart(const HealthInputs& inputs, std::vector<std::string>
         absl::StrCat("partitions of this node that would lose their majority with one more node: ",
                      inputs.margin->assigned, "; `quorumctl status` lists them first"));
   }
+}
+
+void NodeHealth::JudgeWeakness(const HealthInputs& inputs, std::vector<std::string>* why) const {
+  if (inputs.disk_full) why->push_back("the disk is full, so this node takes no records");
+  if (inputs.weak == 0 || (ready_ && inputs.weak_for < kWeakMax)) return;
+  std::string text = absl::StrCat("partitions that cannot rely on the voter here: ", inputs.weak);
+  if (inputs.weakness.has_value()) absl::StrAppend(&text, "; it ", raft::Explain(*inputs.weakness));
+  why->push_back(std::move(text));
 }
 
 bool NodeHealth::Update(const HealthInputs& inputs) {
@@ -95,6 +108,7 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   if (inputs.refilling > 0) {
     why.push_back(absl::StrCat("replicas that are being refilled: ", inputs.refilling));
   }
+  JudgeWeakness(inputs, &why);
   JudgeStart(inputs, &why);
   const std::string keeps = JudgeStop(inputs);
   ready_ = why.empty();

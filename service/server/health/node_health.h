@@ -14,8 +14,14 @@
 // Readiness asks for more, because a rolling restart goes on to the next node as soon as this one
 // is ready. A node with a fault of its own, such as a quarantined replica, is not ready. A node
 // that has just started is not ready while one more stop would cost a partition that is assigned to
-// it its majority. Once a node has been ready, the state of other nodes does not count any more.
-// Otherwise one lost disk would make all nodes unready, and clients would find no node at all.
+// it its majority, or until the other voters have reached it. Once a node has been ready, the state
+// of other nodes does not count any more. Otherwise one lost disk would make all nodes unready, and
+// clients would find no node at all.
+//
+// A node is not ready either while its disk is full, or while leaders call its voters weak
+// (service/raft/soundness.h) although their majorities are sound. If most voters are weak, none of
+// them is blamed, so that operators still find a node that deletes a topic. A node that starts does
+// not wait for weak voters elsewhere, because their restart may be the cure.
 //
 // A replica that joins a partition does not count until it votes, because a node must not become
 // unready by being given more work. There is one exception: a node with a new disk becomes ready
@@ -42,8 +48,10 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
+#include "service/raft/soundness.h"
 
 namespace quorum::server {
 
@@ -70,6 +78,8 @@ struct HealthInputs {
   bool draining = false;
   // Why the node refuses all clients; empty if it does not.
   std::string refusal;
+  // True if the disk takes no records.
+  bool disk_full = false;
   // The faults of this node, one sentence each. A node with a fault is not ready.
   std::vector<std::string> faults;
   // The number of partitions that would lose their majority with one more node. `assigned` counts
@@ -83,6 +93,13 @@ struct HealthInputs {
   std::optional<Margin> margin = Margin();
   // Replicas that have not taken the vote of an earlier disk of this node yet.
   size_t replacing = 0;
+  // The nodes that vote in a partition with this one, and have not reached this process yet.
+  std::vector<NodeId> not_reached_by;
+  // The partitions in which this node's voter is weak while a majority is sound, the state of one
+  // such voter if it is known, and for how long there have been such partitions.
+  uint32_t weak = 0;
+  std::optional<raft::Soundness> weakness;
+  Duration weak_for = Duration::zero();
 };
 
 class NodeHealth {
@@ -94,6 +111,9 @@ class NodeHealth {
   // does not change back and forth under load.
   static constexpr Duration kLagMax = std::chrono::seconds(30);
   static constexpr Duration kLagOver = std::chrono::seconds(5);
+  // A ready node stays so until its voters have been weak for this long, because one slow call
+  // between two nodes must not send all clients away.
+  static constexpr Duration kWeakMax = std::chrono::seconds(5);
 
   // Called for each health name at first, and whenever its answer changes.
   using Publish = std::function<void(const std::string& service, bool serving)>;
@@ -117,9 +137,10 @@ class NodeHealth {
   std::string WhyNotStoppable() const;
 
  private:
-  // Both add the reasons against readiness to `why`.
+  // These add the reasons against readiness to `why`.
   void JudgeServing(const HealthInputs& inputs, std::vector<std::string>* why);
   void JudgeStart(const HealthInputs& inputs, std::vector<std::string>* why) const;
+  void JudgeWeakness(const HealthInputs& inputs, std::vector<std::string>* why) const;
   void Say(const std::string& service, bool serving);
 
   const Publish publish_;

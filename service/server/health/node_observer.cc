@@ -62,8 +62,7 @@ void NodeObserver::OnTrace(PartitionId partition, const raft::TraceEvent& event)
       // OnQuarantine notes it, with the reason.
       break;
     case raft::TraceKind::kClaimRefused:
-      Add(&stats_.refused_claims, 1);
-      LogRefusal(partition, event);
+      NoteRefusedClaim(partition, event);
       break;
     case raft::TraceKind::kAnswerRefused:
       Add(&stats_.refused_answers, 1);
@@ -73,6 +72,18 @@ void NodeObserver::OnTrace(PartitionId partition, const raft::TraceEvent& event)
       NoteVoterChange(partition, event);
       break;
   }
+}
+
+// While voters change, a replica may hear from a new voter before it has read of it, or from an old
+// one that has not read its removal. That is normal, and must not raise the alarm for strangers.
+void NodeObserver::NoteRefusedClaim(PartitionId partition, const raft::TraceEvent& event) {
+  if (!event.sender_unknown || !outputs_.is_member(*event.peer)) {
+    Add(&stats_.refused_claims, 1);
+    return LogRefusal(partition, event);
+  }
+  if (!AllowRefusalLine()) return;
+  LOG(INFO) << Prefix(partition, event) << " a claim of node " << event.peer->id
+            << " is ignored: this replica does not know it as a voter";
 }
 
 void NodeObserver::NoteVoterChange(PartitionId partition, const raft::TraceEvent& event) {
@@ -143,6 +154,13 @@ void NodeObserver::OnDamagedFetch(PartitionId partition, const ReplicaKey& leade
 }
 
 void NodeObserver::OnMisroutedAnswer(const ReplicaKey& asked, const ReplicaKey& responder) {
+  // The address is right. The node has a new disk, and the old one votes until it is replaced.
+  if (responder.id == asked.id) {
+    if (!AllowRefusalLine()) return;
+    LOG(INFO) << "node " << asked.id << " answers with the directory " << responder.directory
+              << " instead of " << asked.directory << "; the answer is dropped";
+    return;
+  }
   Add(&stats_.misrouted_answers, 1);
   if (!AllowRefusalLine()) return;
   LOG(WARNING) << "node " << asked.id << " (directory " << asked.directory
@@ -170,7 +188,8 @@ void NodeObserver::OnStart(PartitionId partition, shard::StartChange change,
 
 void NodeObserver::EndQuarantine(PartitionId partition) {
   Add(&stats_.refills, 1);
-  // The gauge rises before the quarantine ends, so that the node never looks sound in between.
+  // The gauge rises before the quarantine ends, so that /metrics never shows a sound replica in
+  // between.
   Add(&stats_.refilling, 1);
   NoteRefill(partition);
   high_watermarks_.erase(partition);

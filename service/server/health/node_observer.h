@@ -55,6 +55,8 @@ class NodeObserver : public shard::ShardObserver {
     // The place where others look up the leader. May be null, as may the trace.
     transport::LeaderHints* hints = nullptr;
     TraceFile* trace = nullptr;
+    // True if the catalog lists the directory. Called on the shard's thread.
+    std::function<bool(const ReplicaKey&)> is_member = [](const ReplicaKey&) { return false; };
   };
 
   // All of them outlive the observer.
@@ -109,6 +111,7 @@ class NodeObserver : public shard::ShardObserver {
   // them do not hide a role change.
   bool AllowRefusalLine();
   void LogEvent(PartitionId partition, const raft::TraceEvent& event);
+  void NoteRefusedClaim(PartitionId partition, const raft::TraceEvent& event);
   void LogRefusal(PartitionId partition, const raft::TraceEvent& event);
   void NoteVoterChange(PartitionId partition, const raft::TraceEvent& event);
 

@@ -8,15 +8,15 @@
 //   pool.HandOver(timeout);
 //   pool.Stop();
 //
-// Thread: the ShardDirectory, PostAll, stats and OldestRound from any; the rest from the owner's.
-// Work may be posted before Start, and then waits. Work that is posted after Stop is never done.
+// Thread: the ShardDirectory, PostAll, AskForCensus and all getters from any; the rest from the
+// owner's. Work may be posted before Start, and then waits. Work that is posted after Stop is never
+// done.
 
 #pragma once
 
 #include <cstddef>
 #include <functional>
 #include <memory>
-#include <set>
 #include <vector>
 
 #include "service/base/ids.h"
@@ -24,6 +24,7 @@
 #include "service/base/peer_lines.h"
 #include "service/base/peer_pulse.h"
 #include "service/base/time.h"
+#include "service/server/health/census.h"
 #include "service/server/health/node_observer.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
@@ -32,7 +33,6 @@
 #include "service/shard/api/shard_api.h"
 #include "service/shard/api/shard_config.h"
 #include "service/transport/common/leader_hints.h"
-#include "service/transport/peers/voter_margin.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"
 #include "storage/api/recovery.h"
@@ -85,34 +85,13 @@ class ShardPool : public shard::ShardDirectory {
   std::vector<const ShardStats*> stats() const;
   // The number of replicas that are open in all shards.
   size_t replica_count() const;
-  // The progress of the replicas compared with their leaders; see ShardStats.
-  struct Standing {
-    size_t in_step = 0;
-    size_t catching_up = 0;
-    Duration lag = Duration::zero();
-    // Without the replicas that join a partition.
-    size_t loading = 0;
-    size_t refilling = 0;
-  };
-  Standing standing() const;
-  // The bytes of the largest image that a fold may have to build. Some seconds old.
-  uint64_t LargestFold() const;
+  // The sum over all shards. It may be some seconds old, and says so.
+  Census census() const;
+  // Makes census() show everything up to `event` within about a second. Returns at once.
+  void AskForCensus(MonoTime event);
   // Replicas that are quarantined now.
   std::vector<QuarantinedReplica> Quarantined() const;
-  // The knowledge of the replicas here about the voters of their partitions. Some seconds old.
-  struct Voters {
-    // For the partitions that are led here.
-    transport::VoterMargin margin;
-    // The other nodes that lead a partition with a voter here.
-    std::set<NodeId> leaders;
-    // The number of voters here that know no leader.
-    size_t leaderless = 0;
-    // The replicas that must take the vote of an earlier disk of this node, and have not yet. Only
-    // those that know a leader count, because the others may wait permanently.
-    size_t replacing = 0;
-  };
-  Voters voters() const;
-  // The facts of every replica, about a second old. Empty if there are too many replicas.
+  // The facts of every replica, from the census. Empty if there are too many replicas.
   std::vector<PartitionFacts> facts() const;
   // The time since the newest round of the slowest shard began. About a second if the node is idle.
   Duration OldestRound(MonoTime now) const;

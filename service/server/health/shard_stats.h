@@ -112,9 +112,6 @@ struct ShardStats {
   // In the order of kRoles.
   std::array<Counter, kRoles.size()> roles{};
   Counter quarantined{0};
-  // Replicas that are not behind: voters that have been in step once, observers, and quarantined
-  // replicas. The replica of the catalog is not counted.
-  Counter in_step{0};
   // Voters that have not been in step with their leader since the start of the process.
   Counter catching_up{0};
   // How long the worst voter has been behind its leader's high watermark.
@@ -128,16 +125,12 @@ struct ShardStats {
   // Replicas that a plan has assigned and that are no voters yet. They count as in step, because no
   // partition relies on them.
   Counter joining{0};
-  // The replicas that load a snapshot, without those that join.
-  Counter loading_members{0};
   // The plans that leaders here do not follow at the moment, in the order of kPlanWaits.
   std::array<Counter, kPlanWaits.size()> waiting_plans{};
   // The number of replicas with each alarm, in the order of kAlarms.
   std::array<Counter, kAlarms.size()> alarms{};
   // How far the scrub is behind its plan.
   Counter scrub_lag_ms{0};
-  // See Shard::LargestFold.
-  Counter largest_fold_bytes{0};
 };
 
 }  // namespace quorum::server

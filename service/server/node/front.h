@@ -19,7 +19,7 @@
 #include "service/transport/common/leader_hints.h"
 #include "service/transport/common/peer_channels.h"
 #include "service/transport/listener/error_counts.h"
-#include "service/transport/peers/voter_margin.h"
+#include "service/transport/peers/margin_report.h"
 #include "service/transport/routing/memory_budget.h"
 #include "storage/api/recovery.h"
 
@@ -36,7 +36,7 @@ class Front {
     transport::LeaderHints& hints;
     transport::PeerChannels& channels;
     transport::Founding& founding;
-    const transport::VoterMarginBoard& margins;
+    transport::VoterMarginBoard& margins;
     const Clock& clock;
   };
 

@@ -59,7 +59,7 @@
 #include "service/transport/peers/discovery.h"
 #include "service/transport/peers/grpc_controller_link.h"
 #include "service/transport/peers/grpc_peer_transport.h"
-#include "service/transport/peers/voter_margin.h"
+#include "service/transport/peers/margin_report.h"
 #include "storage/directory/worker_thread.h"
 #include "storage/rocksdb/rocks_store.h"
 
@@ -145,7 +145,7 @@ struct Server::Node {
   std::unique_ptr<transport::Discovery> discovery;
   std::unique_ptr<DiskWatchdog> watchdog;
   std::unique_ptr<DiskSpaceMonitor> disk_space;
-  transport::VoterMarginBoard margins;
+  transport::VoterMarginBoard margins{clock};
   Board<storage::DiskUse> disk_use;
   NodeHealth health;
   std::unique_ptr<HealthWatch> health_watch;
@@ -252,6 +252,7 @@ void Server::Node::MakeShards() {
   NodeObserver::Outputs outputs;
   // This uses the controller, which is made later. That is safe, because no shard runs before.
   outputs.topic_name = [this](TopicId id) { return NameTopic(id); };
+  outputs.is_member = [this](const ReplicaKey& key) { return IsMember(controller->view(), key); };
   outputs.hints = &hints;
   outputs.trace = trace.get();
   shards = std::make_unique<ShardPool>(
@@ -273,7 +274,7 @@ void Server::Node::MakeShards() {
                                     return shard::ShardCall(shard::DiskRoomCall{room});
                                   });
                                 },
-                                [this] { return shards->LargestFold(); }});
+                                [this] { return shards->census().largest_fold; }});
 }
 
 void Server::Node::MakeController() {
@@ -425,6 +426,7 @@ void Server::Node::UpdateHealth() {
   const std::string stranger = founding.Fault();
   if (!stranger.empty()) inputs.faults.push_back(stranger);
   inputs.draining = draining;
+  inputs.disk_full = disk_space->room() == shard::DiskRoom::kNone;
   if (!health_watch->Update(std::move(inputs))) return;
   const auto after = std::chrono::duration_cast<std::chrono::milliseconds>(now - started);
   LOG(INFO) << "ready node=" << identity().node << " replicas=" << shards->replica_count()

@@ -10,7 +10,9 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -497,10 +499,19 @@ struct DiskRoomCall {
   DiskRoom room = DiskRoom::kPlenty;
 };
 
+// Pairs of nodes of which the first cannot connect to the second.
+using Cuts = std::set<std::pair<NodeId, NodeId>>;
+
+// Reports all cuts that are known now, whenever they change. They decide only which voters are
+// described as sound.
+struct CutsCall {
+  Cuts cuts;
+};
+
 using ShardCall =
     std::variant<AppendCall, BindProducerCall, ReadCall, DescribeCall, ResignCall, BirthCall,
                  BuryCall, CatalogPositionCall, DiscoveryCall, ShutdownCall, ResignAllCall,
                  DiskRoomCall, ReadImageCall, TrimCall, UploadCall, ForgetCall, PolicyCall,
-                 CatalogViewCall, RefillCall, RecoveryCall, PlanCall>;
+                 CatalogViewCall, RefillCall, RecoveryCall, PlanCall, CutsCall>;
 
 }  // namespace quorum::shard

@@ -63,28 +63,6 @@ std::vector<raft::PeerSeen> LeaderSessions::Seen(const HostedReplica& hosted) co
   return seen;
 }
 
-std::vector<std::pair<NodeId, bool>> LeaderSessions::HeardVoters(
-    const HostedReplica& hosted) const {
-  std::vector<std::pair<NodeId, bool>> heard;
-  if (!Leads(hosted.replica)) return heard;
-  for (const Voter& voter : hosted.replica.voters().Latest()) {
-    bool live = voter.key == context_.config.self;
-    const LeaderSession* session = FindFollower(voter.key, hosted.lane);
-    if (session != nullptr) {
-      const auto seen = SeenAt(*session, hosted);
-      live = seen.has_value() && context_.now - *seen <= context_.config.raft.fetch_timeout;
-    }
-    // A voter that loads or refills cannot take the place of another one yet.
-    const auto& progress = std::get<raft::Leader>(hosted.replica.state().role).progress;
-    const auto known = progress.find(voter.key);
-    if (known != progress.end() && (known->second.refilling || known->second.loading.has_value())) {
-      live = false;
-    }
-    heard.emplace_back(voter.key.id, live);
-  }
-  return heard;
-}
-
 void LeaderSessions::Complete(const HostedReplica& hosted, raft::ReplicaDescription* row) const {
   const LeaderSession* session = FindFollower(row->key, hosted.lane);
   if (session == nullptr) return;

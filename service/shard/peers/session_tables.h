@@ -77,9 +77,6 @@ class LeaderSessions {
   std::optional<MonoTime> SeenAt(const LeaderSession& session, const HostedReplica& hosted) const;
   // When the followers of the replica were last heard: voters and observers.
   std::vector<raft::PeerSeen> Seen(const HostedReplica& hosted) const;
-  // The voters of a partition that is led here, and whether the leader hears from each of them. The
-  // leader counts as heard. Empty if the partition is not led here.
-  std::vector<std::pair<NodeId, bool>> HeardVoters(const HostedReplica& hosted) const;
   // Updates the times in a row of DescribeQuorum. A session vouches for all its partitions at once,
   // and the replica itself does not know of that.
   void Complete(const HostedReplica& hosted, raft::ReplicaDescription* row) const;

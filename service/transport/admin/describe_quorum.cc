@@ -11,6 +11,7 @@
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/endpoint_codec.h"
 #include "service/transport/common/image_id_codec.h"
+#include "service/transport/common/soundness_codec.h"
 
 namespace quorum::transport {
 namespace {
@@ -64,6 +65,7 @@ void EncodeRow(const raft::ReplicaDescription& row, const ClientParts& parts,
     state->mutable_loading_snapshot()->set_epoch(row.loading->epoch.value());
   }
   state->set_refilling(row.refilling);
+  if (row.soundness.has_value()) state->set_soundness(EncodeSoundness(*row.soundness));
   const int64_t wall_ms = parts.clock.WallTimeMs();
   if (row.last_fetch.has_value()) {
     EncodeInstant(*row.last_fetch, own.now, wall_ms, state->mutable_last_fetch_time(),

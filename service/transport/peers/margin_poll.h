@@ -1,12 +1,17 @@
-// MarginPoll: asks the other nodes repeatedly how close the partitions that they lead are to the
-// loss of their majority (transport/peers/voter_margin.h). Keeps the newest answer of each node.
+// MarginPoll: asks the other nodes repeatedly for their reports (margin_report.h), and keeps the
+// newest one of each. The questions use the connections that carry votes. So they also show which
+// nodes this one could ask for a vote.
 //
-// Thread: Ask and Sum from one thread; completions run on gRPC's. `channels` outlive the object.
+// Thread: Ask and Collect from one thread; completions run on gRPC's. `channels` outlive the
+// object.
 
 #pragma once
 
+#include <chrono>
 #include <map>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -16,7 +21,7 @@
 #include "service/base/time.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/peer_channels.h"
-#include "service/transport/peers/voter_margin.h"
+#include "service/transport/peers/margin_report.h"
 
 namespace quorum::transport {
 
@@ -29,17 +34,19 @@ class MarginPoll {
       : cluster_id_(std::move(cluster_id)), clock_(clock), channels_(channels) {}
 
   // Asks each of `nodes`, except those whose last question is still open, and forgets all other
-  // nodes. Returns at once.
-  void Ask(const std::vector<NodeId>& nodes);
+  // nodes. A node whose counts are older than `wanted_as_of` is asked to count again. Returns at
+  // once.
+  void Ask(const std::vector<NodeId>& nodes, std::optional<MonoTime> wanted_as_of);
 
   struct Heard {
-    // The sum over all nodes whose answer is new enough.
-    VoterMargin margin;
-    std::vector<NodeId> nodes;
+    // The answers that are new enough.
+    std::map<NodeId, MarginReport> reports;
+    // For the report of this node; see MarginReport.
+    std::map<NodeId, std::optional<MonoTime>> reached;
     // True if a question to each wanted node has ended, with an answer or with an error.
     bool complete = true;
   };
-  Heard Sum(const std::vector<NodeId>& wanted) const;
+  Heard Collect(const std::vector<NodeId>& wanted) const;
 
   // Cancels the open questions. Asks nobody afterwards.
   void Shutdown() { calls_.CancelAndWait(); }
@@ -47,15 +54,17 @@ class MarginPoll {
  private:
   struct Answer {
     bool asking = false;
-    // The time at which the question was sent. The answer is at least as new.
+    // The time at which the newest question was sent.
     MonoTime asked_at;
-    MonoTime of;
-    bool given = false;
-    // True once a question has ended, with an answer or without one.
+    // True once a question has ended, and whether the last one has ended without an answer.
     bool concluded = false;
-    VoterMargin margin;
+    bool failed = false;
+    // The newest answer, and the time of its question.
+    std::optional<MarginReport> report;
+    MonoTime of;
   };
 
+  void AskOne(NodeId node, bool count_again);
   void OnAnswer(NodeId node, bool ok, const v1::DescribeVoterMarginResponse& response);
 
   const std::string cluster_id_;

@@ -1,7 +1,5 @@
 #include "service/transport/peers/node_service.h"
 
-#include <optional>
-
 #include "service/transport/common/call_error.h"
 #include "service/transport/peers/plan_report_codec.h"
 
@@ -11,16 +9,14 @@ grpc::ServerUnaryReactor* NodeService::DescribeVoterMargin(
     grpc::CallbackServerContext* context, const v1::DescribeVoterMarginRequest* request,
     v1::DescribeVoterMarginResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  const std::optional<VoterMargin> margin = margins_.Get();
   if (!request->cluster_id().empty() && request->cluster_id() != cluster_id_) {
     reactor->Finish(OtherCluster(cluster_id_).ToGrpc());
-  } else if (!margin.has_value()) {
+  } else if (!margins_.Answer(*request, response)) {
     reactor->Finish(grpc::Status(grpc::StatusCode::UNAVAILABLE,
                                  "the node has just started and has not counted its partitions "
                                  "yet: ask again"));
   } else {
     response->set_node_id(self_.value());
-    Encode(*margin, response);
     reactor->Finish(grpc::Status::OK);
   }
   return reactor;

@@ -12,14 +12,14 @@
 #include "service/base/ids.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/transport/entrance/service.h"
-#include "service/transport/peers/voter_margin.h"
+#include "service/transport/peers/margin_report.h"
 
 namespace quorum::transport {
 
 class NodeService : public Service {
  public:
   // `margins` and `controller` must outlive the gRPC server.
-  NodeService(std::string cluster_id, NodeId self, const VoterMarginBoard& margins,
+  NodeService(std::string cluster_id, NodeId self, VoterMarginBoard& margins,
               controller::ControllerApi& controller)
       : Service("quorum.v1.NodeService"),
         cluster_id_(std::move(cluster_id)),
@@ -41,7 +41,7 @@ class NodeService : public Service {
 
   const std::string cluster_id_;
   const NodeId self_;
-  const VoterMarginBoard& margins_;
+  VoterMarginBoard& margins_;
   controller::ControllerApi& controller_;
 };
 

@@ -3,26 +3,41 @@
 #include <algorithm>
 #include <set>
 
+#include "service/transport/common/soundness_codec.h"
+
 namespace quorum::transport {
 
-void VoterMargin::Count(const std::vector<std::pair<NodeId, bool>>& voters,
+void VoterMargin::Count(const std::vector<std::pair<NodeId, raft::Soundness>>& voters,
                         const std::vector<ReplicaKey>& assignment) {
-  const auto live = static_cast<size_t>(
-      std::count_if(voters.begin(), voters.end(), [](const auto& voter) { return voter.second; }));
-  const bool is_short = live < std::max(voters.size(), assignment.size());
-  if (is_short) ++short_of_voters;
-  if (live > voters.size() / 2 + 1) return;
+  size_t sound = 0;
+  size_t present = 0;
+  for (const auto& [id, soundness] : voters) {
+    if (soundness == raft::Soundness::kSound) ++sound;
+    if (!raft::IsMissing(soundness)) ++present;
+  }
+  const size_t majority = voters.size() / 2 + 1;
+  const size_t whole = std::max(voters.size(), assignment.size());
+  if (sound < whole) ++short_of_voters;
+  for (const auto& [id, soundness] : voters) {
+    if (!raft::IsWeak(soundness) || sound < majority) continue;
+    ++nodes[id].weak;
+    nodes[id].weakness = soundness;
+  }
+  if (sound > majority) return;
+  if (sound < whole) ++at_last_majority;
   std::set<NodeId> concerned;
-  for (const auto& [id, is_live] : voters) concerned.insert(id);
+  for (const auto& [id, soundness] : voters) concerned.insert(id);
   for (const ReplicaKey& key : assignment) concerned.insert(key.id);
   // A node that a small partition is leaving must not stop yet, because it may not come back.
   const bool moves = !assignment.empty() && concerned.size() > assignment.size();
-  if (!is_short && !moves) return;
-  for (const auto& [id, is_live] : voters) {
-    if (is_live) ++nodes[id].live;
+  const bool needs_sound = sound < whole || moves;
+  // A weak voter still votes, so without it the partition may lose its leader too.
+  const bool needs_weak = present <= majority && (present < whole || moves);
+  for (const auto& [id, soundness] : voters) {
+    if (raft::IsMissing(soundness)) continue;
+    if (raft::IsWeak(soundness) ? needs_weak : needs_sound) ++nodes[id].live;
   }
-  if (!is_short) return;
-  ++at_last_majority;
+  if (present > majority || present >= whole) return;
   for (const NodeId& id : concerned) ++nodes[id].assigned;
 }
 
@@ -30,8 +45,11 @@ void VoterMargin::Add(const VoterMargin& other) {
   short_of_voters += other.short_of_voters;
   at_last_majority += other.at_last_majority;
   for (const auto& [id, node] : other.nodes) {
-    nodes[id].assigned += node.assigned;
-    nodes[id].live += node.live;
+    Node& sum = nodes[id];
+    sum.assigned += node.assigned;
+    sum.live += node.live;
+    sum.weak += node.weak;
+    if (node.weakness.has_value()) sum.weakness = node.weakness;
   }
 }
 
@@ -48,6 +66,8 @@ void Encode(const VoterMargin& margin, v1::DescribeVoterMarginResponse* message)
     row->set_node_id(id.value());
     row->set_assigned(node.assigned);
     row->set_live(node.live);
+    row->set_weak(node.weak);
+    if (node.weakness.has_value()) row->set_weakness(EncodeSoundness(*node.weakness));
   }
 }
 
@@ -56,7 +76,8 @@ VoterMargin Decode(const v1::DescribeVoterMarginResponse& message) {
   margin.short_of_voters = message.short_of_voters();
   margin.at_last_majority = message.at_last_majority();
   for (const auto& row : message.nodes()) {
-    margin.nodes[NodeId(row.node_id())] = VoterMargin::Node{row.assigned(), row.live()};
+    margin.nodes[NodeId(row.node_id())] =
+        VoterMargin::Node{row.assigned(), row.live(), row.weak(), DecodeSoundness(row.weakness())};
   }
   return margin;
 }

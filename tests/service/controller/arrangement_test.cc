@@ -116,6 +116,29 @@ TEST_F(ArrangementTest, NewDisk_TakesThePlacesOfTheOldOne) {
   EXPECT_GT(plans[1].version, Offset(0));
 }
 
+TEST_F(ArrangementTest, WeakNode_GetsNoReplicaByAMove) {
+  Found({1, 2, 3}, {4, 5, 6});
+  Add({1, 2, 4});
+  Silence(4);
+  survey_.weak = {NodeId(3), NodeId(5), NodeId(6)};
+  EXPECT_THAT(Decide().plans, IsEmpty());
+  EXPECT_THAT(Decide().holds[NodeId(4)], HasSubstr("lack room"));
+  survey_.weak.erase(NodeId(6));
+  const std::vector<PartitionPlan> plans = Decide().plans;
+  ASSERT_EQ(plans.size(), 1u);
+  EXPECT_THAT(plans[0].assignment, ElementsAre(Key(1), Key(2), Key(6)));
+}
+
+TEST_F(ArrangementTest, WeakNode_GetsANewReplicaOnlyAsTheLastChoice) {
+  const std::set<NodeId> weak = {NodeId(1), NodeId(2)};
+  for (const auto& assignment : Place(Keys({1, 2, 3, 4, 5}), 10, 3, {}, {}, weak)) {
+    EXPECT_THAT(assignment, testing::UnorderedElementsAre(Key(3), Key(4), Key(5)));
+  }
+  for (const auto& assignment : Place(Keys({2, 3, 4}), 10, 3, {}, {}, weak)) {
+    EXPECT_EQ(assignment.back(), Key(2));
+  }
+}
+
 TEST_F(ArrangementTest, LostDisk_LowestToleranceFirstAndWithinTheLimit) {
   Found({1, 2, 3}, {4, 5});
   const PartitionId hopeless = Add({4}).id;

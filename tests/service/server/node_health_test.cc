@@ -49,6 +49,36 @@ TEST_F(NodeHealthTest, NamesAreAllNamesThatArePublished) {
   EXPECT_EQ(NodeHealth::Names(), said);
 }
 
+TEST_F(NodeHealthTest, AStartWaitsUntilTheVotersHereAreSoundAndReached) {
+  HealthInputs inputs = Settled();
+  inputs.weak = 1;
+  EXPECT_FALSE(health_.Update(inputs));
+  inputs = Settled();
+  inputs.not_reached_by.push_back(NodeId(2));
+  EXPECT_FALSE(health_.Update(inputs));
+  EXPECT_NE(health_.WhyNotReady().find("node 2 has not reached"), std::string::npos);
+  EXPECT_TRUE(health_.Update(Settled()));
+}
+
+TEST_F(NodeHealthTest, ALastingWeaknessOrAFullDiskEndsReadinessButNotService) {
+  EXPECT_TRUE(health_.Update(Settled()));
+  HealthInputs inputs = Settled();
+  inputs.weak = 4;
+  inputs.weakness = raft::Soundness::kStalled;
+  (void)health_.Update(inputs);
+  EXPECT_TRUE(health_.ready());
+  inputs.weak_for = NodeHealth::kWeakMax;
+  (void)health_.Update(inputs);
+  EXPECT_NE(health_.WhyNotReady().find("4; it lacks records"), std::string::npos);
+  inputs = Settled();
+  inputs.disk_full = true;
+  (void)health_.Update(inputs);
+  EXPECT_FALSE(health_.ready());
+  EXPECT_TRUE(said_.at("quorum.v1.AdminService"));
+  (void)health_.Update(Settled());
+  EXPECT_TRUE(health_.ready());
+}
+
 TEST_F(NodeHealthTest, ReadinessNeedsTheCatalogAndEveryReplica) {
   HealthInputs inputs = Settled();
   inputs.caught_up = false;

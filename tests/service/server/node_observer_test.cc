@@ -254,6 +254,30 @@ TEST(TraceFileTest, APathThatCannotBeOpenedIsBadConfiguration) {
   EXPECT_EQ(error->reason, kTraceFile);
 }
 
+TEST_F(NodeObserverTest, ANewDiskAndANewVoterRaiseNoAlarm) {
+  NodeObserver::Outputs outputs;
+  outputs.topic_name = [](TopicId) { return std::string("t"); };
+  outputs.is_member = [](const ReplicaKey& key) { return key == kLeader; };
+  NodeObserver observer(&stats_, &clock_, outputs);
+  const ReplicaKey successor{kLeader.id, DirectoryId{77, 77}};
+  observer.OnMisroutedAnswer(kLeader, successor);
+  EXPECT_EQ(stats_.misrouted_answers, 0u);
+
+  raft::TraceEvent event;
+  event.kind = raft::TraceKind::kClaimRefused;
+  event.peer = kLeader;
+  event.sender_unknown = true;
+  observer.OnTrace(kPartition, event);
+  EXPECT_EQ(stats_.refused_claims, 0u);
+  event.sender_unknown = false;
+  observer.OnTrace(kPartition, event);
+  EXPECT_EQ(stats_.refused_claims, 1u) << "a false claim of a member counts";
+  event.sender_unknown = true;
+  event.peer = successor;
+  observer.OnTrace(kPartition, event);
+  EXPECT_EQ(stats_.refused_claims, 2u) << "each claim of a stranger counts";
+}
+
 TEST_F(NodeObserverTest, ARefillEndsOneQuarantineAndLogsItsReason) {
   observer_->OnQuarantine(kPartition, "a flipped bit");
   observer_->OnQuarantine(kMetadataPartition, "another reason");

@@ -126,6 +126,23 @@ TEST_F(ShardPoolTest, TheOldestRoundShowsALoopThatHangs) {
   EXPECT_GE(pool_->OldestRound(clock_.Now() + kLong), kLong - std::chrono::seconds(2));
 }
 
+TEST_F(ShardPoolTest, ACensusThatIsAskedForComesBeforeItsPeriodEnds) {
+  pool_->Start();
+  const MonoTime began = clock_.Now();
+  constexpr int kEvents = 10;
+  Waker never;
+  for (int i = 0; i < kEvents; ++i) {
+    const MonoTime event = clock_.Now();
+    pool_->AskForCensus(event);
+    while (pool_->census().as_of < event) {
+      ASSERT_LT(clock_.Now() - began, kLong);
+      (void)never.WaitUntil(clock_.Now() + std::chrono::milliseconds(1), clock_);
+    }
+  }
+  // Without the question, each of them would take a second.
+  EXPECT_LT(clock_.Now() - began, std::chrono::seconds(kEvents / 2));
+}
+
 TEST_F(ShardPoolTest, CallsReachEachShard) {
   pool_->Start();
   int made = 0;

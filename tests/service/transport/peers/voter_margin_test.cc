@@ -2,15 +2,19 @@
 
 #include <gtest/gtest.h>
 
+#include "service/transport/peers/margin_report.h"
+
 namespace quorum::transport {
 namespace {
 
-using Voters = std::vector<std::pair<NodeId, bool>>;
+using Voters = std::vector<std::pair<NodeId, raft::Soundness>>;
+using raft::Soundness;
 
 Voters VotersOf(const std::vector<bool>& live) {
   Voters voters;
   for (size_t i = 0; i < live.size(); ++i) {
-    voters.emplace_back(NodeId(static_cast<int32_t>(i) + 1), live[i]);
+    voters.emplace_back(NodeId(static_cast<int32_t>(i) + 1),
+                        live[i] ? Soundness::kSound : Soundness::kSilent);
   }
   return voters;
 }
@@ -82,6 +86,53 @@ TEST(VoterMarginTest, ASmallPartitionHoldsItsVotersOnlyWhileItMoves) {
     EXPECT_EQ(margin.Of(NodeId(1)).live, 1u);
     EXPECT_EQ(margin.Of(NodeId(1)).assigned, 0u);
   }
+}
+
+VoterMargin MarginOfThree(Soundness first, Soundness second, Soundness third) {
+  VoterMargin margin;
+  margin.Count({{NodeId(1), first}, {NodeId(2), second}, {NodeId(3), third}}, {});
+  return margin;
+}
+
+TEST(VoterMarginTest, BesideAWeakVoterOnlyThatOneMayStop) {
+  const VoterMargin margin =
+      MarginOfThree(Soundness::kSound, Soundness::kSound, Soundness::kNoRoom);
+  EXPECT_EQ(margin.at_last_majority, 1u);
+  EXPECT_EQ(margin.Of(NodeId(1)).live, 1u);
+  EXPECT_EQ(margin.Of(NodeId(3)).live, 0u);
+  EXPECT_EQ(margin.Of(NodeId(3)).weak, 1u);
+  EXPECT_EQ(margin.Of(NodeId(1)).assigned, 0u) << "a start must not wait for a weak voter";
+}
+
+TEST(VoterMarginTest, IfMostVotersAreWeakNoneIsBlamedAndOneMayStop) {
+  const VoterMargin all = MarginOfThree(Soundness::kNoRoom, Soundness::kNoRoom, Soundness::kNoRoom);
+  EXPECT_EQ(all.at_last_majority, 1u);
+  EXPECT_TRUE(all.nodes.empty());
+  const VoterMargin two = MarginOfThree(Soundness::kNoRoom, Soundness::kNoRoom, Soundness::kSilent);
+  EXPECT_EQ(two.Of(NodeId(1)).live, 1u) << "the partition would lose its leader";
+  EXPECT_EQ(two.Of(NodeId(1)).weak, 0u);
+}
+
+TEST(VoterMarginTest, AReportArrivesNoNewerThanItIs) {
+  const auto at = [](int64_t ms) { return MonoTime(std::chrono::milliseconds(ms)); };
+  MarginReport report;
+  report.margin = MarginOfThree(Soundness::kSound, Soundness::kSound, Soundness::kStalled);
+  report.as_of = at(1'000) - Duration(1);
+  report.reached[NodeId(2)] = at(4'000);
+  report.reached[NodeId(3)] = std::nullopt;
+  v1::DescribeVoterMarginResponse message;
+  EncodeReport(report, at(5'000), &message);
+  MarginReport read = DecodeReport(message, at(90'000));
+  EXPECT_TRUE(read.as_of == at(85'999));
+  EXPECT_TRUE(read.reached.at(NodeId(2)) == at(89'000));
+  EXPECT_FALSE(read.reached.at(NodeId(3)).has_value());
+  EXPECT_TRUE(read.margin.Of(NodeId(3)).weakness == Soundness::kStalled);
+  EXPECT_FALSE(read.ReachesNobody());
+  read.reached[NodeId(2)] = std::nullopt;
+  EXPECT_TRUE(read.ReachesNobody());
+  const MarginReport earlier = DecodeReport(v1::DescribeVoterMarginResponse(), at(90'000));
+  EXPECT_TRUE(earlier.as_of == at(87'500));
+  EXPECT_FALSE(earlier.ReachesNobody());
 }
 
 TEST(VoterMarginTest, SumsAreSentAndReadBack) {

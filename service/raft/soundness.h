@@ -1,0 +1,62 @@
+// Soundness: whether a replica would carry the majority of its partition now, and if not, why. The
+// leader's shard judges it (service/shard/peers/soundness_judge.h). `quorumctl status`, the health
+// of a node and the placement of replicas all use that one judgement. No rule of the protocol does.
+//
+// Thread: plain values.
+
+#pragma once
+
+namespace quorum::raft {
+
+enum class Soundness {
+  kSound,
+
+  // A replica in one of these states is *missing*: the partition has to do without it.
+  kSilent,
+  kRefilling,
+  kLoading,
+
+  // A replica in one of these states is *weak*. It keeps its leader in office, but appends or the
+  // next election would wait for it if the majority needed it.
+  kNoRoom,
+  kRolledBack,
+  kStalled,
+  kBehind,
+  kUnreachable,
+};
+
+inline bool IsMissing(Soundness soundness) {
+  return soundness == Soundness::kSilent || soundness == Soundness::kRefilling ||
+         soundness == Soundness::kLoading;
+}
+
+inline bool IsWeak(Soundness soundness) {
+  return soundness != Soundness::kSound && !IsMissing(soundness);
+}
+
+// For people; completes "the replica".
+inline const char* Explain(Soundness soundness) {
+  switch (soundness) {
+    case Soundness::kSound:
+      return "is sound";
+    case Soundness::kSilent:
+      return "is not heard by its leader";
+    case Soundness::kRefilling:
+      return "is being refilled";
+    case Soundness::kLoading:
+      return "loads a snapshot";
+    case Soundness::kNoRoom:
+      return "has too little room on its disk";
+    case Soundness::kRolledBack:
+      return "has lost records that it had acknowledged to its leader";
+    case Soundness::kStalled:
+      return "lacks records and gets none of them";
+    case Soundness::kBehind:
+      return "has been behind its leader for long";
+    case Soundness::kUnreachable:
+      return "cannot be reached by another voter; check --advertised-address, DNS and the firewall";
+  }
+  return "";
+}
+
+}  // namespace quorum::raft

@@ -1,0 +1,219 @@
+#include "service/server/health/census.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+namespace quorum::server {
+namespace {
+
+// A shard looks at no more than this many replicas per second on average, unless somebody waits.
+constexpr size_t kReplicasPerSecond = 2'000;
+
+// A replica learns its policy and its plan without a step. So even an idle shard walks this often.
+constexpr Duration kIdleWalkPeriod = std::chrono::minutes(1);
+
+Duration WalkPeriod(size_t replicas) {
+  return std::chrono::seconds(1) * static_cast<int64_t>(1 + replicas / kReplicasPerSecond);
+}
+
+// The time between two walks while somebody waits for the result. A start may take minutes, and
+// each walk delays the appends of its moment.
+Duration HurriedWalkPeriod(size_t replicas) {
+  return std::chrono::milliseconds(std::clamp<size_t>(replicas / 2, 100, 1'000));
+}
+
+bool PlanReplacesADisk(const raft::VoterPlan& plan, const ReplicaKey& self) {
+  const auto is_earlier = [&self](const ReplicaKey& key) { return key.id == self.id; };
+  return plan.Assigns(self) && std::any_of(plan.leaving.begin(), plan.leaving.end(), is_earlier);
+}
+
+// `replica` must lead.
+bool AVoterLacksRecords(const raft::Replica& replica) {
+  const auto& progress = std::get<raft::Leader>(replica.state().role).progress;
+  return std::any_of(progress.begin(), progress.end(), [&replica](const auto& entry) {
+    return entry.second.durable_end != replica.log().end() &&
+           replica.voters().Latest().Contains(entry.first);
+  });
+}
+
+}  // namespace
+
+void Census::Add(const Census& other) {
+  as_of = std::min(as_of, other.as_of);
+  replicas += other.replicas;
+  for (size_t i = 0; i < roles.size(); ++i) roles[i] += other.roles[i];
+  quarantined += other.quarantined;
+  in_step += other.in_step;
+  catching_up += other.catching_up;
+  loading += other.loading;
+  refilling += other.refilling;
+  joining += other.joining;
+  lag = std::max(lag, other.lag);
+  loading_members += other.loading_members;
+  largest_fold = std::max(largest_fold, other.largest_fold);
+  margin.Add(other.margin);
+  voters.insert(other.voters.begin(), other.voters.end());
+  leaders.insert(other.leaders.begin(), other.leaders.end());
+  leaderless += other.leaderless;
+  replacing += other.replacing;
+}
+
+MonoTime CensusTaker::Round(MonoTime now) {
+  const shard::Shard& shard = parts_.shard;
+  const size_t open = parts_.stats.replicas;
+  // A replica rests only while it hears its leader or all its voters, and it wakes when one of them
+  // falls silent (replica_timers.h). So no voter is lost while all replicas rest.
+  holds_ =
+      holds_ && open == replicas_ && shard.step_count() == steps_ && shard.resting_count() == open;
+  const bool asked = wanted_.load() > as_of_;
+  // Readiness waits for replicas that are new or catch up.
+  const bool hurried = asked || open != replicas_ || parts_.stats.catching_up > 0;
+  const MonoTime due =
+      hurried ? walked_at_ + HurriedWalkPeriod(replicas_) : as_of_ + WalkPeriod(replicas_);
+  if (now < due) return hurried ? due : kNever;
+  if (holds_ && !shard.KnowsWeakNode() && now - walked_at_ < kIdleWalkPeriod) {
+    census_.Update([now](Census* census) { census->as_of = now; });
+  } else {
+    Take(now);
+  }
+  as_of_ = now;
+  return parts_.stats.catching_up > 0 ? now + HurriedWalkPeriod(replicas_) : kNever;
+}
+
+bool CensusTaker::AskFor(MonoTime event) {
+  MonoTime wanted = wanted_.load();
+  while (wanted < event) {
+    if (wanted_.compare_exchange_weak(wanted, event)) return true;
+  }
+  return false;
+}
+
+void CensusTaker::Take(MonoTime now) {
+  const shard::Shard& shard = parts_.shard;
+  replicas_ = parts_.stats.replicas;
+  steps_ = shard.step_count();
+  walked_at_ = now;
+  Walk walk;
+  Census& census = walk.census;
+  census.as_of = now;
+  census.replicas = replicas_;
+  std::vector<PartitionFacts> rows;
+  shard.ForEach([&](PartitionId id, const raft::Replica& replica) {
+    CountProgress(id, replica, &census);
+    CountVoters(id, replica, &walk);
+    if (replica.is_voter() && !replica.quarantine().has_value()) {
+      census.lag = std::max(census.lag, replica.Lag(now));
+    }
+    census.largest_fold = std::max(census.largest_fold, shard.FoldBytes(id));
+    if (replicas_ <= facts_max_) rows.push_back(FactsOf(id, replica, now));
+  });
+  // These things change with the time alone.
+  holds_ = census.lag == Duration::zero() && walk.waiting.empty() && !walk.awaits_follower &&
+           !shard.KnowsWeakNode() && shard.resting_count() == replicas_;
+  parts_.observer.NoteWaitingPlans(walk.waiting);
+  if (parts_.observer.replicas_changed()) {
+    parts_.observer.Forget([&shard](PartitionId id) { return shard.Find(id) != nullptr; });
+  }
+  SetGauges(census);
+  facts_.Set(std::move(rows));
+  census_.Set(std::move(census));
+}
+
+void CensusTaker::SetGauges(const Census& census) {
+  ShardStats& stats = parts_.stats;
+  for (size_t i = 0; i < census.roles.size(); ++i) stats.roles[i] = census.roles[i];
+  stats.quarantined = census.quarantined;
+  stats.catching_up = census.catching_up;
+  stats.loading = census.loading;
+  stats.refilling = census.refilling;
+  stats.joining = census.joining;
+  stats.lag_ms = static_cast<uint64_t>(census.lag / std::chrono::milliseconds(1));
+}
+
+// True if the replica joins or leaves its partition, so that the partition does not rely on it. The
+// log alone cannot tell that: a voter is blank too when it is refilled, or when it was down while
+// its partition was created. A node relies on its own replica of the catalog in any case.
+bool CensusTaker::IsOutsider(PartitionId id, const raft::Replica& replica) const {
+  if (replica.is_voter() || id == kMetadataPartition) return false;
+  if (replica.election().promised_end.has_value() && parts_.observer.WasRefilled(id)) return false;
+  const raft::VoterPlan* plan = parts_.shard.FindPlan(id);
+  return plan == nullptr || plan->version > Offset(0);
+}
+
+void CensusTaker::CountProgress(PartitionId id, const raft::Replica& replica,
+                                Census* census) const {
+  const auto* role = std::find(kRoles.begin(), kRoles.end(), replica.role());
+  ++census->roles[static_cast<size_t>(role - kRoles.begin())];
+  const bool quarantined = replica.quarantine().has_value();
+  if (quarantined) ++census->quarantined;
+  // Quarantined replicas never catch up, so they are not counted here; health names each of them.
+  const bool behind = replica.is_voter() && !quarantined && !replica.was_in_step();
+  if (behind) ++census->catching_up;
+  if (!quarantined && replica.loading().has_value()) ++census->loading;
+  const bool member = !quarantined && !IsOutsider(id, replica);
+  const bool loading = member && replica.loading().has_value();
+  const bool refilling = member && replica.election().promised_end.has_value();
+  if (loading) ++census->loading_members;
+  if (refilling) ++census->refilling;
+  const raft::VoterPlan* plan =
+      replica.is_voter() || refilling ? nullptr : parts_.shard.FindPlan(id);
+  if (plan != nullptr && plan->Assigns(self_)) ++census->joining;
+  if (!behind && !loading && !refilling && id != kMetadataPartition) ++census->in_step;
+}
+
+void CensusTaker::CountVoters(PartitionId id, const raft::Replica& replica, Walk* walk) const {
+  if (replica.quarantine().has_value()) return;
+  Census& census = walk->census;
+  const auto& leader = replica.election().leader;
+  if (!replica.is_voter()) {
+    const raft::VoterPlan* plan = parts_.shard.FindPlan(id);
+    if (plan != nullptr && leader.has_value() && PlanReplacesADisk(*plan, self_)) {
+      ++census.replacing;
+    }
+    return;
+  }
+  for (const Voter& voter : replica.voters().Latest()) census.voters.insert(voter.key.id);
+  // Until a leader has committed in its epoch, it has not heard from all voters.
+  if (replica.is_ready_leader()) {
+    CountLed(id, replica, walk);
+  } else if (leader.has_value() && *leader != self_) {
+    census.leaders.insert(leader->id);
+  } else {
+    ++census.leaderless;
+  }
+}
+
+void CensusTaker::CountLed(PartitionId id, const raft::Replica& replica, Walk* walk) const {
+  const shard::Shard& shard = parts_.shard;
+  walk->awaits_follower = walk->awaits_follower || AVoterLacksRecords(replica);
+  const raft::VoterPlan* plan = shard.FindPlan(id);
+  if (plan == nullptr) return walk->census.margin.Count(shard.JudgeVoters(id), {});
+  walk->census.margin.Count(shard.JudgeVoters(id), plan->assignment);
+  // A description is costly, and most partitions never have a second plan.
+  if (plan->version == Offset(0) && replica.voters().Latest().plan_version() == Offset(0)) return;
+  shard::PartitionDescription found = shard.DescribePlan(id);
+  if (!found.plan_wait.has_value()) return;
+  walk->waiting.push_back({id, found.plan_wait->kind, std::move(found.plan_wait_text)});
+}
+
+PartitionFacts CensusTaker::FactsOf(PartitionId id, const raft::Replica& replica,
+                                    MonoTime now) const {
+  PartitionFacts row;
+  row.partition = id;
+  row.role = replica.role();
+  if (replica.election().leader.has_value()) row.leader = replica.election().leader->id;
+  row.epoch = replica.election().epoch;
+  row.high_watermark = replica.high_watermark();
+  row.log_end = replica.log().end();
+  row.log_start = replica.log().start();
+  row.image_bytes = parts_.shard.FindStart(id)->image.size;
+  row.lag = replica.Lag(now);
+  row.voters = replica.voters().Latest().size();
+  const raft::VoterPlan* plan = parts_.shard.FindPlan(id);
+  if (plan != nullptr) row.assigned = plan->assignment.size();
+  return row;
+}
+
+}  // namespace quorum::server

@@ -1,0 +1,123 @@
+// Census: everything that health and /metrics know about the replicas of a shard, from one walk
+// over them, with the time for which it holds. CensusTaker makes and publishes it.
+//
+// A walk over ten thousand replicas takes milliseconds, because they are not in the processor's
+// caches. So walks are rare, and while nothing happens, the last result only gets a newer time. A
+// reader that must see the effect of an event does not guess how long that takes. It calls AskFor
+// with the time of the event, and compares `as_of` with it.
+//
+// Thread: Round on the shard's thread; AskFor and the getters from any.
+
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/raft/replica.h"
+#include "service/server/health/node_observer.h"
+#include "service/server/health/partition_facts.h"
+#include "service/server/health/shard_stats.h"
+#include "service/shard/shard.h"
+#include "service/transport/peers/voter_margin.h"
+
+namespace quorum::server {
+
+struct Census {
+  // The numbers show everything that has happened before this time.
+  MonoTime as_of;
+  size_t replicas = 0;
+  // In the order of kRoles.
+  std::array<size_t, kRoles.size()> roles{};
+  size_t quarantined = 0;
+  // Replicas that are not behind: voters that have been in step once, observers, and quarantined
+  // replicas. The replica of the catalog is not counted.
+  size_t in_step = 0;
+  // See ShardStats.
+  size_t catching_up = 0;
+  size_t loading = 0;
+  size_t refilling = 0;
+  size_t joining = 0;
+  Duration lag = Duration::zero();
+  // The replicas that load a snapshot, without those that join.
+  size_t loading_members = 0;
+  // The bytes of the largest image that a fold may have to build.
+  uint64_t largest_fold = 0;
+
+  // For the partitions that are led here.
+  transport::VoterMargin margin;
+  // The nodes that vote in a partition with a voter here, and the others among them that lead one.
+  std::set<NodeId> voters;
+  std::set<NodeId> leaders;
+  // The number of voters here that know no leader.
+  size_t leaderless = 0;
+  // The replicas that must take the vote of an earlier disk of this node, and have not yet. Only
+  // those that know a leader count, because the others may wait permanently.
+  size_t replacing = 0;
+
+  // Adds the census of another shard. The sum has the older time.
+  void Add(const Census& other);
+};
+
+class CensusTaker {
+ public:
+  // All of them outlive the taker. It writes the gauges of `stats` that a walk yields.
+  struct Parts {
+    const shard::Shard& shard;
+    NodeObserver& observer;
+    ShardStats& stats;
+  };
+
+  // With more than `facts_max` replicas, facts() is empty.
+  CensusTaker(const Parts& parts, const ReplicaKey& self, size_t facts_max)
+      : parts_(parts), self_(self), facts_max_(facts_max) {}
+
+  // Must be called after each round of the shard. Returns when the next call is due at the latest.
+  MonoTime Round(MonoTime now);
+
+  // Asks for a census that is not older than `event`. It takes a second at most. Returns true if
+  // the shard must be woken for it.
+  bool AskFor(MonoTime event);
+
+  Census census() const { return census_.Get(); }
+  std::vector<PartitionFacts> facts() const { return facts_.Get(); }
+
+ private:
+  struct Walk {
+    Census census;
+    std::vector<NodeObserver::WaitingPlan> waiting;
+    // A follower lacks records, so it may come to count as stalled.
+    bool awaits_follower = false;
+  };
+
+  void Take(MonoTime now);
+  void CountProgress(PartitionId id, const raft::Replica& replica, Census* census) const;
+  void CountVoters(PartitionId id, const raft::Replica& replica, Walk* walk) const;
+  void CountLed(PartitionId id, const raft::Replica& replica, Walk* walk) const;
+  bool IsOutsider(PartitionId id, const raft::Replica& replica) const;
+  PartitionFacts FactsOf(PartitionId id, const raft::Replica& replica, MonoTime now) const;
+  void SetGauges(const Census& census);
+
+  const Parts parts_;
+  const ReplicaKey self_;
+  const size_t facts_max_;
+  Board<Census> census_;
+  PartitionFactsBoard facts_;
+  // The newest event of AskFor.
+  std::atomic<MonoTime> wanted_{MonoTime()};
+  // The time of the published census, and of the last walk.
+  MonoTime as_of_;
+  MonoTime walked_at_;
+  // The replicas and the steps of the shard at the last walk.
+  size_t replicas_ = 0;
+  uint64_t steps_ = 0;
+  // True while the result of the last walk is known to hold.
+  bool holds_ = false;
+};
+
+}  // namespace quorum::server

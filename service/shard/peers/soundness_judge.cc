@@ -1,0 +1,82 @@
+#include "service/shard/peers/soundness_judge.h"
+
+#include <algorithm>
+#include <optional>
+#include <variant>
+
+#include "service/raft/replica_progress.h"
+
+namespace quorum::shard {
+
+raft::Soundness SoundnessJudge::Judge(const HostedReplica& hosted, const ReplicaKey& key) const {
+  if (key != context_.config.self) {
+    const raft::Soundness soundness = JudgeFollower(hosted, key);
+    if (soundness != raft::Soundness::kSound) return soundness;
+  } else if (rooms_.own() != DiskRoom::kPlenty) {
+    return raft::Soundness::kNoRoom;
+  }
+  return IsCutOff(hosted, key.id) ? raft::Soundness::kUnreachable : raft::Soundness::kSound;
+}
+
+std::vector<std::pair<NodeId, raft::Soundness>> SoundnessJudge::JudgeVoters(
+    const HostedReplica& hosted) const {
+  std::vector<std::pair<NodeId, raft::Soundness>> voters;
+  if (!Leads(hosted.replica)) return voters;
+  for (const Voter& voter : hosted.replica.voters().Latest()) {
+    voters.emplace_back(voter.key.id, Judge(hosted, voter.key));
+  }
+  return voters;
+}
+
+bool SoundnessJudge::KnowsWeakNode() const {
+  const auto lacks_room = [](const auto& entry) {
+    return entry.second.disk_room() != DiskRoom::kPlenty;
+  };
+  return rooms_.own() != DiskRoom::kPlenty || !cuts_.empty() ||
+         std::any_of(sessions_.all().begin(), sessions_.all().end(), lacks_room);
+}
+
+bool SoundnessJudge::Hears(const HostedReplica& hosted, const ReplicaKey& key) const {
+  if (key == context_.config.self) return true;
+  const LeaderSession* session = sessions_.FindFollower(key, hosted.lane);
+  if (session == nullptr) return false;
+  const std::optional<MonoTime> seen = sessions_.SeenAt(*session, hosted);
+  return seen.has_value() && context_.now - *seen <= context_.config.raft.fetch_timeout;
+}
+
+raft::Soundness SoundnessJudge::JudgeFollower(const HostedReplica& hosted,
+                                              const ReplicaKey& key) const {
+  const raft::State& state = hosted.replica.state();
+  const raft::Leader& leader = std::get<raft::Leader>(state.role);
+  const auto found = leader.progress.find(key);
+  if (found == leader.progress.end() || !Hears(hosted, key)) return raft::Soundness::kSilent;
+  const raft::ReplicaProgress& progress = found->second;
+  if (progress.refilling) return raft::Soundness::kRefilling;
+  if (progress.loading.has_value()) return raft::Soundness::kLoading;
+  // The follower has not shown yet that its log agrees with this one.
+  if (!progress.durable_end.has_value()) return raft::Soundness::kSilent;
+  if (sessions_.FindFollower(key, hosted.lane)->disk_room() != DiskRoom::kPlenty) {
+    return raft::Soundness::kNoRoom;
+  }
+  if (progress.rolled_back) return raft::Soundness::kRolledBack;
+  if (*progress.durable_end >= state.ServedEnd(key)) return raft::Soundness::kSound;
+  const Duration timeout = context_.config.raft.fetch_timeout;
+  const MonoTime caught_up = progress.last_caught_up.value_or(leader.since);
+  if (context_.now - std::max(caught_up, progress.advanced_at) > kTimeoutsUntilStalled * timeout) {
+    return raft::Soundness::kStalled;
+  }
+  const bool lags = *progress.durable_end < hosted.replica.committed() &&
+                    context_.now - caught_up > kTimeoutsUntilBehind * timeout;
+  return lags ? raft::Soundness::kBehind : raft::Soundness::kSound;
+}
+
+// The word of a silent voter does not count, because the fault is probably its own.
+bool SoundnessJudge::IsCutOff(const HostedReplica& hosted, NodeId node) const {
+  if (cuts_.empty()) return false;
+  const VoterSet& voters = hosted.replica.voters().Latest();
+  return std::any_of(voters.begin(), voters.end(), [&](const Voter& voter) {
+    return cuts_.count(std::make_pair(voter.key.id, node)) > 0 && Hears(hosted, voter.key);
+  });
+}
+
+}  // namespace quorum::shard

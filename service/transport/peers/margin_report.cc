@@ -1,0 +1,54 @@
+#include "service/transport/peers/margin_report.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <limits>
+
+namespace quorum::transport {
+namespace {
+
+// Rounds up, so that nothing looks newer than it is.
+uint32_t AgeInMs(MonoTime time, MonoTime now) {
+  const int64_t age = std::chrono::ceil<std::chrono::milliseconds>(now - time).count();
+  return static_cast<uint32_t>(std::clamp<int64_t>(age, 0, std::numeric_limits<uint32_t>::max()));
+}
+
+}  // namespace
+
+bool MarginReport::ReachesNobody() const {
+  const auto was_reached = [](const auto& entry) { return entry.second.has_value(); };
+  return reached.size() > 1 && std::none_of(reached.begin(), reached.end(), was_reached);
+}
+
+void EncodeReport(const MarginReport& report, MonoTime now,
+                  v1::DescribeVoterMarginResponse* message) {
+  Encode(report.margin, message);
+  message->set_age_ms(AgeInMs(report.as_of, now));
+  for (const auto& [node, at] : report.reached) {
+    v1::DescribeVoterMarginResponse::Reach* row = message->add_reaches();
+    row->set_node_id(node.value());
+    if (at.has_value()) row->set_age_ms(AgeInMs(*at, now));
+  }
+}
+
+MarginReport DecodeReport(const v1::DescribeVoterMarginResponse& message, MonoTime asked_at) {
+  MarginReport report;
+  report.margin = Decode(message);
+  report.as_of = asked_at - MarginReport::kUnnamedAge;
+  if (message.has_age_ms()) report.as_of = asked_at - std::chrono::milliseconds(message.age_ms());
+  for (const auto& row : message.reaches()) {
+    std::optional<MonoTime>& at = report.reached[NodeId(row.node_id())];
+    if (row.has_age_ms()) at = asked_at - std::chrono::milliseconds(row.age_ms());
+  }
+  return report;
+}
+
+bool VoterMarginBoard::Answer(const v1::DescribeVoterMarginRequest& request,
+                              v1::DescribeVoterMarginResponse* response) {
+  if (request.count_again()) wished_ = true;
+  MutexLock lock(&mutex_);
+  if (report_.has_value()) EncodeReport(*report_, clock_.Now(), response);
+  return report_.has_value();
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,71 @@
+// MarginReport: what a node tells the others about once a second (proto/quorum/v1/node.proto). It
+// holds the counts of the partitions that the node leads, and says which nodes it can reach.
+//
+// The clocks of two nodes cannot be compared, so times travel as ages. The receiver counts them
+// back from the moment of its question. A decoded time is therefore never too late.
+//
+// Thread: plain values; the board from any.
+
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "quorum/v1/node.pb.h"
+#include "service/base/ids.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/transport/peers/voter_margin.h"
+
+namespace quorum::transport {
+
+struct MarginReport {
+  // The assumed age of counts that name none. Nodes of earlier versions count about once a second.
+  static constexpr Duration kUnnamedAge = std::chrono::milliseconds(2500);
+
+  VoterMargin margin;
+  // `margin` shows everything that has happened before this time.
+  MonoTime as_of;
+  // For each node that was asked, the time of the last question; absent if that has failed. Empty
+  // in the report of an earlier version.
+  std::map<NodeId, std::optional<MonoTime>> reached;
+
+  // True if the node reaches none of several others. Then the fault is probably its own, and the
+  // report says nothing about them.
+  bool ReachesNobody() const;
+};
+
+void EncodeReport(const MarginReport& report, MonoTime now,
+                  v1::DescribeVoterMarginResponse* message);
+MarginReport DecodeReport(const v1::DescribeVoterMarginResponse& message, MonoTime asked_at);
+
+// Holds the newest report of this node for NodeService, which sends it to other nodes.
+class VoterMarginBoard {
+ public:
+  // `clock` must outlive the board.
+  explicit VoterMarginBoard(const Clock& clock) : clock_(clock) {}
+
+  void Set(MarginReport report) {
+    MutexLock lock(&mutex_);
+    report_ = std::move(report);
+  }
+
+  // Fills in all fields except the node id. Returns false before the first report.
+  bool Answer(const v1::DescribeVoterMarginRequest& request,
+              v1::DescribeVoterMarginResponse* response);
+
+  // True if a node has asked for newer counts since the last call.
+  bool TakeWish() { return wished_.exchange(false); }
+
+ private:
+  const Clock& clock_;
+  std::atomic<bool> wished_{false};
+  Mutex mutex_;
+  std::optional<MarginReport> report_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorum::transport
