@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -47,7 +48,7 @@ struct TailProgress {
   // True if all committed records were delivered, as far as the serving node knows.
   bool caught_up = false;
   std::optional<Offset> next_offset;
-  // The reason why nothing new can be committed now; empty if no problem is known.
+  // The reason why new records may not come from the serving node; empty if no problem is known.
   std::string stalled;
   // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
   std::optional<uint64_t> topic_id = {};
@@ -78,18 +79,31 @@ struct TailReset {
   std::optional<Epoch> last_epoch = {};
 };
 
+// The next two events derive from TailProgress, so that a visitor without a case for them takes
+// them as progress. Every further alternative of TailEvent must derive from an older one too,
+// because otherwise the visitors of existing programs no longer compile.
+
 // The next bytes of a snapshot that an application has uploaded.
-struct TailSnapshotPiece {
+struct TailSnapshotPiece : TailProgress {
+  TailSnapshotPiece() = default;
+  explicit TailSnapshotPiece(std::string bytes) : data(std::move(bytes)) {}
+
   std::string data;
 };
 
 // The snapshot is complete. The reader has the state of the log below `next_offset`.
-struct TailSnapshotEnd {
+struct TailSnapshotEnd : TailProgress {
+  TailSnapshotEnd() = default;
+  explicit TailSnapshotEnd(Offset end, std::optional<uint64_t> topic = {},
+                           std::optional<Epoch> epoch = {})
+      : next_offset(end) {
+    TailProgress::next_offset = end;
+    topic_id = topic;
+    last_epoch = epoch;
+  }
+
+  // Store it with `topic_id` and `last_epoch`.
   Offset next_offset;
-  // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
-  std::optional<uint64_t> topic_id = {};
-  // Store it with the offset, for TailSpec::last_epoch. Empty if no server has told it.
-  std::optional<Epoch> last_epoch = {};
 };
 
 // The tail has reached the end that was asked for. The last event.

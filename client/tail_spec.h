@@ -20,6 +20,13 @@ struct TailFromLatest {};
 struct TailFromTime {
   // Milliseconds since 1970 UTC; at least 0.
   int64_t timestamp_ms = 0;
+
+  // A visitor of TailStart that has no case for a time gets TailFromEarliest. So programs that are
+  // older than this alternative still compile.
+  operator TailFromEarliest&() const {
+    static TailFromEarliest earliest;
+    return earliest;
+  }
 };
 // Begins at this offset, at the first offset that the log still has, at the high watermark, or at a
 // time.
@@ -50,6 +57,9 @@ struct TailSpec {
   // given up records below that offset, the tail fails with RECORDS_LOST. Empty: only the records
   // that this tail delivers are protected so.
   std::optional<Epoch> last_epoch = {};
+  // True: the tail stays at a node that cannot vouch for being current, instead of going to another
+  // one. TailProgress::stalled then says that committed records may be missing.
+  bool stale_ok = false;
 };
 
 }  // namespace quorum::client

@@ -1,0 +1,11 @@
+// Keeps the name quorum::client::SystemClock for programs that include this header.
+
+#pragma once
+
+#include "service/base/system_clock.h"
+
+namespace quorum::client {
+
+using ::quorum::SystemClock;
+
+}  // namespace quorum::client
