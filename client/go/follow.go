@@ -9,7 +9,7 @@ import (
 )
 
 // Follow calls visit with each committed record from an offset on, in order, without a gap or a
-// repeat. It continues when a node fails, and waits for new records at the end of the log. It
+// repeat. It continues when a node fails or falls behind, and waits at the end of the log. It
 // returns nil when visit returns false, and otherwise the error that ended it. It fails if the log
 // no longer has the next record, and with TOPIC_REPLACED if the topic is restored or created again.
 // It fails with RECORDS_LOST if a recovery from a lost majority gives up visited records.

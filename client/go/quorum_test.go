@@ -34,3 +34,20 @@ func TestReasonComesOnlyFromNodes(t *testing.T) {
 		t.Errorf("got %q", reason)
 	}
 }
+
+func TestOnlyThrottlingPassesAmongExhaustedResources(t *testing.T) {
+	exhausted := status.New(codes.ResourceExhausted, "no room")
+	if Passing(exhausted.Err()) {
+		t.Error("a message that is too large would be asked for again")
+	}
+	for reason, passes := range map[string]bool{"THROTTLED": true, "STORAGE_FULL": false} {
+		refused, err := exhausted.WithDetails(
+			&errdetails.ErrorInfo{Domain: "quorum.v1", Reason: reason})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if Passing(refused.Err()) != passes {
+			t.Errorf("%s: want %v", reason, passes)
+		}
+	}
+}

@@ -13,8 +13,11 @@ import (
 // Passing reports whether the same call may succeed a moment later. Every other error is final.
 func Passing(err error) bool {
 	switch status.Code(err) {
-	case codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted:
+	case codes.Unavailable, codes.DeadlineExceeded:
 		return true
+	case codes.ResourceExhausted:
+		// A message that is too large has the same code, and would be too large again.
+		return Reason(err) == "THROTTLED"
 	}
 	return false
 }

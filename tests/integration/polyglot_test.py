@@ -122,6 +122,12 @@ class ControllerTest(unittest.TestCase):
                 BUILDS[language].result()
                 scripted_log.check_reset(self, commands(language)[1])
 
+    def test_only_throttling_is_repeated(self):
+        for language in ("Go", "Java", "Node.js", "Python"):
+            with self.subTest(language):
+                BUILDS[language].result()
+                scripted_log.check_exhausted(self, commands(language)[1])
+
 
 class StubsTest(unittest.TestCase):
     """Checks the files that `buf generate` makes for each language."""

@@ -43,6 +43,9 @@ class ControllerTest(unittest.TestCase):
     def test_records_that_are_gone_are_an_error(self):
         scripted_log.check_reset(self, CONTROLLER)
 
+    def test_only_throttling_is_repeated(self):
+        scripted_log.check_exhausted(self, CONTROLLER)
+
 
 class ReadmeTest(unittest.TestCase):
     """Runs the program of README.md. Only its addresses are replaced."""

@@ -72,3 +72,36 @@ def check_reset(case, words):
     case.assertNotEqual(done.returncode, 0, done.stdout)
     case.assertIn("the log no longer has offset 0", done.stdout.decode())
     case.assertEqual(named[-1], (17, 5))
+
+
+def check_exhausted(case, words):
+    """Runs a controller of client/examples. Its first Tail is throttled, and must be repeated. The
+    second one brings a message above gRPC's limit, which has the same code, and must end it."""
+    from google.rpc import error_details_pb2, status_pb2
+    from quorum.v1 import log_pb2
+
+    calls = []
+
+    def tail(request, context):
+        calls.append(request)
+        if len(calls) == 1:
+            status = status_pb2.Status(code=8, message="busy")
+            status.details.add().Pack(error_details_pb2.RetryInfo())
+            status.details.add().Pack(
+                error_details_pb2.ErrorInfo(domain="quorum.v1", reason="THROTTLED")
+            )
+            context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
+            context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, status.message)
+        yield log_pb2.TailResponse(snapshot_piece={"data": bytes(5 << 20)})
+
+    def append(_request, _context):
+        return log_pb2.AppendResponse(base_offset=9)
+
+    with serve(InitProducer=make_producer, Append=append, Tail=tail) as address:
+        done = subprocess.run(
+            [*words, address, "orders", "3"], check=False, stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=WAIT_SECONDS,
+        )
+    case.assertNotEqual(done.returncode, 0, done.stdout)
+    case.assertIn("4194304", done.stdout.decode())
+    case.assertEqual(len(calls), 2)

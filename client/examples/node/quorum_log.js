@@ -28,10 +28,21 @@ export function connect(nodes) {
   });
 }
 
+/** Returns why a node refused a call, such as "THROTTLED", or undefined for any other error. */
+export function reason(error) {
+  const [bytes] = error.metadata?.get('grpc-status-details-bin') ?? [];
+  const details = (bytes && schemas['google.rpc.Status'].deserialize(bytes).details) ?? [];
+  return details
+    .filter((detail) => detail.type_url.endsWith('/google.rpc.ErrorInfo'))
+    .map((detail) => schemas['google.rpc.ErrorInfo'].deserialize(detail.value))
+    .find((info) => info.domain === 'quorum.v1')?.reason;
+}
+
 /** Waits if the same call may succeed a moment later. Throws every other error again. */
 async function pause(error) {
-  const { UNAVAILABLE, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED } = grpc.status;
-  if (![UNAVAILABLE, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED].includes(error.code)) throw error;
+  const lost = [grpc.status.UNAVAILABLE, grpc.status.DEADLINE_EXCEEDED].includes(error.code);
+  // The code of THROTTLED is not enough, because a message that is too large has it too.
+  if (!lost && reason(error) !== 'THROTTLED') throw error;
   await sleep(100);
 }
 

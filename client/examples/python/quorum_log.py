@@ -8,15 +8,27 @@ import pathlib
 import time
 
 import grpc
+from google.rpc import error_details_pb2, status_pb2
 from quorum.v1 import log_pb2, log_pb2_grpc
 
 SERVICE_CONFIG = pathlib.Path(__file__).resolve().parents[2] / "service_config.json"
-# After these errors, the same call may succeed a moment later. Every other error is final.
-PASSING = {
-    grpc.StatusCode.UNAVAILABLE,
-    grpc.StatusCode.DEADLINE_EXCEEDED,
-    grpc.StatusCode.RESOURCE_EXHAUSTED,
-}
+PASSING = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED}
+
+
+def reason(error: grpc.RpcError) -> str:
+    """Returns why a node refused a call, such as "THROTTLED", or "" for any other error."""
+    details = dict(error.trailing_metadata() or ()).get("grpc-status-details-bin", b"")
+    for detail in status_pb2.Status.FromString(details).details:
+        info = error_details_pb2.ErrorInfo()
+        if detail.Unpack(info) and info.domain == "quorum.v1":
+            return info.reason
+    return ""
+
+
+def passing(error: grpc.RpcError) -> bool:
+    """Whether the same call may succeed a moment later. Every other error is final. The code of
+    THROTTLED is not enough, because a message that is too large has it too."""
+    return error.code() in PASSING or reason(error) == "THROTTLED"
 
 
 def connect(nodes):
@@ -39,7 +51,7 @@ def retry(call, request):
         try:
             return call(request)
         except grpc.RpcError as error:
-            if error.code() not in PASSING:
+            if not passing(error):
                 raise
         time.sleep(0.1)
 
@@ -67,6 +79,6 @@ def follow(log, topic, partition, offset=0, topic_id=None, last_epoch=None):
                     if part.HasField("next_offset"):
                         offset, last_epoch = part.next_offset, message.last_epoch
         except grpc.RpcError as error:
-            if error.code() not in PASSING:
+            if not passing(error):
                 raise
         time.sleep(0.1)

@@ -1,6 +1,8 @@
 package examples;
 
 import com.google.gson.Gson;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.rpc.ErrorInfo;
 import io.grpc.Context;
 import io.grpc.EquivalentAddressGroup;
 import io.grpc.ManagedChannel;
@@ -10,6 +12,7 @@ import io.grpc.NameResolverProvider;
 import io.grpc.NameResolverRegistry;
 import io.grpc.StatusOr;
 import io.grpc.StatusRuntimeException;
+import io.grpc.protobuf.StatusProto;
 import io.quorum.v1.LogServiceGrpc.LogServiceBlockingStub;
 import io.quorum.v1.Record;
 import io.quorum.v1.RecordBatch;
@@ -133,9 +136,26 @@ final class QuorumLog {
   /** Waits if the same call may succeed a moment later. Throws every other error again. */
   private static void pause(StatusRuntimeException error) throws InterruptedException {
     switch (error.getStatus().getCode()) {
-      case UNAVAILABLE, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED -> Thread.sleep(100);
-      default -> throw error;
+      case UNAVAILABLE, DEADLINE_EXCEEDED -> {}
+      // The code of THROTTLED is not enough, because a message that is too large has it too.
+      default -> {
+        if (!reason(error).equals("THROTTLED")) throw error;
+      }
     }
+    Thread.sleep(100);
+  }
+
+  /** Returns why a node refused a call, such as "THROTTLED", or "" for any other error. */
+  static String reason(StatusRuntimeException error) {
+    for (var detail : StatusProto.fromThrowable(error).getDetailsList()) {
+      try {
+        var info = detail.unpack(ErrorInfo.class);
+        if (info.getDomain().equals("quorum.v1")) return info.getReason();
+      } catch (InvalidProtocolBufferException otherDetail) {
+        // An error has details of other types too.
+      }
+    }
+    return "";
   }
 
   /** Lets a target be "nodes:///HOST:PORT,HOST:PORT". gRPC for Java has no list of addresses. */
