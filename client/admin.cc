@@ -9,6 +9,8 @@ namespace quorum::client {
 namespace {
 
 constexpr int kPageSize = 1000;
+// Each page may wait kDiagnosisTime for partitions without a leader, so the pages are large.
+constexpr int kQuorumPageSize = 5000;
 // The longest time for one attempt at a diagnosis. The node that gathers the answers of the others
 // uses all the time that it gets if a partition has no leader, because nobody answers for that
 // partition.
@@ -22,13 +24,6 @@ Result<Response> Read(const std::shared_ptr<ClientCore>& core, Request request, 
   CallSettings settings{CallKind::kRead, std::nullopt, std::move(options), attempt_time_max};
   return Call<Request, Response>(core, std::move(settings), std::move(request),
                                  StepsOf<Request, Response>());
-}
-
-Result<v1::DescribeQuorumResponse> Diagnose(const std::shared_ptr<ClientCore>& core,
-                                            v1::DescribeQuorumRequest request,
-                                            CallOptions options) {
-  return Read<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>(
-      core, std::move(request), std::move(options), kDiagnosisTime);
 }
 
 template <typename Request, typename Response>
@@ -46,6 +41,49 @@ Error Incomplete() {
   error.code = google::rpc::INTERNAL;
   error.message = "the server's answer is incomplete: it lacks topics or partitions of the request";
   return error;
+}
+
+// Adds a page to the pages before it. Returns false if it does not continue them, for example
+// because its first topic was deleted or replaced in between.
+bool AddQuorumPage(v1::DescribeQuorumResponse* page, v1::DescribeQuorumResponse* whole) {
+  uint32_t index = page->first_topic_index();
+  for (TopicQuorums& topic : *page->mutable_topics()) {
+    const auto count = static_cast<uint32_t>(whole->topics_size());
+    if (index == count) {
+      *whole->add_topics() = std::move(topic);
+    } else {
+      if (count == 0 || index != count - 1) return false;
+      TopicQuorums* begun = whole->mutable_topics(whole->topics_size() - 1);
+      if (topic.topic_id() != begun->topic_id()) return false;
+      for (PartitionQuorum& entry : *topic.mutable_partitions()) {
+        *begun->add_partitions() = std::move(entry);
+      }
+    }
+    ++index;
+  }
+  return true;
+}
+
+// Returns the topics of all pages.
+Result<v1::DescribeQuorumResponse> Diagnose(const std::shared_ptr<ClientCore>& core,
+                                            v1::DescribeQuorumRequest request,
+                                            const CallOptions& options) {
+  v1::DescribeQuorumResponse whole;
+  request.set_page_size(kQuorumPageSize);
+  for (int pages = 0; pages < kPagesMax; ++pages) {
+    auto page = Read<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>(core, request, options,
+                                                                            kDiagnosisTime);
+    // A node with an older program answers any page with the whole.
+    if (!page.ok() || !page.value().has_first_topic_index()) return page;
+    request.set_page_token(page.value().next_page_token());
+    if (!AddQuorumPage(&page.value(), &whole)) {
+      whole.Clear();
+      request.clear_page_token();
+    } else if (request.page_token().empty()) {
+      return whole;
+    }
+  }
+  return Incomplete();
 }
 
 Result<Leadership> LeadershipIn(const v1::ElectLeaderResponse::Partition& entry) {
@@ -161,7 +199,7 @@ Result<TopicQuorums> Admin::DescribeTopicQuorums(const std::string& topic,
   asked->set_topic(topic);
   for (const uint32_t partition : partitions) asked->add_partitions(partition);
   request.set_stale_ok(view == View::kAnyNode);
-  return OnlyTopic(Diagnose(core_, std::move(request), std::move(options)), partitions.size());
+  return OnlyTopic(Diagnose(core_, std::move(request), options), partitions.size());
 }
 
 Result<std::vector<TopicQuorums>> Admin::DescribeQuorums(const std::vector<std::string>& topics,
@@ -171,7 +209,7 @@ Result<std::vector<TopicQuorums>> Admin::DescribeQuorums(const std::vector<std::
   v1::DescribeQuorumRequest request;
   for (const std::string& topic : topics) request.add_topics()->set_topic(topic);
   request.set_stale_ok(view == View::kAnyNode);
-  auto result = Diagnose(core_, std::move(request), std::move(options));
+  auto result = Diagnose(core_, std::move(request), options);
   if (!result.ok()) return result.error();
   auto& answered = *result.value().mutable_topics();
   if (static_cast<size_t>(answered.size()) != topics.size()) return Incomplete();

@@ -152,6 +152,47 @@ TEST(AdminReadTest, SeveralTopicsInOneCall_EachWithItsOwnError) {
   EXPECT_EQ(node.describe_quorum.requests().size(), 2u) << "an empty list sends no request";
 }
 
+// The next answer of the node is a page with one partition of one topic.
+void ThenPage(FakeNode* node, uint64_t topic_id, uint32_t partition, const std::string& next) {
+  node->describe_quorum.Then([=](grpc::ServerContext*, const v1::DescribeQuorumRequest&,
+                                 v1::DescribeQuorumResponse* page) {
+    page->set_first_topic_index(0);
+    page->set_next_page_token(next);
+    page->add_topics()->set_topic_id(topic_id);
+    page->mutable_topics(0)->add_partitions()->set_partition(partition);
+    return grpc::Status::OK;
+  });
+}
+
+TEST(AdminReadTest, Pages_AreJoined_AndBeginAgainIfTheTopicIsReplaced) {
+  FakeNode node;
+  ThenPage(&node, 5, 0, "a");
+  ThenPage(&node, 6, 1, "");
+  ThenPage(&node, 6, 0, "b");
+  ThenPage(&node, 6, 1, "");
+  const auto client = ClientOf({node.address()});
+  const auto quorums = Admin(*client).DescribeTopicQuorums("orders");
+  ASSERT_TRUE(quorums.ok());
+  EXPECT_EQ(quorums.value().topic_id(), 6u);
+  EXPECT_EQ(quorums.value().partitions_size(), 2);
+  std::string tokens;
+  for (const auto& request : node.describe_quorum.requests()) tokens += request.page_token() + ",";
+  EXPECT_EQ(tokens, ",a,,b,");
+}
+
+TEST(AdminReadTest, TheWholeAnswerOfAnOlderNode_ReplacesThePagesBeforeIt) {
+  FakeNode node;
+  ThenPage(&node, 5, 0, "a");
+  v1::DescribeQuorumResponse whole;
+  whole.add_topics()->add_partitions()->set_partition(0);
+  whole.mutable_topics(0)->add_partitions()->set_partition(1);
+  SetAnswer(node.describe_quorum, whole);
+  const auto client = ClientOf({node.address()});
+  const auto quorums = Admin(*client).DescribeTopicQuorums("orders");
+  ASSERT_TRUE(quorums.ok());
+  EXPECT_EQ(quorums.value().partitions_size(), 2);
+}
+
 TEST(AdminReadTest, ErrorOfTheTopicOrThePartition_IsTheResult) {
   FakeNode node;
   v1::DescribeQuorumResponse answer;

@@ -16,6 +16,7 @@
 #include "service/transport/admin/describe_quorum.h"
 #include "service/transport/admin/elect_leader.h"
 #include "service/transport/admin/node_changes.h"
+#include "service/transport/admin/quorum_pages.h"
 #include "service/transport/admin/refill_replica.h"
 #include "service/transport/admin/trim_topic.h"
 #include "service/transport/common/call_deadline.h"
@@ -249,8 +250,8 @@ void ServeDescribeTopic(
 void ServeDescribeQuorum(
     const ClientCall<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>& call) {
   if (const auto error = CheckTopics(call.parts, call.request)) return call.Fail(*error);
-  ReadPartitions<DescribeQuorumTraits>(call.parts, call.request, call.options, call.response,
-                                       call.Filled());
+  DescribeQuorumPage(call.parts, call.request, call.options, call.response,
+                     [call](const grpc::Status& status) { call.Finish(status); });
 }
 
 // For AddVoter and RemoveVoter. Their timeout of 0 means that they do not wait for the voters. They

@@ -14,6 +14,9 @@ inline constexpr int kPeerMessageBytesMax = 32 << 20;
 // the server's flag.
 inline constexpr int kClientMessageBytesMax = 16 << 20;
 
+// The largest message that a gRPC client with default settings takes.
+inline constexpr size_t kAnswerBytesMax = size_t{4} << 20;
+
 // The part of a message that a client may send before the server asks for the rest. A call that is
 // refused has not used more memory than this, and a small batch still arrives without another round
 // trip.
