@@ -64,6 +64,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.image_epoch = EpochOfImage(ShownLogOf(replica), description.image);
   description.loading = IsLoading(hosted);
   description.as_of = follower_sessions_.AsOf(hosted);
+  description.currency = reads_.CurrencyOf(hosted);
   if (hosted.points().Newest() != nullptr) {
     description.log_bytes = hosted.log.derived.BytesAbove(hosted.points().start().state.get());
   }

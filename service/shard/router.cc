@@ -79,7 +79,7 @@ Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<Mailb
       points_(context_, leader_sessions_, writer_),
       answers_(context_, replicas_, &writer_),
       links_(context_, replicas_, log_.cache(), writer_, &follower_sessions_, &timers_),
-      reads_(context_, replicas_, log_.cache(), follower_sessions_, &writer_),
+      reads_(context_, replicas_, log_.cache(), follower_sessions_, rooms_, &writer_),
       appends_(context_, replicas_, rooms_, &leader_sessions_, &writer_),
       fetches_(context_, replicas_, log_.cache(), rooms_, &leader_sessions_, &timers_, &writer_),
       proofs_(context_, replicas_, &leader_sessions_),
@@ -101,6 +101,7 @@ void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInp
   const Duration sync_time =
       writer_.sync_time() + FirstElectionPatience(hosted.replica, event, replicas_.size());
   raft::StepContext context{context_.now, hosted.prng, writer_.number(), effects_, sync_time};
+  hosted.stall_clock.BeforeStep(hosted.replica, context_.now);
   hosted.replica.Step(event, context);
   // Before the effects, because they answer readers.
   if (hosted.unreached.has_value() && hosted.unreached->watermark <= hosted.replica.exposed()) {
@@ -108,6 +109,9 @@ void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInp
         std::max(hosted.confirmed_at.value_or(MonoTime::min()), hosted.unreached->at);
     hosted.unreached.reset();
   }
+  std::optional<Offset> unreached;
+  if (hosted.unreached.has_value()) unreached = hosted.unreached->watermark;
+  hosted.stall_clock.AfterStep(hosted.replica, event, unreached, context_.now);
   steps_.Close();
   for (const raft::Effect& effect : effects_) CarryOut(hosted, effect, input);
   steps_.Open();

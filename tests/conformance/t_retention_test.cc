@@ -423,6 +423,53 @@ TEST_F(Retention, AFullFollowerDoesNotClaimToBeCurrent) {
   Wait(30 * kSecond);
   ASSERT_LT(End(3), End(1));
   EXPECT_GE(Read(3, Offset(0)).as_of.value(), 30 * kSecond);
+  EXPECT_EQ(Read(3, Offset(0)).currency.stall, Stall::kDiskFull);
+  EXPECT_EQ(Read(2, Offset(0)).currency.stall, Stall::kNone);
+}
+
+TEST_F(Retention, IdlenessAndElectionsAreNoStall) {
+  Begin(Kind::kNone);
+  Fill(1);
+  const auto expect_no_stall = [this](Duration time) {
+    for (Duration passed = Duration::zero(); passed < time; passed += Ms(100)) {
+      Wait(Ms(100));
+      for (const int32_t node : {2, 3}) ASSERT_EQ(Describe(node).currency.stall, Stall::kNone);
+    }
+  };
+  expect_no_stall(30 * kSecond);
+  cluster_->Reset(3, 1);
+  expect_no_stall(10 * kSecond);
+  cluster_->Stop(1);
+  expect_no_stall(10 * kSecond);
+}
+
+TEST_F(Retention, ACutOffReplicaStallsWithinSeconds) {
+  Begin(Kind::kNone);
+  for (const int32_t node : {3, 1}) {
+    Fill(1);
+    Wait(20 * kSecond);
+    for (int32_t other = 1; other <= nodes_; ++other) {
+      cluster_->Cut(node, other);
+      cluster_->Cut(other, node);
+    }
+    // The successor of a leader needs two seconds for its first record.
+    Wait(node == 1 ? Ms(6'000) : Ms(4'600));
+    EXPECT_EQ(Describe(node).currency.stall, Stall::kNoLeader) << "node " << node;
+    cluster_->Heal();
+    Wait(20 * kSecond);
+    EXPECT_EQ(Describe(node).currency.stall, Stall::kNone) << "node " << node;
+  }
+}
+
+TEST_F(Retention, AFollowerThatGetsNoRecordsStalls) {
+  Begin(Kind::kNone);
+  Starve(3);
+  Fill(2);
+  Wait(5 * kSecond);
+  EXPECT_EQ(Describe(3).currency.stall, Stall::kBehind);
+  Untap();
+  Wait(5 * kSecond);
+  EXPECT_EQ(Describe(3).currency.stall, Stall::kNone);
 }
 
 }  // namespace

@@ -156,6 +156,27 @@ enum class PositionFate {
   kTrimmed,
 };
 
+// Why a replica cannot vouch for being current: records may have been committed that its readers do
+// not get (stall_clock.h).
+enum class Stall {
+  kNone,
+  // The replica has not heard a leader for longer than an election takes.
+  kNoLeader,
+  // The leader sends no records, because the disk has no room for them.
+  kDiskFull,
+  // The disk does not sync, or the shard does not answer.
+  kDiskStuck,
+  // The replica has lacked committed records for seconds.
+  kBehind,
+};
+
+struct Currency {
+  Stall stall = Stall::kNone;
+  // Without a stall: when one begins if the replica hears nothing more. A parked read is not
+  // answered at that time, so a caller that wants to know asks again then.
+  MonoTime stalls_at = kNever;
+};
+
 struct ReadResult {
   raft::RaftError error = raft::RaftError::kNone;
   // Whole batches in order, all below `exposed`. The first one contains the offset that was asked
@@ -190,6 +211,7 @@ struct ReadResult {
   PositionFate fate = PositionFate::kKept;
   // The epoch for the position of a reader that has not taken `batches` yet; 0 if it is not known.
   Epoch last_epoch = {};
+  Currency currency = {};
 };
 
 // Reads committed records from this replica, which need not be the leader. The call is answered
@@ -327,6 +349,7 @@ struct PartitionDescription {
   ImageId image = {};
   bool loading = false;
   std::optional<Duration> as_of = std::nullopt;
+  Currency currency = {};
   // The bytes of the log above the start. Absent if the log has no point.
   std::optional<uint64_t> log_bytes = std::nullopt;
   std::optional<OffsetAndEpoch> promised_end = std::nullopt;

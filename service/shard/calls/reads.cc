@@ -96,7 +96,14 @@ ReadResult Reads::StatusOf(const HostedReplica& hosted, Offset next) const {
   result.loading = IsLoading(hosted);
   result.as_of = sessions_.AsOf(hosted);
   result.last_epoch = EpochBefore(ShownLogOf(replica), next);
+  result.currency = CurrencyOf(hosted);
   return result;
+}
+
+Currency Reads::CurrencyOf(const HostedReplica& hosted) const {
+  // A full disk still gets the records of the catalog.
+  const bool lacks_room = rooms_.own() == DiskRoom::kNone && hosted.id != kMetadataPartition;
+  return hosted.stall_clock.Judge(hosted.replica, sessions_.Seen(hosted), lacks_room, context_.now);
 }
 
 // Answers the call if there is anything to say. False if it has to wait.

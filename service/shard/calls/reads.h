@@ -17,6 +17,7 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/shard/api/client_calls.h"
+#include "service/shard/peers/disk_rooms.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/deadline_set.h"
 #include "service/shard/state/hosted_replica.h"
@@ -29,11 +30,12 @@ namespace quorum::shard {
 class Reads {
  public:
   Reads(const ShardContext& context, const ReplicaTable& replicas, const LogCache& cache,
-        const FollowerSessions& sessions, RoundWriter* writer)
+        const FollowerSessions& sessions, const DiskRooms& rooms, RoundWriter* writer)
       : context_(context),
         replicas_(replicas),
         cache_(cache),
         sessions_(sessions),
+        rooms_(rooms),
         writer_(*writer) {}
 
   // Answers the call, or parks it. True if it was parked.
@@ -46,6 +48,8 @@ class Reads {
   // Call this when the replica is about to be removed.
   void Forget(PartitionId partition);
 
+  // Whether the replica can vouch for being current.
+  Currency CurrencyOf(const HostedReplica& hosted) const;
   // Whether somebody reads the partition here, or did a moment ago.
   bool HasReaders(PartitionId partition) const;
   MonoTime next_deadline() const { return deadlines_.next(); }
@@ -71,6 +75,7 @@ class Reads {
   const ReplicaTable& replicas_;
   const LogCache& cache_;
   const FollowerSessions& sessions_;
+  const DiskRooms& rooms_;
   RoundWriter& writer_;
   // One entry for each partition that was ever read here.
   std::map<PartitionId, Parked> parked_;

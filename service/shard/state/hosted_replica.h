@@ -26,6 +26,7 @@
 #include "service/shard/api/client_calls.h"
 #include "service/shard/state/derived_state.h"
 #include "service/shard/state/log_points.h"
+#include "service/shard/state/stall_clock.h"
 
 namespace quorum::shard {
 
@@ -101,6 +102,7 @@ struct HostedReplica {
   // they do not see yet.
   std::optional<MonoTime> confirmed_at;
   std::optional<NamedWatermark> unreached;
+  StallClock stall_clock;
 
   // Changed by LogKeeper.
   KeptLog log;

@@ -1,0 +1,56 @@
+// StallClock decides whether a replica can vouch for being current (Currency in client_calls.h).
+//
+// A replica that is cut off, or whose disk hangs, looks to its readers like one of an idle
+// partition. The age of the leader's last confirmation cannot tell the two apart in time, because
+// an idle session confirms only every few seconds. So the clock measures how long the replica has
+// been waiting for one of three things: a leader, a sync, or records that it knows to be committed.
+// An idle replica waits for none of them, and an ordinary election ends before the limit.
+//
+// Thread: the shard thread.
+
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/raft/event.h"
+#include "service/raft/replica.h"
+#include "service/shard/api/client_calls.h"
+
+namespace quorum::shard {
+
+class StallClock {
+ public:
+  // Call these around each step. `unreached` is a watermark that a leader has named, and that the
+  // replica has not exposed yet.
+  void BeforeStep(const raft::Replica& replica, MonoTime now);
+  void AfterStep(const raft::Replica& replica, const raft::Event& event,
+                 std::optional<Offset> unreached, MonoTime now);
+
+  // `seen` is what the fetch session knows of the leader, because a resting replica is not stepped.
+  // `lacks_room` is true if a leader sends this replica no records, because its disk is full.
+  Currency Judge(const raft::Replica& replica, const std::vector<raft::PeerSeen>& seen,
+                 bool lacks_room, MonoTime now) const;
+
+ private:
+  // The wait for an offset. It begins again when the offset changes.
+  struct Wait {
+    void Note(std::optional<Offset> awaited, MonoTime now);
+
+    std::optional<Offset> offset;
+    MonoTime since = kNever;
+  };
+
+  // The role and the epoch before the present step.
+  bool led_ = false;
+  Epoch epoch_;
+  // When the replica last led, heard its leader, or heard of an election. Absent before its first
+  // step.
+  std::optional<MonoTime> contact_;
+  Wait sync_;
+  Wait records_;
+};
+
+}  // namespace quorum::shard
