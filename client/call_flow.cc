@@ -122,6 +122,10 @@ Duration CallFlow::SendTimeMin() const {
 
 void CallFlow::Progressed() {
   retry_->Reset();
+  RestartTimeout();
+}
+
+void CallFlow::RestartTimeout() {
   deadline_ = DeadlineAfter(core_.loop.Now(), settings_.options.timeout);
 }
 

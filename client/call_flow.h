@@ -76,6 +76,8 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   // The attempt has worked and may go on for long, as a stream does. The next failure counts as the
   // first one, and the time-out starts again.
   void Progressed();
+  // Only the time-out starts again. The waits between failures go on growing.
+  void RestartTimeout();
 
   void Conclude(const Error* error);
 

@@ -20,9 +20,12 @@ UnaryCall<v1::ListOffsetsRequest, v1::ListOffsetsResponse>::Steps ListOffsetsSte
 }
 
 void RefreshNodes(ClientCore& core, const PartitionName& partition) {
+  if (core.cache.LacksLeaderAddress(partition)) AskForNodes(core);
+}
+
+void AskForNodes(ClientCore& core) {
   using Refresh = UnaryCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>;
-  if (!core.cache.LacksLeaderAddress(partition) || core.closing) return;
-  if (core.loop.Now() < core.refresh_after) return;
+  if (core.closing || core.loop.Now() < core.refresh_after) return;
   core.refresh_after = core.loop.Now() + kRefreshInterval;
   CallSettings settings;
   settings.options.timeout = kRefreshTimeout;

@@ -105,5 +105,7 @@ UnaryCall<v1::ListOffsetsRequest, v1::ListOffsetsResponse>::Steps ListOffsetsSte
 // Asks for the nodes' addresses if the client knows the id of the partition's leader but not its
 // address.
 void RefreshNodes(ClientCore& core, const PartitionName& partition);
+// Asks for them in any case, but at most once a second.
+void AskForNodes(ClientCore& core);
 
 }  // namespace quorum::client

@@ -24,7 +24,8 @@
 // Guarantees for each partition, even if nodes and connections are lost:
 //   1. Only committed records are delivered, in the order of the log, none skipped and none twice.
 //      If a stream breaks, ends or falls silent, the consumer continues after the last delivered
-//      record, at any node that it can reach.
+//      record, at any node that it can reach. It also leaves a node that cannot vouch for being
+//      current. While no node can, it tries them in turn, and TailProgress::stalled says why.
 //   2. TailReplayed comes once, after every record whose append was acknowledged before Add, as far
 //      as the partition's leader knows. The consumer needs a leader for this event, but not for the
 //      records.

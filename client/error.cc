@@ -99,6 +99,8 @@ bool ProvesRefusal(const Error& error) {
   return false;
 }
 
+bool IsStall(const Error& error) { return error.metadata.count("stalled") > 0; }
+
 bool MayHaveHappened(const Error& error) {
   switch (error.origin) {
     case Error::Origin::kNotSent:

@@ -80,6 +80,9 @@ struct Error {
 // nothing, not even errors with a code such as INVALID_ARGUMENT.
 bool ProvesRefusal(const Error& error);
 
+// True if a node has ended a tail because it cannot vouch for being current.
+bool IsStall(const Error& error);
+
 // True if a failed administrative change may still have been made (admin.proto).
 bool MayHaveHappened(const Error& error);
 

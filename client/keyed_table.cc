@@ -52,6 +52,7 @@ Result<bool> KeyedTable::Poll(Duration time_max) {
     spec.topic_id = state().topic_id;
     spec.last_epoch = state().last_epoch;
     spec.tell_replayed = false;
+    spec.stale_ok = options_.stale_ok;
     // If the log ends with a record of the system, WaitFor learns that only from a heartbeat.
     spec.progress_interval = std::chrono::seconds(1);
     consumer_.Add(spec);

@@ -67,6 +67,8 @@ struct TableOptions {
   // Memory for the rows, in bytes. A snapshot that is being loaded may take as much again.
   size_t bytes_max = size_t{4} << 30;
   ConsumerOptions consumer = {};
+  // See TailSpec::stale_ok.
+  bool stale_ok = false;
 };
 
 class KeyedTable {

@@ -37,6 +37,7 @@ v1::TailRequest TailCursor::NextRequest() {
   v1::TailRequest request;
   request.set_topic(spec_.partition.topic);
   request.set_partition(spec_.partition.index);
+  request.set_stale_ok(spec_.stale_ok);
   if (topic_id_.has_value()) request.set_topic_id(*topic_id_);
   if (spec_.min_offset.has_value()) request.set_min_offset(spec_.min_offset->value());
   if (spec_.linearizable && first_high_watermark_.has_value()) {

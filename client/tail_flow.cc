@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/calls.h"
 
 namespace quorum::client {
 namespace {
@@ -24,6 +25,7 @@ TailFlow::TailFlow(ClientCore& core, const TailSpec& spec, CallOptions options,
 
 void TailFlow::Send(NodeStubs& node) {
   heard_ = false;
+  was_current_ = false;
   silent_ = false;
   paused_ = false;
   // The reader lies in memory that its context's call owns, so it must be destroyed first.
@@ -72,6 +74,7 @@ void TailFlow::OnRead(bool ok) {
   if (cancelled()) return Read();
   StopWatch();
   heard_ = true;
+  was_current_ = was_current_ || !message_.progress().has_stalled();
   const size_t bytes = message_.SpaceUsedLong();
   std::optional<TailEvent> event = cursor_.Accept(std::move(message_));
   message_.Clear();
@@ -98,9 +101,15 @@ void TailFlow::OnStreamOver() {
   if (status_.ok()) cursor_.StreamEnded();
   if (cursor_.failure().has_value()) return Conclude(&*cursor_.failure());
   if (cursor_.done()) return Conclude(nullptr);
-  if (heard_) Progressed();
   Error error =
       ErrorFromStatus(status_.error_code(), status_.error_message(), status_.error_details());
+  if (IsStall(error)) {
+    // A tail outlasts any time without a leader, but must not keep the nodes busy meanwhile. The
+    // client may have been given only the address of the stalled node.
+    RestartTimeout();
+    AskForNodes(core());
+  }
+  if (IsStall(error) ? was_current_ : heard_) Progressed();
   if (status_.ok()) {
     error.code = google::rpc::UNAVAILABLE;
     error.message = "the stream ended too early";

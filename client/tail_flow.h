@@ -1,5 +1,6 @@
 // TailFlow: a CallFlow whose attempts are streams. If a stream breaks, ends early or falls silent,
 // the flow opens another one at the position of its TailCursor, at the next node that it can reach.
+// A node that cannot vouch for being current ends its stream, so the flow leaves that node too.
 //
 // Thread: the event loop's; the events leave through the ConsumerQueue.
 
@@ -60,6 +61,8 @@ class TailFlow : public CallFlow {
   grpc::Status status_;
   EventLoop::TimerId watch_;
   bool heard_ = false;
+  // True if the stream has brought anything else than the news of a stall.
+  bool was_current_ = false;
   bool silent_ = false;
   // True while the flow does not read because the queue is full.
   bool paused_ = false;

@@ -97,6 +97,7 @@ struct Tail {
   std::optional<Offset> min_offset;
   std::optional<uint64_t> topic_id;
   std::optional<Epoch> last_epoch;
+  bool stale_ok = false;
 };
 
 struct Offsets {

@@ -66,6 +66,7 @@ MadeCommand MakeTail(const Words& words, const CLI::App&) {
   command.from = *ParseStart(words.from);
   if (!words.since.empty()) command.from = TailFromTime{*ParseSince(words.since)};
   command.linearizable = words.linearizable;
+  command.stale_ok = words.stale_ok;
   command.min_offset = Given(Offset(words.min_offset));
   command.topic_id = Given(words.topic_id);
   command.last_epoch = Given(Epoch(words.last_epoch));
@@ -161,6 +162,7 @@ void Definitions::DefineReading() {
   tail->add_flag("--follow", words_.follow, "Wait for new records (default)")->excludes(end);
   AddSince(tail, "Start at this time, or so long ago")->excludes("--from");
   AddReadingOptions(tail);
+  tail->add_flag("--stale-ok", words_.stale_ok, "Stay at a node that may lack new records");
 
   CLI::App* read = AddVerb(&app_, "read", kReadHelp, MakeRead);
   AddPartition(read);

@@ -7,6 +7,7 @@
 #include "absl/strings/str_format.h"
 #include "client/keyed_table.h"
 #include "client/quorumctl/json.h"
+#include "client/quorumctl/stall_notices.h"
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
 #include "service/base/system_clock.h"
@@ -69,6 +70,8 @@ ExitCode RunVerb(const ShowTable& command, Session& session) {
   bool watching = false;
   TableOptions options;
   options.consumer.timeout = session.timeout;
+  StallNotices stalls;
+  options.consumer.on_retry = [&stalls](const RetryNotice& notice) { stalls.Note(notice); };
   if (command.key.has_value()) {
     options.keeps = [&command](const std::string& key) { return key == *command.key; };
   }
@@ -84,7 +87,8 @@ ExitCode RunVerb(const ShowTable& command, Session& session) {
 
   watching = command.watch;
   while (watching && out.flush()) {
-    const Result<bool> polled = table.Poll(session.timeout);
+    const Result<bool> polled = table.Poll(StallNotices::kTellInterval);
+    stalls.Tell(session);
     if (!polled.ok()) return fail(polled.error());
   }
   if (watching || !command.key.has_value() || !table.state().rows.empty()) return ExitCode::kDone;

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/consumer.h"
+#include "client/quorumctl/stall_notices.h"
 #include "client/quorumctl/tail_lines.h"
 #include "client/quorumctl/verbs.h"
 #include "client/read.h"
@@ -16,9 +17,6 @@
 
 namespace quorum::client::quorumctl {
 namespace {
-
-// The wait for an event is renewed this often. Nothing depends on it.
-constexpr Duration kWait = std::chrono::seconds(60);
 
 // Prints the records, resets and snapshots of `tail` and `read`.
 class LogPrinter {
@@ -86,11 +84,13 @@ class TailRun {
     NoteRecord();
   }
 
-  ExitCode Run(Consumer* consumer) {
+  ExitCode Run(Consumer* consumer, StallNotices* stalls) {
     for (;;) {
       const Duration left = until_ - clock_.Now();
       if (left <= Duration(0)) return EndOfSilence();
-      const std::optional<ConsumerEvent> next = consumer->Next(std::min(left, kWait));
+      const std::optional<ConsumerEvent> next =
+          consumer->Next(std::min(left, StallNotices::kTellInterval));
+      stalls->Tell(session_);
       if (!next.has_value()) continue;
       const std::optional<ExitCode> ended =
           std::visit([this](const auto& event) { return Take(event); }, next->event);
@@ -109,6 +109,7 @@ class TailRun {
 
   std::optional<ExitCode> Take(const TailProgress& event) {
     NoteBeyondEnd(event);
+    NoteStall(event);
     if (!session_.streams.err_is_terminal || !event.next_offset.has_value()) return std::nullopt;
     session_.ClearProgress();
     session_.streams.err << (event.caught_up ? "waiting at offset " : "at offset ")
@@ -159,6 +160,14 @@ class TailRun {
                          << event.high_watermark->value() << "\n";
   }
 
+  // These two kinds of tail do not leave a stalled node, so no retry tells the user.
+  void NoteStall(const TailProgress& event) {
+    if (!command_.stale_ok && !command_.until_end) return;
+    if (std::exchange(stalled_, event.stalled) == event.stalled || event.stalled.empty()) return;
+    session_.ClearProgress();
+    session_.streams.err << "the node may lack new records: " << event.stalled << "\n";
+  }
+
   ExitCode EndOfSilence() {
     session_.Explain(absl::StrCat("tail ", name_, ": ended by --timeout"),
                      "no record came in that time",
@@ -174,6 +183,7 @@ class TailRun {
   // The time at which the silence is too long.
   MonoTime until_;
   bool told_ = false;
+  std::string stalled_;
 };
 
 }  // namespace
@@ -185,6 +195,7 @@ ExitCode RunVerb(const Tail& command, Session& session) {
   spec.max_records = command.max_records;
   spec.until_high_watermark = command.until_end;
   spec.tell_replayed = false;
+  spec.stale_ok = command.stale_ok;
   spec.topic_id = command.topic_id;
   spec.linearizable = command.linearizable;
   spec.min_offset = command.min_offset;
@@ -195,10 +206,15 @@ ExitCode RunVerb(const Tail& command, Session& session) {
   // Ends before the silence does, so that the user learns that no node serves the tail, instead of
   // only that no record came.
   if (command.silence_max.has_value()) options.timeout = *command.silence_max / 10 * 9;
+  StallNotices stalls;
   options.on_retry = call.on_retry;
+  // A terminal shows every retry.
+  if (!options.on_retry) {
+    options.on_retry = [&stalls](const RetryNotice& notice) { stalls.Note(notice); };
+  }
   Consumer consumer(session.client, options);
   consumer.Add(spec);
-  return TailRun(command, session).Run(&consumer);
+  return TailRun(command, session).Run(&consumer, &stalls);
 }
 
 ExitCode RunVerb(const ReadRange& command, Session& session) {

@@ -300,6 +300,24 @@ TEST(ConsumerTest, EndOfTheClient_FailsThePartition) {
   EXPECT_EQ(heard.failure->code, google::rpc::CANCELLED);
 }
 
+TEST(ConsumerTest, StalledNode_IsLeftForOneThatItNames) {
+  FakeNode stalled;
+  FakeNode current;
+  stalled.tail.Always(FailWith(FakeError{
+      google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE", "cut off", {{"stalled", "no_leader"}}}));
+  current.tail.Always(SendAndHang({RecordsMessage(0, 1, 2)}));
+  ConsumerOptions options;
+  options.timeout = milliseconds(500);
+  const auto client = ClientOf({stalled.address()});
+  const auto consumer = Reading(*client, SpecFrom(Offset(0)), options);
+  EXPECT_FALSE(consumer->Next(seconds(2)).has_value()) << "a stall outlasts the time-out";
+  v1::DescribeClusterResponse cluster;
+  cluster.add_nodes()->set_node_id(2);
+  cluster.mutable_nodes(0)->add_endpoints()->set_address(current.address());
+  SetAnswer(stalled.describe_cluster, cluster);
+  EXPECT_THAT(Hear(*consumer, 2).offsets, ElementsAre(0, 1));
+}
+
 TEST(ConsumerTest, ProgressAndReset_AreDelivered) {
   FakeNode node;
   v1::TailResponse progress;

@@ -175,10 +175,11 @@ QUORUM_NUMBER_FLAG(fetch_bytes_max, 8388608, 65536, 24117248,
 
 QUORUM_NUMBER_FLAG(record_bytes_max, 1048576, 1024, 8388608,
                    "[stable] Largest size of one record. 1 MiB as in Kafka. It must not exceed "
-                   "--batch-bytes-max.");
+                   "--batch-bytes-max. A record of about 4 MiB or more needs readers that raise "
+                   "the receive limit of gRPC.");
 QUORUM_NUMBER_FLAG(batch_bytes_max, 4194304, 1024, 8388608,
-                   "[stable] Largest size of the records in one batch. 4 MiB fit the receive "
-                   "limit of a gRPC client with default settings.");
+                   "[stable] Largest size of the records in one batch. Readers get a batch "
+                   "in parts if it does not fit into a message of 4 MiB.");
 
 // --- serve: snapshots and scrub ---
 

@@ -19,6 +19,9 @@ namespace {
 
 // A token holds a checksum of the rest (4 bytes), the topic id (8), the index of the partition (4),
 // the position (8), the taken records (4), and then the id of the image.
+//
+// A token may name taken bytes instead of records. Its checksum is inverted then, so that a node
+// with an older program refuses it, instead of sending these bytes again.
 constexpr size_t kTokenHeadBytes = 28;
 constexpr size_t kReadBytesMin = 4 << 10;
 
@@ -56,23 +59,29 @@ std::string EncodeResumeToken(const ImagePlace& place) {
   AddLittleEndian(place.partition.topic.value(), 8, &rest);
   AddLittleEndian(place.partition.index, 4, &rest);
   AddLittleEndian(place.position, 8, &rest);
-  AddLittleEndian(place.records_taken, 4, &rest);
+  const bool in_bytes = place.bytes_taken > 0;
+  AddLittleEndian(in_bytes ? place.bytes_taken : place.records_taken, 4, &rest);
   rest += EncodeImageId(place.image);
   std::string token;
-  AddLittleEndian(Crc32c(rest), 4, &token);
+  const uint32_t checksum = Crc32c(rest);
+  AddLittleEndian(in_bytes ? ~checksum : checksum, 4, &token);
   return token + rest;
 }
 
 std::optional<ImagePlace> DecodeResumeToken(absl::string_view token) {
   if (token.size() < kTokenHeadBytes) return std::nullopt;
-  if (ReadLittleEndian(token.substr(0, 4)) != Crc32c(token.substr(4))) return std::nullopt;
+  const auto stored = static_cast<uint32_t>(ReadLittleEndian(token.substr(0, 4)));
+  const uint32_t checksum = Crc32c(token.substr(4));
+  const bool in_bytes = stored == ~checksum;
+  if (stored != checksum && !in_bytes) return std::nullopt;
   const absl::StatusOr<ImageId> image = DecodeImageId(token.substr(kTokenHeadBytes));
   if (!image.ok()) return std::nullopt;
   ImagePlace place;
   place.partition.topic = TopicId(ReadLittleEndian(token.substr(4, 8)));
   place.partition.index = static_cast<uint32_t>(ReadLittleEndian(token.substr(12, 4)));
   place.position = ReadLittleEndian(token.substr(16, 8));
-  place.records_taken = static_cast<uint32_t>(ReadLittleEndian(token.substr(24, 4)));
+  uint32_t& taken = in_bytes ? place.bytes_taken : place.records_taken;
+  taken = static_cast<uint32_t>(ReadLittleEndian(token.substr(24, 4)));
   place.image = *image;
   if (place.position > image->size) return std::nullopt;
   return place;
@@ -109,7 +118,7 @@ shard::ReadImageCall ImageCursor::NextRead(size_t max_bytes) const {
           std::max({max_bytes, pending_bytes_, kReadBytesMin}), nullptr};
 }
 
-ImagePage ImageCursor::Take(std::string bytes, int64_t records_max) {
+ImagePage ImageCursor::Take(std::string bytes, int64_t records_max, MessageRoom room) {
   ImagePage page;
   if (place_.image.kind == ImageKind::kUpload) {
     place_.position += bytes.size();
@@ -120,7 +129,7 @@ ImagePage ImageCursor::Take(std::string bytes, int64_t records_max) {
   parser_->Feed(bytes);
   pending_bytes_ += bytes.size();
   while (const ImageEntry* entry = parser_->Next()) {
-    if (!TakeEntry(*entry, records_max, &page)) break;
+    if (!TakeEntry(*entry, records_max, &room, &page)) break;
   }
   if (page.empty()) {
     page.malformed |=
@@ -132,21 +141,37 @@ ImagePage ImageCursor::Take(std::string bytes, int64_t records_max) {
   return page;
 }
 
-bool ImageCursor::TakeEntry(const ImageEntry& entry, int64_t records_max, ImagePage* page) {
-  if (entry.application) {
-    if (!page->piece.has_value()) page->piece.emplace();
-    page->piece->append(entry.bytes.data(), entry.bytes.size());
-    place_.position = entry.next_position;
-    return true;
-  }
-  if (page->piece.has_value()) return false;
-  const auto all = static_cast<int64_t>(entry.records.size());
-  const int64_t left = all - place_.records_taken;
-  if (left <= 0) {
+bool ImageCursor::TakePiece(const ImageEntry& entry, MessageRoom* room, ImagePage* page) {
+  if (place_.bytes_taken > entry.bytes.size()) {
     page->malformed = true;
     return false;
   }
-  const int64_t count = std::min(left, records_max - page->records);
+  const absl::string_view rest = entry.bytes.substr(place_.bytes_taken);
+  const size_t count = room->TakeBytes(rest.size());
+  if (!page->piece.has_value()) page->piece.emplace();
+  page->piece->append(rest.data(), count);
+  if (count < rest.size()) {
+    place_.bytes_taken += static_cast<uint32_t>(count);
+    return false;
+  }
+  place_.position = entry.next_position;
+  place_.bytes_taken = 0;
+  return true;
+}
+
+bool ImageCursor::TakeEntry(const ImageEntry& entry, int64_t records_max, MessageRoom* room,
+                            ImagePage* page) {
+  if (entry.application) return TakePiece(entry, room, page);
+  if (page->piece.has_value()) return false;
+  const auto all = static_cast<int64_t>(entry.records.size());
+  const int64_t left = all - place_.records_taken;
+  if (left <= 0 || place_.bytes_taken > 0) {
+    page->malformed = true;
+    return false;
+  }
+  const int64_t count = room->TakeRecords(entry.bytes, place_.records_taken,
+                                          std::min(left, records_max - page->records));
+  if (count == 0) return false;
   page->batches.push_back(count == all ? std::string(entry.bytes)
                                        : CutBatch(entry.bytes, place_.records_taken, count));
   page->records += count;
@@ -156,7 +181,7 @@ bool ImageCursor::TakeEntry(const ImageEntry& entry, int64_t records_max, ImageP
   } else {
     place_.records_taken += static_cast<uint32_t>(count);
   }
-  return page->records < records_max;
+  return count == left && page->records < records_max;
 }
 
 v1::TailResponse::Reset AnnounceImage(const ImageId& image) {

@@ -21,6 +21,7 @@
 #include "service/base/log_point.h"
 #include "service/base/record_image.h"
 #include "service/shard/api/client_calls.h"
+#include "service/transport/log/message_room.h"
 
 namespace quorum::transport {
 
@@ -32,6 +33,8 @@ struct ImagePlace {
   uint64_t position = 0;
   // The reader has so many records of that entry already.
   uint32_t records_taken = 0;
+  // The same for an entry with bytes of an application.
+  uint32_t bytes_taken = 0;
 };
 
 std::string EncodeResumeToken(const ImagePlace& place);
@@ -62,8 +65,8 @@ class ImageCursor {
   // Returns the call that reads the next bytes, without its `done`.
   shard::ReadImageCall NextRead(size_t max_bytes) const;
   // Takes the bytes of that call, and moves the position behind the returned page. The page has at
-  // most `records_max` records, which must be at least 1.
-  ImagePage Take(std::string bytes, int64_t records_max);
+  // most `records_max` records, which must be at least 1, and fits into `room`.
+  ImagePage Take(std::string bytes, int64_t records_max, MessageRoom room);
 
   // Whether the reader has the whole image.
   bool done() const { return place_.position >= place_.image.size; }
@@ -72,8 +75,9 @@ class ImageCursor {
   size_t pending_bytes() const { return pending_bytes_; }
 
  private:
-  // Returns true if the page has room for another entry.
-  bool TakeEntry(const ImageEntry& entry, int64_t records_max, ImagePage* page);
+  // Both return true if the page has room for another entry.
+  bool TakePiece(const ImageEntry& entry, MessageRoom* room, ImagePage* page);
+  bool TakeEntry(const ImageEntry& entry, int64_t records_max, MessageRoom* room, ImagePage* page);
 
   ImagePlace place_;
   // Exists only until a page is complete, so that a slow reader holds nothing except its message.

@@ -53,6 +53,7 @@ std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* st
   if (request.has_topic_id()) tail.set_topic_id(request.topic_id());
   tail.set_min_offset(request.min_offset());
   tail.set_last_epoch(request.last_epoch());
+  tail.set_as_text(request.as_text());
   std::optional<CallError> error;
   *start = CheckTail(tail, &error).value_or(TailStart{});
   if (request.has_max_records()) start->records_max = request.max_records();

@@ -6,6 +6,8 @@
 
 #include "service/base/record_check.h"
 #include "service/transport/common/call_deadline.h"
+#include "service/transport/log/message_room.h"
+#include "service/transport/log/stall_error.h"
 
 namespace quorum::transport {
 namespace {
@@ -115,6 +117,7 @@ std::optional<TailStart> CheckTail(const v1::TailRequest& request,
   if (request.has_topic_id()) start.topic_id = TopicId(request.topic_id());
   start.last_epoch = Epoch(request.last_epoch());
   start.min_offset = Offset(request.min_offset());
+  start.as_text = request.as_text();
   if (request.has_max_records()) start.records_max = request.max_records();
   start.until_high_watermark = request.has_until_high_watermark();
   if (request.has_end_offset()) start.end = Offset(request.end_offset());
@@ -168,6 +171,15 @@ bool TailPlan::ended() const {
   return RecordsLeft() <= 0 || (end_.has_value() && next_ >= *end_);
 }
 
+bool TailPlan::MustWaitAfter(const shard::ReadResult& read) const {
+  if (ended() || (end_.has_value() && *end_ <= read.exposed)) return false;
+  const auto has_records = [this](const RecordBatch& batch) {
+    return !batch.control() && batch.next_offset() > next_;
+  };
+  if (std::any_of(read.batches.begin(), read.batches.end(), has_records)) return false;
+  return std::max(next_, read.next) >= read.exposed;
+}
+
 v1::TailResponse::Reset TailPlan::Reset(PartitionId partition, const ImageId& image, Epoch epoch) {
   last_epoch_ = epoch;
   told_caught_up_ = false;
@@ -193,7 +205,7 @@ bool TailPlan::StayIn(const ImageId& adopted) {
 }
 
 ImagePage TailPlan::TakeImage(std::string bytes) {
-  ImagePage page = cursor_->Take(std::move(bytes), RecordsLeft());
+  ImagePage page = cursor_->Take(std::move(bytes), RecordsLeft(), MessageRoom(start_.as_text));
   records_sent_ += page.records;
   return page;
 }
@@ -215,6 +227,7 @@ std::string TailPlan::ResumeToken() const {
 TailRecords TailPlan::Take(const shard::ReadResult& read) {
   TailRecords taken;
   const Offset end = end_.value_or(kOffsetLimit);
+  MessageRoom room(start_.as_text);
   continues_ = true;
   // The replica skips control records that it has deleted.
   if (read.batches.empty()) next_ = std::max(next_, std::min(read.next, end));
@@ -231,9 +244,14 @@ TailRecords TailPlan::Take(const shard::ReadResult& read) {
     skips_older_ = skips_older_ && batch.base_timestamp_ms() < start_.timestamp_ms;
     Offset last = std::min(batch.next_offset(), end);
     if (!batch.control() && last - first > wanted) last = first + wanted;
+    const bool sends = !batch.control() && !skips_older_ && first < last;
+    if (sends) {
+      last = first + room.TakeRecords(batch.bytes(), first - batch.base_offset(), last - first);
+      if (last == first) break;
+    }
     next_ = last;
     last_epoch_ = batch.epoch();
-    if (batch.control() || skips_older_ || first >= last) continue;
+    if (!sends) continue;
     records_sent_ += last - first;
     TailBatch& added = taken.batches.emplace_back();
     if (first == batch.base_offset() && last == batch.next_offset()) {
@@ -241,6 +259,7 @@ TailRecords TailPlan::Take(const shard::ReadResult& read) {
     } else {
       added.cut = CutBatch(batch.bytes(), first - batch.base_offset(), last - first);
     }
+    if (last < batch.next_offset()) break;
   }
   taken.next = next_;
   taken.last_epoch = last_epoch_;
@@ -287,7 +306,9 @@ v1::TailResponse::Progress TailPlan::MakeProgress(const shard::ReadResult& read)
   progress.set_caught_up(IsCaughtUp(read));
   if (has_offset_) progress.set_next_offset(next_.value());
   if (read.as_of.has_value()) EncodeDuration(*read.as_of, progress.mutable_as_of());
-  if (!read.hint.leader.has_value()) {
+  if (read.currency.stall != shard::Stall::kNone) {
+    *progress.mutable_stalled() = StallInfo(read.currency.stall);
+  } else if (!read.hint.leader.has_value()) {
     progress.mutable_stalled()->set_domain(kErrorDomain);
     progress.mutable_stalled()->set_reason(ReasonName(v1::ERROR_REASON_LEADER_NOT_AVAILABLE));
   }

@@ -54,6 +54,8 @@ struct TailStart {
   // Exclusive.
   std::optional<Offset> end;
   Duration progress_interval = std::chrono::seconds(5);
+  // Records take more room in a message as text.
+  bool as_text = false;
 };
 
 // Checks a request. If a field is missing or out of range, sets `error` and returns nothing.
@@ -115,9 +117,12 @@ class TailPlan {
   // Whether all records that the client asked for have been taken.
   bool ended() const;
 
-  // Selects the records of `read` that belong to the stream, and moves the position behind them.
-  // The result may be empty even if the position has moved, for example after a batch of control
-  // records.
+  // Whether the stream will have to wait for the replica, because `read` has nothing more to send.
+  bool MustWaitAfter(const shard::ReadResult& read) const;
+
+  // Selects the records of `read` that belong to the stream and fit into one message, and moves the
+  // position behind them. The result may be empty even if the position has moved, for example after
+  // a batch of control records.
   TailRecords Take(const shard::ReadResult& read);
   // Changes `request` so that it asks another node for the rest of the stream.
   void Resume(v1::TailRequest* request) const;

@@ -3,12 +3,48 @@
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
 
+#include <atomic>
+#include <chrono>
 #include <utility>
 
+#include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/log/stall_error.h"
+#include "service/transport/log/tail_plan.h"
 #include "service/transport/routing/topic_ids.h"
 
 namespace quorum::transport {
+namespace {
+
+constexpr Duration kRelayHeartbeat = std::chrono::seconds(1);
+constexpr Duration kRelaySilenceMax = std::chrono::milliseconds(2'500);
+// Doubles after each silent attempt, so that a node that is merely slow is reached too.
+constexpr Duration kRelayFirstWait = std::chrono::milliseconds(1'500);
+// How long the search goes on after the last answer of any node, and after the first stall.
+constexpr Duration kSearchUnanswered = std::chrono::seconds(2);
+constexpr Duration kSearchStalled = std::chrono::seconds(1);
+// No progress message is larger.
+constexpr size_t kProgressBytesMax = 512;
+constexpr size_t kBulkBytesMin = 64 << 10;
+
+Duration ProgressIntervalOf(const v1::TailRequest& request) {
+  const Duration usual = TailStart().progress_interval;
+  if (!request.has_progress_interval()) return usual;
+  return DecodeDuration(request.progress_interval()).value_or(usual);
+}
+
+// Returns an empty message instead of a large one.
+v1::TailResponse ParseIfSmall(const grpc::ByteBuffer& message) {
+  v1::TailResponse parsed;
+  if (message.Length() > kProgressBytesMax) return parsed;
+  grpc::ByteBuffer bytes = message;
+  if (!grpc::SerializationTraits<v1::TailResponse>::Deserialize(&bytes, &parsed).ok()) {
+    parsed.Clear();
+  }
+  return parsed;
+}
+
+}  // namespace
 
 grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest) {
   google::rpc::Status status = error.ToRpc();
@@ -69,6 +105,12 @@ class TailRelay::Call : public grpc::ClientBidiReactor<v1::TailRequest, grpc::By
     if (release) RemoveHold();
   }
 
+  // A read is pending, and releases the hold when it fails.
+  void EndSilence() {
+    silent_ = true;
+    context_.TryCancel();
+  }
+
   void OnReadDone(bool ok) override {
     bool release = false;
     {
@@ -78,7 +120,7 @@ class TailRelay::Call : public grpc::ClientBidiReactor<v1::TailRequest, grpc::By
       release = !ok && !released_;
       released_ = released_ || release;
     }
-    if (ok) relay_->on_message_(std::move(message_));
+    if (ok) relay_->OnCallMessage(message_);
     if (release) RemoveHold();
   }
 
@@ -89,7 +131,7 @@ class TailRelay::Call : public grpc::ClientBidiReactor<v1::TailRequest, grpc::By
       begun = begun_;
     }
     const std::shared_ptr<Call> self = std::move(self_);
-    relay_->OnCallDone(status, begun);
+    relay_->OnCallDone(status, begun, silent_.load());
   }
 
  private:
@@ -98,22 +140,34 @@ class TailRelay::Call : public grpc::ClientBidiReactor<v1::TailRequest, grpc::By
   std::shared_ptr<Call> self_;
   grpc::ClientContext context_;
   grpc::ByteBuffer message_;
+  std::atomic<bool> silent_{false};
   Mutex mutex_;
   bool reading_ ABSL_GUARDED_BY(mutex_) = true;
   bool begun_ ABSL_GUARDED_BY(mutex_) = false;
   bool released_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-TailRelay::TailRelay(ClientParts& parts, v1::TailRequest request, OnMessage on_message,
-                     OnEnd on_end)
+TailRelay::TailRelay(ClientParts& parts, v1::TailRequest request, shard::Stall stall,
+                     OnMessage on_message, OnEnd on_end)
     : RoutedCall(
           parts,
           CallOptions{true, false, parts.clock.Now() + parts.limits.wait_max,
-                      [this] { return IsCancelled(); }},
+                      [this] { return IsCancelled() || parts_.clock.Now() >= search_until_; }},
           RouteRules{{}, true, /*may_wait=*/true, /*may_repeat=*/true, /*any_replica=*/true}),
       request_(std::move(request)),
+      progress_interval_(ProgressIntervalOf(request_)),
+      watch_(std::make_shared<AnswerWatch>(parts.clock)),
       on_message_(std::move(on_message)),
-      on_end_(std::move(on_end)) {
+      on_end_(std::move(on_end)),
+      search_until_(parts.clock.Now() + kSearchUnanswered),
+      first_wait_(kRelayFirstWait) {
+  if (stall != shard::Stall::kNone) {
+    stalled_ = StallError(stall).ToGrpc();
+    search_until_ = parts.clock.Now() + kSearchStalled;
+  }
+  if (progress_interval_ > kRelayHeartbeat) {
+    EncodeDuration(kRelayHeartbeat, request_.mutable_progress_interval());
+  }
   request_.set_forwarded_by(parts_.self.self.id.value());
   request_.set_cluster_id(parts_.self.cluster_id);
 }
@@ -146,27 +200,82 @@ void TailRelay::TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& c
     if (cancelled_) return;
     call_ = call;
   }
+  Watch(call, parts_.clock.Now() + first_wait_);
   call->Start(call, channel);
 }
 
-void TailRelay::OnCallDone(const grpc::Status& status, bool begun) {
+void TailRelay::Watch(const std::shared_ptr<Call>& call, MonoTime due) {
+  ticket_ = watch_->Expect(due, [weak = std::weak_ptr<Call>(call)] {
+    if (const std::shared_ptr<Call> silent = weak.lock()) silent->EndSilence();
+  });
+}
+
+void TailRelay::OnCallMessage(const grpc::ByteBuffer& message) {
+  // A message that has come too late is still passed on, so that the next read ends the call.
+  (void)watch_->Claim(ticket_);
+  bool cancelled = false;
+  {
+    MutexLock lock(&mutex_);
+    cancelled = cancelled_;
+  }
+  // The first Cancel has found this read pending, and so has left the hold in place.
+  if (cancelled) return Cancel();
+  v1::TailResponse small = ParseIfSmall(message);
+  std::string progress;
+  expects_bulk_ = message.Length() >= kBulkBytesMin || small.has_reset();
+  if (small.has_progress()) {
+    const v1::TailResponse::Progress& told = small.progress();
+    expects_bulk_ = !told.caught_up() && !told.has_stalled();
+    small.mutable_progress()->clear_as_of();
+    progress = small.SerializeAsString();
+  }
+  const MonoTime now = parts_.clock.Now();
+  // Half a heartbeat early, because the next chance may be too late for the client.
+  const bool due = now - passed_at_ + kRelayHeartbeat / 2 >= progress_interval_ ||
+                   progress_interval_ <= kRelayHeartbeat;
+  if (!progress.empty() && progress == passed_progress_ && !due) return Next();
+  passed_at_ = now;
+  passed_progress_ = std::move(progress);
+  on_message_(message);
+}
+
+void TailRelay::OnCallDone(const grpc::Status& status, bool begun, bool silent) {
+  (void)watch_->Claim(ticket_);
   {
     MutexLock lock(&mutex_);
     call_.reset();
     if (cancelled_) return;
   }
-  status_ = status;
+  status_ = silent && !status.ok() ? StallError(shard::Stall::kNoLeader).ToGrpc() : status;
   if (begun || status.ok()) return Ended(AttemptResult::kDone);
+  if (silent) {
+    first_wait_ *= 2;
+    return Ended(AttemptResult::kUnknown);
+  }
   // The client has not got anything yet, so another replica can take over. It also does if this one
   // had too many readers (THROTTLED). A lost connection is recognized by its status: UNAVAILABLE
   // without a reason of ours.
   const google::rpc::Status error = RpcStatusOf(status);
   const bool lost =
       !ErrorInfoOf(error).has_value() && status.error_code() == grpc::StatusCode::UNAVAILABLE;
+  if (!lost && stalled_.ok()) {
+    if (IsStallError(error)) stalled_ = status;
+    search_until_ = parts_.clock.Now() + (stalled_.ok() ? kSearchUnanswered : kSearchStalled);
+  }
   Ended(ResultOf(error, !lost && !HasReason(error, v1::ERROR_REASON_THROTTLED)));
 }
 
-void TailRelay::Refuse(const CallError& error) { on_end_(status_.ok() ? error.ToGrpc() : status_); }
+void TailRelay::Refuse(const CallError& error) {
+  if (!stalled_.ok()) return on_end_(stalled_);
+  if (!status_.ok()) return on_end_(status_);
+  // RoutedCall takes the end of the search for a cancellation.
+  if (error.reason() != v1::ERROR_REASON_SHUTTING_DOWN || IsCancelled()) {
+    return on_end_(error.ToGrpc());
+  }
+  on_end_(CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                    "this node reaches no replica of the partition: ask again, or ask another node")
+              .ToGrpc());
+}
 
 bool TailRelay::IsCancelled() const {
   MutexLock lock(&mutex_);
@@ -180,10 +289,13 @@ void TailRelay::Next() {
     call = call_;
   }
   // Without a call the stream has ended, and `on_end_` has been called.
-  if (call != nullptr) call->Next();
+  if (call == nullptr) return;
+  if (!expects_bulk_) Watch(call, parts_.clock.Now() + kRelaySilenceMax);
+  call->Next();
 }
 
 void TailRelay::Cancel() {
+  watch_->Stop();
   std::shared_ptr<Call> call;
   {
     MutexLock lock(&mutex_);

@@ -7,6 +7,11 @@
 // relayed stream ends it with the request for the rest (WithRest), and the stream begins again with
 // that request.
 //
+// The other node may be cut off or hang. So the relay asks it for a heartbeat each second, and ends
+// if that stays away. The client gets only the heartbeats that have news or that it has asked for.
+// The search for a replica is short if no node answers or if a replica is stalled, because the
+// client may know a node that is better off.
+//
 // Back-pressure: the next message is read only when Next is called, so one message at a time is in
 // memory.
 //
@@ -22,10 +27,12 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "absl/base/thread_annotations.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
+#include "service/transport/log/answer_watch.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/routed_call.h"
 
@@ -43,8 +50,9 @@ class TailRelay : public RoutedCall {
   // The status has a rest (RestIn) if the stream can go on.
   using OnEnd = std::function<void(const grpc::Status&)>;
 
-  // `request` is the client's request.
-  TailRelay(ClientParts& parts, v1::TailRequest request, OnMessage on_message, OnEnd on_end);
+  // `request` is the client's request, and `stall` that of this node's replica.
+  TailRelay(ClientParts& parts, v1::TailRequest request, shard::Stall stall, OnMessage on_message,
+            OnEnd on_end);
 
   void Next();
   void Cancel();
@@ -58,18 +66,37 @@ class TailRelay : public RoutedCall {
   void Answer() override { on_end_(status_); }
   void Refuse(const CallError& error) override;
 
+  // Cancels the call if its next message has not come at `due`.
+  void Watch(const std::shared_ptr<Call>& call, MonoTime due);
+  void OnCallMessage(const grpc::ByteBuffer& message);
   // The other node's stream has ended. `begun` is true if it has sent at least one message.
-  void OnCallDone(const grpc::Status& status, bool begun);
+  // `silent` is true if Watch has ended it.
+  void OnCallDone(const grpc::Status& status, bool begun, bool silent);
   bool IsCancelled() const;
   bool IsOnlyHere(const FoundPartition& place) const;
 
   v1::TailRequest request_;
+  // The interval that the client has asked for.
+  const Duration progress_interval_;
+  const std::shared_ptr<AnswerWatch> watch_;
   const OnMessage on_message_;
   const OnEnd on_end_;
   // The status with which the last attempt ended.
   grpc::Status status_;
   // Whether the catalog has named a replica on another node since the start.
   mutable bool had_others_ = false;
+  // The error of the first stalled replica; OK if there was none.
+  grpc::Status stalled_;
+  // No further attempt begins after this time.
+  MonoTime search_until_;
+  // How long the next attempt may take to bring its first message.
+  Duration first_wait_;
+  uint64_t ticket_ = 0;
+  // The next message is probably large. It is not watched, because it may take long on a slow line.
+  bool expects_bulk_ = false;
+  // When the last message was passed on, and its content without `as_of` if it was a progress.
+  MonoTime passed_at_;
+  std::string passed_progress_;
 
   mutable Mutex mutex_;
   std::shared_ptr<Call> call_ ABSL_GUARDED_BY(mutex_);

@@ -24,9 +24,11 @@
 #include <chrono>
 #include <utility>
 
+#include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/workers.h"
 #include "service/transport/log/reading.h"
+#include "service/transport/log/stall_error.h"
 #include "service/transport/log/tail_codec.h"
 #include "service/transport/log/text_records.h"
 #include "service/transport/routing/await_catalog.h"
@@ -40,6 +42,10 @@ namespace {
 
 // How often the stream asks a replica again that cannot serve it yet.
 constexpr Duration kDescribePause = std::chrono::milliseconds(50);
+// A shard answers no call of a replica whose role is not synced. So it counts as stuck if an answer
+// takes this long, or if it comes so much later than a stall was due.
+constexpr Duration kShardAnswerMax = kReadMax + std::chrono::milliseconds(1'500);
+constexpr Duration kStallAnswerMax = std::chrono::milliseconds(500);
 
 CallError ErrorOf(raft::RaftError error) {
   if (error == raft::RaftError::kThrottled) return Throttled("too many readers wait for records");
@@ -53,6 +59,7 @@ shard::ReadResult StandingOf(const shard::PartitionDescription& description) {
   standing.hint = description.hint;
   standing.loading = description.loading;
   standing.as_of = description.as_of;
+  standing.currency = description.currency;
   return standing;
 }
 
@@ -72,8 +79,6 @@ TailStream* TailStream::Start(ClientParts& parts, const v1::TailRequest& request
 }
 
 void TailStream::Open() {
-  as_text_ = request_.as_text();
-  request_.clear_as_text();
   std::optional<CallError> error;
   std::optional<TailStart> start = CheckTail(request_, &error);
   if (error.has_value()) {
@@ -133,7 +138,18 @@ void TailStream::Begin(const CallOptions& options) {
                      });
 }
 
-void TailStream::Post(shard::ShardCall call) {
+template <typename Call>
+void TailStream::Post(Call call) {
+  const MonoTime now = parts_.clock.Now();
+  MonoTime due = now + kShardAnswerMax;
+  if (stalls_at_ > now && stalls_at_ < due - kStallAnswerMax) due = stalls_at_ + kStallAnswerMax;
+  const uint64_t ticket = watch_->Expect(due, [self = shared_from_this()] {
+    if (!self->MustEnd()) self->Leave(shard::Stall::kDiskStuck);
+  });
+  auto done = std::move(call.done);
+  call.done = [watch = watch_, ticket, done = std::move(done)](auto result) {
+    if (watch->Claim(ticket)) done(std::move(result));
+  };
   if (!parts_.shards.ForPartition(partition_).Post(std::move(call))) {
     End(Throttled("this node has too much to do").ToGrpc());
   }
@@ -179,6 +195,7 @@ void TailStream::OnDescribed(const shard::PartitionDescription& description) {
     End(ErrorOf(description.error).ToGrpc());
     return;
   }
+  stalls_at_ = description.currency.stalls_at;
   // A relay would not help here, because the other replicas wait for the same upload.
   if (description.image.IsAwaited()) return Stall(description, v1::ERROR_REASON_RESTORING);
   if (description.loading) return RelayOrStall(description, ReplicaLoading());
@@ -211,6 +228,7 @@ bool TailStream::FindStart(const shard::PartitionDescription& description) {
     return false;
   }
   if (plan_->Begin(description)) return true;
+  if (HandleStall(StandingOf(description))) return false;
   if (IsProgressDue()) {
     SendProgress(StandingOf(description));
   } else if (description.exposed < start.min_offset) {
@@ -242,8 +260,29 @@ void TailStream::RelayOrStall(const shard::PartitionDescription& description,
 }
 
 void TailStream::Stall(const shard::PartitionDescription& description, v1::ErrorReason reason) {
+  if (HandleStall(StandingOf(description))) return;
   if (told_stall_ == reason && !IsProgressDue()) return DescribeLater();
   SendProgress(StandingOf(description), reason);
+}
+
+bool TailStream::HandleStall(const shard::ReadResult& standing) {
+  const shard::Stall stall = standing.currency.stall;
+  const bool leaves = stall != shard::Stall::kNone && !request_.stale_ok();
+  if (stall != told_cause_ && !(leaves && MayRefuse())) {
+    SendProgress(standing);
+    return true;
+  }
+  if (leaves) Leave(stall);
+  return leaves;
+}
+
+// A node that hears no leader is probably cut off. The search for a relay would only keep its
+// client from a node that is not.
+void TailStream::Leave(shard::Stall stall) {
+  if (stall == shard::Stall::kNoLeader || request_.stale_ok()) {
+    return End(StallError(stall).ToGrpc());
+  }
+  RelayOr(StallError(stall), stall);
 }
 
 bool TailStream::IsProgressDue() const {
@@ -251,9 +290,8 @@ bool TailStream::IsProgressDue() const {
 }
 
 MonoTime TailStream::ReadDeadline() const {
-  return std::min(
-      parts_.clock.Now() + kReadMax,
-      last_message_ + std::min<Duration>(plan_->progress_interval(), std::chrono::hours(1)));
+  const Duration interval = std::min<Duration>(plan_->progress_interval(), std::chrono::hours(1));
+  return std::min({parts_.clock.Now() + kReadMax, last_message_ + interval, stalls_at_});
 }
 
 void TailStream::ReadImage() {
@@ -284,7 +322,7 @@ void TailStream::OnImageRead(shard::ReadImageResult read) {
   ImagePage page = plan_->TakeImage(std::move(read.bytes));
   if (page.malformed) return End(UnreadableImage().ToGrpc());
   if (page.empty()) return ReadImage();
-  Send(EncodeImagePage(std::move(page), plan_->ResumeToken()));
+  SendRecords(EncodeImagePage(std::move(page), plan_->ResumeToken()));
 }
 
 // OnDone may release the charge as soon as the stream has ended, so the lock covers the change.
@@ -296,6 +334,7 @@ bool TailStream::Hold(size_t bytes) {
 }
 
 void TailStream::Read() {
+  if (seen_.has_value() && plan_->MustWaitAfter(*seen_) && HandleStall(*seen_)) return;
   shard::ReadCall call;
   call.partition = partition_;
   call.from = plan_->next();
@@ -341,6 +380,11 @@ void TailStream::OnRead(const shard::ReadResult& read) {
 void TailStream::GoOn(const shard::ReadResult& read) {
   seen_ = read;
   seen_->batches.clear();
+  // The plan alone knows how far the stream has got in these batches.
+  seen_->next = Offset(0);
+  stalls_at_ = read.currency.stalls_at;
+  const bool may_leave = read.currency.stall != shard::Stall::kNone && !request_.stale_ok();
+  if (may_leave && MayRefuse() && plan_->MustWaitAfter(read)) return Leave(read.currency.stall);
   // The client must learn of a new epoch before it gets records behind the change. The records of
   // this read are dropped here, and read again after the progress message.
   if (plan_->HasEpochNews(read)) {
@@ -354,7 +398,7 @@ void TailStream::GoOn(const shard::ReadResult& read) {
   }
   if (!records.batches.empty()) {
     plan_->NoteRecords(read);
-    Send(EncodeTailRecords(records, read.high_watermark));
+    SendRecords(EncodeTailRecords(records, read.high_watermark));
     return;
   }
   if (IsProgressDue() || plan_->HasCaughtUp(read)) {
@@ -386,26 +430,30 @@ void TailStream::RelayWithoutReplica() {
 void TailStream::OnRelayEnded(const grpc::Status& status) {
   const std::optional<v1::TailRequest> rest = RestIn(status);
   std::optional<CallError> error;
-  const std::optional<TailStart> start = rest.has_value() ? CheckTail(*rest, &error) : std::nullopt;
+  std::optional<TailStart> start = rest.has_value() ? CheckTail(*rest, &error) : std::nullopt;
   if (!start.has_value()) return End(status);
   {
     MutexLock lock(&mutex_);
     relay_.reset();
   }
   request_ = *rest;
+  // The relay has asked for its own interval.
+  start->progress_interval = plan_->progress_interval();
+  EncodeDuration(start->progress_interval, request_.mutable_progress_interval());
   plan_.emplace(*start);
   searched_ = false;
+  told_cause_ = shard::Stall::kNone;
   if (!HasEnded()) Describe();
 }
 
-void TailStream::RelayOr(const CallError& error) {
+void TailStream::RelayOr(const CallError& error, shard::Stall stall) {
   if (request_.has_forwarded_by() || request_.no_forward()) {
     End(error.ToGrpc());
     return;
   }
   plan_->Resume(&request_);
   const auto relay = std::make_shared<TailRelay>(
-      parts_, request_,
+      parts_, request_, stall,
       [self = shared_from_this()](grpc::ByteBuffer message) { self->Send(std::move(message)); },
       [self = shared_from_this()](const grpc::Status& status) { self->OnRelayEnded(status); });
   {
@@ -425,6 +473,7 @@ void TailStream::SendProgress(const shard::ReadResult& read, std::optional<v1::E
     message.mutable_progress()->mutable_stalled()->set_reason(ReasonName(*stall));
   }
   told_stall_ = stall;
+  told_cause_ = read.currency.stall;
   plan_->NoteProgress(message.progress());
   SendWithPosition(std::move(message));
 }
@@ -435,15 +484,14 @@ void TailStream::SendWithPosition(v1::TailResponse message) {
   Send(EncodeTailMessage(message));
 }
 
+void TailStream::SendRecords(grpc::ByteBuffer message) {
+  if (!request_.as_text()) return Send(std::move(message));
+  std::optional<grpc::ByteBuffer> text = TailMessageAsText(std::move(message));
+  if (text.has_value()) return Send(*std::move(text));
+  End(CallError(v1::ERROR_REASON_INTERNAL, "the records cannot be read as text").ToGrpc());
+}
+
 void TailStream::Send(grpc::ByteBuffer message) {
-  if (as_text_) {
-    std::optional<grpc::ByteBuffer> text = TailMessageAsText(std::move(message));
-    if (!text.has_value()) {
-      End(CallError(v1::ERROR_REASON_INTERNAL, "the records cannot be read as text").ToGrpc());
-      return;
-    }
-    message = std::move(*text);
-  }
   {
     MutexLock lock(&mutex_);
     if (ended_) return;
@@ -496,6 +544,7 @@ void TailStream::OnCancel() {
 }
 
 void TailStream::OnDone() {
+  watch_->Stop();
   charge_.Release();
   // The relay holds a reference to this stream, so it must be released here.
   std::shared_ptr<TailRelay> relay = GetRelay();

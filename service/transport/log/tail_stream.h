@@ -6,6 +6,10 @@
 //       |          |
 //       +----------+--> relay, if this node's replica cannot serve the stream, or no longer can
 //
+// A replica may be unable to vouch for being current (shard::Stall). The stream then sends what the
+// replica has, says so, and leaves it: for a relay, or with an error that makes the client go to
+// another node.
+//
 // Read ends on the thread of the shard, which has no time to encode records. The workers do that.
 //
 // Back-pressure: the next message is read only after the client has taken the one before it, so one
@@ -27,6 +31,7 @@
 #include "absl/base/thread_annotations.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
+#include "service/transport/log/answer_watch.h"
 #include "service/transport/log/tail_plan.h"
 #include "service/transport/log/tail_relay.h"
 #include "service/transport/routing/call_options.h"
@@ -48,7 +53,8 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   void OnDone() override;
 
  private:
-  explicit TailStream(ClientParts& parts) : parts_(parts) {}
+  explicit TailStream(ClientParts& parts)
+      : parts_(parts), watch_(std::make_shared<AnswerWatch>(parts.clock)) {}
 
   void Open();
   std::variant<FoundPartition, CallError> Find(const CallOptions& options) const;
@@ -56,8 +62,10 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   CallOptions Options();
   void SettleTopicId();
   void Begin(const CallOptions& options);
-  // Ends the stream if the shard does not take the call.
-  void Post(shard::ShardCall call);
+  // Ends the stream if the shard does not take the call, and leaves the replica if the answer does
+  // not come.
+  template <typename Call>
+  void Post(Call call);
   // Asks this node's replica for its state and its offsets.
   void Describe();
   void OnDescribed(const shard::PartitionDescription& description);
@@ -68,6 +76,12 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   void RelayOrStall(const shard::PartitionDescription& description, const CallError& error);
   // Tells the client why nothing comes, and asks the replica again later.
   void Stall(const shard::PartitionDescription& description, v1::ErrorReason reason);
+  // For a stream that has nothing to send. If the replica is stalled, tells the client or leaves
+  // the replica, and returns true.
+  bool HandleStall(const shard::ReadResult& standing);
+  void Leave(shard::Stall stall);
+  // Whether another node relays this stream, and can still choose another replica.
+  bool MayRefuse() const { return request_.has_forwarded_by() && !has_sent_; }
   bool IsProgressDue() const;
   MonoTime ReadDeadline() const;
   void ReadImage();
@@ -80,14 +94,16 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   void OnRead(const shard::ReadResult& read);
   void GoOn(const shard::ReadResult& read);
   // Continues with the replica of another node. If that is forbidden, ends with `error`.
-  void RelayOr(const CallError& error);
+  void RelayOr(const CallError& error, shard::Stall stall = shard::Stall::kNone);
   // Ends the stream with the status of the relay, or goes on with the rest that the status names.
   void OnRelayEnded(const grpc::Status& status);
   // For a replica that does not exist, or no longer.
   void RelayWithoutReplica();
   CallError NoReplica() const;
 
-  // Sends one message, as text if the client wants text. OnWriteDone continues the stream.
+  // Sends a message with records of this node's replica, as text if the client wants text.
+  void SendRecords(grpc::ByteBuffer message);
+  // Sends one message. OnWriteDone continues the stream.
   void Send(grpc::ByteBuffer message);
   // Sends a message without records, with the token and the epoch of the plan's position.
   void SendWithPosition(v1::TailResponse message);
@@ -103,13 +119,11 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   std::shared_ptr<TailRelay> GetRelay();
 
   ClientParts& parts_;
+  const std::shared_ptr<AnswerWatch> watch_;
   std::shared_ptr<TailStream> self_;
   // The options of the call, without the parts that refer to gRPC's context.
   CallOptions entered_;
-  // The client's request without `as_text`. This node makes the text itself, even from messages
-  // that another node sends.
   v1::TailRequest request_;
-  bool as_text_ = false;
   PartitionId partition_;
   std::optional<TailPlan> plan_;
   // The last answer of the replica, without its records. The next read waits until something in it
@@ -121,6 +135,10 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   bool searched_ = false;
   // The stall that the last progress message has named.
   std::optional<v1::ErrorReason> told_stall_;
+  // The same for the stall of the replica itself.
+  shard::Stall told_cause_ = shard::Stall::kNone;
+  // From the last answer of the replica; see shard::Currency.
+  MonoTime stalls_at_ = kNever;
   grpc::ByteBuffer message_;
   // The memory of the message that is being written, or of the bytes that are read from an image.
   MemoryBudget::Charge charge_;

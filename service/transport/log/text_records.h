@@ -1,6 +1,7 @@
 // In JSON, protobuf writes bytes as base64, which is hard to read and write for people. So a caller
 // may append records as text, and may ask for text when it reads. These functions turn records into
-// text, on the node that the client has called. wire_records.h reads the text of an append.
+// text, on the node that reads them, because that node must know how many fit into a message.
+// wire_records.h reads the text of an append.
 //
 // Thread: pure functions.
 

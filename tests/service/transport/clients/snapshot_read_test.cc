@@ -306,6 +306,32 @@ TEST_F(SnapshotReadTest, UploadedAndRestoredImagesComeAsPieces) {
   EXPECT_EQ(pieces_, state);
 }
 
+// The stub has the default limit of 4 MiB. A backup of another program may have such entries.
+TEST_F(SnapshotReadTest, EntriesAboveTheLimitOfAMessageComeInParts) {
+  std::string state;
+  for (int number = 0; state.size() < (size_t{9} << 20); ++number) absl::StrAppend(&state, number);
+  const RecordBatch batch = BatchAt(18, size_t{3} << 20);
+  v1::RecordImage pieces;
+  pieces.add_application(state);
+  v1::RecordImage records;
+  ASSERT_TRUE(records.add_batches()->ParseFromString(std::string(batch.bytes())));
+  records.mutable_batches(0)->clear_crc();
+  follower_.Adopt(ImageKind::kRestored, 20,
+                  pieces.SerializeAsString() + records.SerializeAsString());
+  EXPECT_EQ(Tail(&one_), "[ 18 19 ]20 20 21 ");
+  EXPECT_TRUE(pieces_ == state);
+
+  std::string story;
+  std::string data;
+  do {
+    story += Read(&one_);
+    data += page_.snapshot_data();
+    read_.set_resume_token(page_.resume_token());
+  } while (!page_.resume_token().empty());
+  EXPECT_EQ(story, "[ 18 19 ");
+  EXPECT_TRUE(data == state);
+}
+
 TEST_F(SnapshotReadTest, AnImageLostHalfWay_AnotherReplicaGoesOn) {
   follower_.lost_from = 7'000;
   EXPECT_EQ(Tail(&one_), kWhole);

@@ -1,0 +1,50 @@
+// AnswerWatch notices that an answer does not come, from a shard whose disk hangs or from a node
+// that is cut off. Either the answer or the watch goes on with the work, never both.
+//
+//   const uint64_t ticket = watch->Expect(due, [] { TryElsewhere(); });
+//   Ask([watch, ticket](Answer answer) { if (watch->Claim(ticket)) Use(answer); });
+//
+// A busy stream expects thousands of answers a second, so an expectation has no timer of its own.
+// A timer that fires too early is set again.
+//
+// Lifecycle: owned by shared_ptr. The clock must live until Stop. Thread: any.
+
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+
+namespace quorum::transport {
+
+class AnswerWatch : public std::enable_shared_from_this<AnswerWatch> {
+ public:
+  explicit AnswerWatch(const Clock& clock) : clock_(clock) {}
+
+  // Runs `on_silence` at `due`, unless the returned ticket is claimed before. One answer at a time
+  // can be expected.
+  uint64_t Expect(MonoTime due, std::function<void()> on_silence);
+  // Returns false if the answer is too late, or if the watch was stopped.
+  bool Claim(uint64_t ticket);
+  void Stop();
+
+ private:
+  void SetTimer(MonoTime at, Duration wait);
+  void OnTimer(MonoTime at);
+
+  const Clock& clock_;
+  Mutex mutex_;
+  uint64_t ticket_ ABSL_GUARDED_BY(mutex_) = 0;
+  MonoTime due_ ABSL_GUARDED_BY(mutex_) = kNever;
+  // Empty while no answer is expected.
+  std::function<void()> on_silence_ ABSL_GUARDED_BY(mutex_);
+  // The time of the timer that counts. A later one may be left over, and does nothing.
+  MonoTime timer_at_ ABSL_GUARDED_BY(mutex_) = kNever;
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace quorum::transport
