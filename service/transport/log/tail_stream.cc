@@ -437,7 +437,9 @@ void TailStream::OnRelayEnded(const grpc::Status& status) {
     relay_.reset();
   }
   request_ = *rest;
-  // The relay has asked for its own interval.
+  // The relay has asked for its own interval, and a node with an older program drops `as_text`.
+  start->as_text = plan_->start().as_text;
+  request_.set_as_text(start->as_text);
   start->progress_interval = plan_->progress_interval();
   EncodeDuration(start->progress_interval, request_.mutable_progress_interval());
   plan_.emplace(*start);
