@@ -23,10 +23,9 @@
 //      clocks of the leaders, so records with wrong timestamps cannot change it;
 //   4. the id of a named producer is accepted only while it is bound to a name. So a producer that
 //      was fenced stays fenced, even after it was forgotten;
-//   5. each generation (service/base/generation.h) binds names to epochs of its own, which lie
-//   above
-//      those of all earlier generations. So a binding that a recovery has lost is never made again,
-//      and the next binding of the name fences its owner.
+//   5. each generation (service/base/generation.h) binds names to epochs of its own, above those of
+//      all earlier generations. So a binding that a recovery has lost is never made again, and the
+//      next binding of the name fences its owner.
 //
 // Thread: a plain value.
 

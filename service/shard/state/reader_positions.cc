@@ -8,8 +8,11 @@ namespace quorum::shard {
 PositionFate FateOf(const ShownLog& shown, const OffsetAndEpoch& position) {
   const bool has_seen = position.offset > Offset(0) && position.epoch > Epoch(0);
   if (!has_seen || Planted(Plant::kLostPositionIsServed)) return PositionFate::kKept;
-  // This replica has missed a recovery, so its own records may be the lost ones.
-  if (IsLaterGeneration(shown.epoch, position.epoch)) return PositionFate::kUndecided;
+  // This replica has missed a recovery, so its own records may be the lost ones. A leader's
+  // answer is final, or a position from another history would be tried again without end.
+  if (IsLaterGeneration(shown.epoch, position.epoch)) {
+    return shown.leads ? PositionFate::kLost : PositionFate::kUndecided;
+  }
   if (!IsLaterGeneration(position.epoch, shown.epoch)) return PositionFate::kKept;
   const OffsetAndEpoch start = shown.log.StartPoint();
   if (position.epoch < start.epoch) {

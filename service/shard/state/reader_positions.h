@@ -30,10 +30,13 @@ struct ShownLog {
   Offset exposed;
   // The epoch that the replica is in.
   Epoch epoch;
+  // The replica leads, and has committed a record of its epoch.
+  bool leads = false;
 };
 
 inline ShownLog ShownLogOf(const raft::Replica& replica) {
-  return ShownLog{replica.log(), replica.exposed(), replica.election().epoch};
+  return ShownLog{replica.log(), replica.exposed(), replica.election().epoch,
+                  replica.is_ready_leader()};
 }
 
 PositionFate FateOf(const ShownLog& shown, const OffsetAndEpoch& position);

@@ -73,6 +73,12 @@ TEST_F(ReaderPositionsTest, AReplicaOfTheOldMajority_ServesNoReaderOfTheNewOne) 
   EXPECT_EQ(Fate(25, kRecovered), PositionFate::kUndecided);
 }
 
+TEST_F(ReaderPositionsTest, ALeader_RefusesAGenerationThatItsLogNeverHad) {
+  const OffsetAndEpoch position{Offset(25), Epoch(3 * kEpochsPerGeneration)};
+  EXPECT_EQ(FateOf(ShownLog{log_, exposed_, epoch_, /*leads=*/true}, position),
+            PositionFate::kLost);
+}
+
 TEST_F(ReaderPositionsTest, AStartBeforeTheRecovery_StandsForKeptRecords) {
   log_.TrimTo(Offset(15));
   EXPECT_EQ(Fate(10, 1), PositionFate::kKept);
