@@ -286,6 +286,12 @@ ExitCode RunVerb(const Backup& command, Session& session) {
     const bool gone = error->reason == v1::ERROR_REASON_TOPIC_REPLACED ||
                       error->reason == v1::ERROR_REASON_RECORDS_LOST ||
                       error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
+    // A recovered log may never reach the end that was planned before the recovery.
+    if (error->reason == v1::ERROR_REASON_REPLICA_BEHIND) {
+      return session.GiveUp(
+          what, *error,
+          "run the same command again; after a recovery from a lost majority, " + elsewhere);
+    }
     return session.GiveUp(
         what, *error,
         gone ? elsewhere : "remove the cause; the same command then continues the backup");
