@@ -18,6 +18,8 @@ namespace {
 
 // The memory that a row takes in addition to its key and value.
 constexpr size_t kRowBytes = 128;
+// WaitFor takes at most so many events that it does not need, so that a busy log cannot hold it.
+constexpr int kWaitingEventsMax = 100;
 
 size_t BytesOf(const std::string& key, const std::string& value) {
   return kRowBytes + key.size() + value.size();
@@ -59,7 +61,11 @@ Result<bool> KeyedTable::Poll(Duration time_max) {
   }
   std::optional<ConsumerEvent> next = consumer_.Next(time_max);
   if (!next.has_value()) return false;
-  Result<bool> result = std::visit([this](auto& event) { return Take(event); }, next->event);
+  return Handle(next->event);
+}
+
+Result<bool> KeyedTable::Handle(TailEvent& next) {
+  Result<bool> result = std::visit([this](auto& event) { return Take(event); }, next);
   if (!result.ok()) {
     consumer_.Remove(partition_);
     reading_ = false;
@@ -70,10 +76,19 @@ Result<bool> KeyedTable::Poll(Duration time_max) {
 }
 
 Result<Offset> KeyedTable::WaitFor(Offset offset, Duration time_max) {
-  return Await(offset, Epoch(0), time_max);
+  // The news of a loss may wait among the events. Other errors do not make the rows wrong.
+  for (int taken = 0; reading_ && state().next_offset >= offset && taken < kWaitingEventsMax;
+       ++taken) {
+    std::optional<ConsumerEvent> next = consumer_.Next(Duration(0));
+    if (!next.has_value()) break;
+    const Result<bool> handled = Handle(next->event);
+    if (!handled.ok() && handled.error().reason == v1::ERROR_REASON_RECORDS_LOST)
+      return handled.error();
+  }
+  return WaitFor(offset, Epoch(0), time_max);
 }
 
-Result<Offset> KeyedTable::Await(Offset offset, Epoch epoch, Duration time_max) {
+Result<Offset> KeyedTable::WaitFor(Offset offset, Epoch epoch, Duration time_max) {
   const SystemClock clock;
   const MonoTime until = DeadlineAfter(clock.Now(), time_max);
   while (state().next_offset < offset || state().last_epoch.value_or(epoch) < epoch) {
@@ -103,8 +118,8 @@ Result<Offset> KeyedTable::Sync(Duration time_max) {
   // so the table reads on until it has that epoch too, or is told of the loss.
   const PartitionOffsets& end = topic.partitions(0);
   Result<Offset> reached =
-      Await(Offset(end.latest_offset()), Epoch(end.leader_epoch()), until - clock.Now());
-  // A restored log may be shorter too. Await then returns without reading it.
+      WaitFor(Offset(end.latest_offset()), Epoch(end.leader_epoch()), until - clock.Now());
+  // A restored log may be shorter too. WaitFor then returns without reading it.
   if (topic.has_topic_id() && state().topic_id.value_or(topic.topic_id()) != topic.topic_id()) {
     return ReplacedError(partition_.topic);
   }

@@ -85,7 +85,13 @@ class KeyedTable {
 
   // Polls until the table has all records below `offset`, and returns its next offset. To see your
   // own append, name the offset after its last record. Errors: those of Poll, DEADLINE_EXCEEDED.
+  // After a recovery from a lost majority, the table may be beyond `offset` with lost records. The
+  // call then fails only if the table's stream has been told of the loss already.
   Result<Offset> WaitFor(Offset offset, Duration time_max);
+
+  // Like WaitFor, with the `leader_epoch` of your append. This one is never satisfied by lost
+  // records, because the table reads on until it has that epoch, or is told of the loss.
+  Result<Offset> WaitFor(Offset offset, Epoch epoch, Duration time_max);
 
   // Like WaitFor, for every append that was acknowledged before this call. Needs a leader.
   Result<Offset> Sync(Duration time_max);
@@ -103,9 +109,8 @@ class KeyedTable {
     size_t bytes = 0;
   };
 
-  // Polls until the table has all records below `offset`, and its position is not older than
-  // `epoch`.
-  Result<Offset> Await(Offset offset, Epoch epoch, Duration time_max);
+  // Applies one event. After an error, the next Poll opens another stream.
+  Result<bool> Handle(TailEvent& next);
   Result<bool> Take(TailRecords& event);
   Result<bool> Take(const TailProgress& event);
   Result<bool> Take(const TailReset& event);

@@ -20,6 +20,7 @@
 #include "google/protobuf/text_format.h"
 #include "gtest/gtest.h"
 #include "service/base/digest.h"
+#include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl_fixture.h"
 
@@ -167,6 +168,32 @@ TEST_F(KeyedTableTest, Sync_NoticesARecoveredLogThatIsShorterThanTheTable) {
   ASSERT_FALSE(synced.ok());
   EXPECT_EQ(synced.error().reason, v1::ERROR_REASON_RECORDS_LOST);
   EXPECT_EQ(node_.tail.requests()[0].last_epoch(), 2);
+}
+
+TEST_F(KeyedTableTest, WaitFor_AnAppendBelowTheLostRecordsIsNotSatisfiedByThem) {
+  node_.tail.Always(FailWith(FakeError{google::rpc::DATA_LOSS, "RECORDS_LOST"}));
+  KeyedTable table(client_, {"orders", 0}, {}, {17, Offset(300), {}, Epoch(2)});
+  const Result<Offset> waited = table.WaitFor(Offset(64), Epoch(9), kLong);
+  ASSERT_FALSE(waited.ok());
+  EXPECT_EQ(waited.error().reason, v1::ERROR_REASON_RECORDS_LOST);
+}
+
+TEST_F(KeyedTableTest, WaitFor_WithoutAnEpochTellsALossThatTheStreamKnows) {
+  node_.tail.Then([](auto* context, const v1::TailRequest& request, TailWriter writer) {
+    Sends({kHello, Records(300, "lost", "1")})(context, request, writer);
+    return ToStatus(FakeError{google::rpc::DATA_LOSS, "RECORDS_LOST"});
+  });
+  KeyedTable table = Saved();
+  ASSERT_TRUE(table.WaitFor(Offset(301), kLong).ok());
+  const SystemClock clock;
+  const MonoTime until = clock.Now() + kLong;
+  while (clock.Now() < until) {
+    const Result<Offset> waited = table.WaitFor(Offset(64), kLong);
+    if (waited.ok()) continue;
+    EXPECT_EQ(waited.error().reason, v1::ERROR_REASON_RECORDS_LOST);
+    return;
+  }
+  FAIL() << "the table goes on with a lost record";
 }
 
 TEST_F(KeyedTableTest, SnapshotWithAnotherRecordAtTheSameOffset_IsAChange) {

@@ -161,6 +161,8 @@ class LostRecordsTest(unittest.TestCase):
         cls.lost = {topic: append(topic, LOST_KEYS)[1] for topic in ("owners", "trimmed")}
         cls.losers = start_readers("owners")
         await_key(cls.losers, LOST_KEYS[-1])
+        cls.resting = table.Table(LOG, {"topic": "owners", "partition": 0}, lambda *_: None)
+        cls.resting.wait_for(cls.lost["owners"]["offset"])
         cls.calm = start_readers("calm")
         await_key(cls.calm, "first")
         CLUSTER.kill(2)
@@ -206,6 +208,9 @@ class LostRecordsTest(unittest.TestCase):
 
     def test_3_a_stub_that_names_its_last_epoch_is_told(self):
         lost = self.lost["owners"]
+        own = append("owners", ["own"])[1]
+        self.assertLess(own["offset"], self.resting.offset)
+        self.expect_error(grpc.StatusCode.DATA_LOSS, self.resting.wait_for, *own.values())
         for reader in (read, tail):
             self.expect_error(grpc.StatusCode.DATA_LOSS, reader, "owners", **lost)
             self.expect_error(grpc.StatusCode.DATA_LOSS, reader, "owners", min_offset=900, **lost)
@@ -252,6 +257,8 @@ class LostRecordsTest(unittest.TestCase):
             for reader in (read, tail):
                 why = self.expect_error(grpc.StatusCode.INVALID_ARGUMENT, reader, "calm", **fields)
                 self.assertIn("last_epoch", why)
+        for reader in (read, tail):
+            self.expect_error(grpc.StatusCode.DATA_LOSS, reader, "calm", offset=1, last_epoch=2**61)
 
 
 if __name__ == "__main__":

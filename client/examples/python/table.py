@@ -16,12 +16,13 @@ class Table:
         self.log, self.place, self.on_change = log, place, on_change
         self.topic_id, self.offset, self.rows, self.epoch = topic_id, offset, dict(rows), epoch
 
-    def wait_for(self, offset):
-        """Applies the log below `offset`. May fail with TOPIC_REPLACED or RECORDS_LOST."""
-        while self.offset < offset:
-            retry(self._read, offset)
+    def wait_for(self, offset, epoch=0):
+        """Applies the log below `offset`. Name the `leader_epoch` of your append too, so that lost
+        records cannot stand in for it. May fail with TOPIC_REPLACED or RECORDS_LOST."""
+        while self.offset < offset or (self.epoch or epoch) < epoch:
+            retry(lambda until: self._read(until, epoch), offset)
 
-    def _read(self, until):
+    def _read(self, until, epoch):
         # A snapshot is collected aside, so that `rows` never shows a part of it.
         request = log_pb2.TailRequest(offset=self.offset, topic_id=self.topic_id, **self.place)
         request.last_epoch = self.epoch or 0
@@ -48,7 +49,7 @@ class Table:
                         del self.rows[key]
                 for key, value in changed:
                     self.on_change(key, value)
-            if self.offset >= until:
+            if self.offset >= until and (self.epoch or epoch) >= epoch:
                 return
 
 
