@@ -141,7 +141,8 @@ class TwoFoundingsTest(unittest.TestCase):
         self.found_two_and_three(self.one.voter)
         self.assert_stray()
         self.two.create_orders()
-        self.two.append()
+        both = f"--bootstrap={self.one.address},{self.two.address}"
+        subprocess.run([QUORUMCTL, both, "append", "orders:0", "past the stray"], check=True)
 
         mark = os.path.join(self.one.data, "stray")
         wait_until("the verdict is stored", lambda: os.path.exists(mark))

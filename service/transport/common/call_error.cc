@@ -157,12 +157,10 @@ CallError OtherCluster(const std::string& cluster_id) {
       .With("cluster_id", cluster_id);
 }
 
-// UNAVAILABLE, so that a client with several addresses goes on to the cluster that it means.
+// The clients of all releases take this reason as a cause to try their other addresses.
 std::optional<CallError> RefuseAsStray(const Founding* founding) {
   if (founding == nullptr || !founding->stray()) return std::nullopt;
-  return CallError(v1::ERROR_REASON_INCONSISTENT_FOUNDING, kStrayReason)
-      .WithCode(grpc::StatusCode::UNAVAILABLE)
-      .With("voters", founding->voters());
+  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE, kStrayReason).With("stray", "true");
 }
 
 CallError Throttled(const std::string& what) {
