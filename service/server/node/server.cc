@@ -98,6 +98,7 @@ struct Server::Node {
   void StartThreads();
   MonoTime KeepFiles();
   MonoTime KeepHouse();
+  void TellGrowth();
   void UpdateHealth();
   void LookForLeader();
   void Introduce(std::vector<ReplicaKey> known);
@@ -408,6 +409,18 @@ MonoTime Server::Node::KeepHouse() {
   return clock.Now() + kHousekeepingPeriod;
 }
 
+void Server::Node::TellGrowth() {
+  using Growth = transport::Founding::Growth;
+  const auto metadata = controller->view().FindTopic(kMetadataPartition.topic);
+  const std::vector<ReplicaKey>& voters = metadata->partitions.front().assignment;
+  if (voters.empty()) return;
+  if (voters != std::vector<ReplicaKey>{self()} || !founding.founders().Contains(self())) {
+    return founding.SetGrowth(Growth::kHasVoters);
+  }
+  const bool alone = controller->view().Nodes().size() == 1;
+  founding.SetGrowth(alone ? Growth::kAlone : Growth::kHasObservers);
+}
+
 void Server::Node::UpdateHealth() {
   HealthInputs inputs;
   const MonoTime now = clock.Now();
@@ -418,10 +431,7 @@ void Server::Node::UpdateHealth() {
   inputs.caught_up = caught_up;
   inputs.fenced = fenced.Look(*store_state.starts, now);
   inputs.catalog_failed = catalog_failed;
-  if (inputs.caught_up) {
-    founding.SetAlone(founding.founders().Contains(self()) &&
-                      controller->view().Nodes().size() == 1);
-  }
+  if (inputs.caught_up) TellGrowth();
   if (founding.stray()) inputs.refusal = transport::kStrayReason;
   const std::string stranger = founding.Fault();
   if (!stranger.empty()) inputs.faults.push_back(stranger);

@@ -79,27 +79,29 @@ void Founding::OnRefused(const std::string& answer, const std::string& voters) {
   refused_by_ = answer;
   const bool among_others = voters != voters_ && absl::StrContains(absl::StrCat(" ", voters, " "),
                                                                    absl::StrCat(" ", voters_, " "));
-  if (founders_.size() == 1 && among_others) NoteNamed();
+  if (founders_.size() == 1 && among_others) NoteNamed(/*by_leader=*/false);
 }
 
 void Founding::OnAddressed(const ReplicaKey& to, bool by_leader) {
   MutexLock lock(&mutex_);
   if (founders_.size() != 1) return;
-  if (by_leader ? founders_.FindNode(to.id) != nullptr : founders_.Contains(to)) NoteNamed();
+  const bool named = by_leader ? founders_.FindNode(to.id) != nullptr : founders_.Contains(to);
+  if (named) NoteNamed(by_leader);
 }
 
-void Founding::NoteNamed() {
-  if (!alone_.has_value()) {
+void Founding::NoteNamed(bool by_leader) {
+  if (!growth_.has_value()) {
     named_ = true;
-  } else if (*alone_) {
+    named_by_leader_ = named_by_leader_ || by_leader;
+  } else if (*growth_ == Growth::kAlone || (by_leader && *growth_ == Growth::kHasObservers)) {
     MarkStray();
   }
 }
 
-void Founding::SetAlone(bool alone) {
+void Founding::SetGrowth(Growth growth) {
   MutexLock lock(&mutex_);
-  alone_ = alone;
-  if (std::exchange(named_, false)) NoteNamed();
+  growth_ = growth;
+  if (std::exchange(named_, false)) NoteNamed(named_by_leader_);
 }
 
 void Founding::MarkStray() {

@@ -16,8 +16,9 @@
 // A founding of several nodes needs a majority, so a node that has it by mistake commits nothing. A
 // node that was founded alone is its own majority, and would acknowledge records beside the cluster
 // that it was meant for. So it becomes a *stray* when another founding names it as a voter, and
-// serves nobody from then on. This holds only while no other node has registered with it, because a
-// mistaken node must not stop a cluster that has grown from one founder.
+// serves nobody from then on. A single mistaken node must not stop a cluster that has grown from
+// one founder. So once another node has registered, only a leader of the other founding counts, and
+// once `__metadata` has further voters, nobody does.
 //
 // Thread: any.
 
@@ -47,6 +48,9 @@ inline constexpr char kStrayReason[] =
 
 class Founding {
  public:
+  // How far a cluster has grown beyond its only founder.
+  enum class Growth { kAlone, kHasObservers, kHasVoters };
+
   // Sets the voters that founded this node's cluster. Only the first call has an effect.
   void Learn(const VoterSet& voters);
 
@@ -69,8 +73,8 @@ class Founding {
   // A request of another founding was addressed to the voter `to`. If that has another directory
   // than this node, only a leader's request counts, because a single mistaken node elects nobody.
   void OnAddressed(const ReplicaKey& to, bool by_leader);
-  // Tells whether this node is the only one that has registered in its complete catalog.
-  void SetAlone(bool alone);
+  // Must be called only with the knowledge of a complete catalog.
+  void SetGrowth(Growth growth);
   // Nothing takes this back.
   void MarkStray();
   bool stray() const { return stray_.load(); }
@@ -82,7 +86,7 @@ class Founding {
 
  private:
   // Another founding names the only founder of this one.
-  void NoteNamed() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void NoteNamed(bool by_leader) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   std::atomic<uint64_t> id_{0};
   std::atomic<bool> served_{false};
@@ -92,9 +96,10 @@ class Founding {
   std::string voters_ ABSL_GUARDED_BY(mutex_);
   VoterSet founders_ ABSL_GUARDED_BY(mutex_);
   std::string refused_by_ ABSL_GUARDED_BY(mutex_);
-  // Absent until the catalog is read. Until then, `named_` keeps what NoteNamed was told.
-  std::optional<bool> alone_ ABSL_GUARDED_BY(mutex_);
+  // Absent until the catalog is read. Until then, the next two keep what NoteNamed was told.
+  std::optional<Growth> growth_ ABSL_GUARDED_BY(mutex_);
   bool named_ ABSL_GUARDED_BY(mutex_) = false;
+  bool named_by_leader_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace quorum::transport

@@ -9,6 +9,7 @@ namespace quorum::transport {
 namespace {
 
 using testing::HasSubstr;
+using Growth = Founding::Growth;
 
 VoterSet Voters(const std::vector<int32_t>& nodes, uint64_t directory = 7) {
   std::vector<Voter> voters;
@@ -78,7 +79,7 @@ TEST(FoundingTest, ALoneFounderThatAnotherFoundingNamesRefusesEverybody) {
   lone.Learn(Voters({1}));
   lone.OnAddressed(kFounderOne, /*by_leader=*/false);
   EXPECT_FALSE(lone.stray()) << "its catalog may still show other nodes";
-  lone.SetAlone(true);
+  lone.SetGrowth(Growth::kAlone);
   EXPECT_TRUE(lone.stray());
   EXPECT_FALSE(lone.Accepts(NodeId(4), 0)) << "a new node would join the wrong cluster";
 }
@@ -86,7 +87,7 @@ TEST(FoundingTest, ALoneFounderThatAnotherFoundingNamesRefusesEverybody) {
 TEST(FoundingTest, AnotherDirectoryCountsOnlyFromALeader) {
   Founding lone;
   lone.Learn(Voters({1}));
-  lone.SetAlone(true);
+  lone.SetGrowth(Growth::kAlone);
   lone.OnAddressed(ReplicaKey{NodeId(2), DirectoryId{7, 7}}, /*by_leader=*/true);
   const ReplicaKey other_directory{NodeId(1), DirectoryId{8, 8}};
   lone.OnAddressed(other_directory, /*by_leader=*/false);
@@ -98,7 +99,7 @@ TEST(FoundingTest, AnotherDirectoryCountsOnlyFromALeader) {
 TEST(FoundingTest, ARefusalCountsIfItNamesTheLoneFounderAmongOthers) {
   Founding lone;
   lone.Learn(Voters({1}));
-  lone.SetAlone(true);
+  lone.SetGrowth(Growth::kAlone);
   lone.OnRefused("refused", "11@00000000 2@00000000");
   lone.OnRefused("refused", lone.voters());
   EXPECT_FALSE(lone.stray());
@@ -106,18 +107,28 @@ TEST(FoundingTest, ARefusalCountsIfItNamesTheLoneFounderAmongOthers) {
   EXPECT_TRUE(lone.stray());
 }
 
-TEST(FoundingTest, NoClusterOfSeveralNodesBecomesAStray) {
+TEST(FoundingTest, AnObserverProtectsItsFounderFromAllButALeader) {
+  Founding joined;
+  joined.Learn(Voters({1}));
+  joined.SetGrowth(Growth::kHasObservers);
+  joined.OnAddressed(kFounderOne, /*by_leader=*/false);
+  EXPECT_FALSE(joined.stray());
+  joined.OnAddressed(kFounderOne, /*by_leader=*/true);
+  EXPECT_TRUE(joined.stray());
+}
+
+TEST(FoundingTest, NoClusterOfSeveralVotersBecomesAStray) {
   Founding grown;
   grown.Learn(Voters({1}));
   grown.OnAddressed(kFounderOne, /*by_leader=*/true);
-  grown.SetAlone(false);
+  grown.SetGrowth(Growth::kHasVoters);
   grown.OnAddressed(kFounderOne, /*by_leader=*/true);
-  grown.SetAlone(true);
+  grown.SetGrowth(Growth::kAlone);
   EXPECT_FALSE(grown.stray()) << "a claim from before it shrank does not count";
 
   Founding several;
   several.Learn(Voters({1, 2, 3}));
-  several.SetAlone(true);
+  several.SetGrowth(Growth::kAlone);
   several.OnAddressed(kFounderOne, /*by_leader=*/true);
   EXPECT_FALSE(several.stray());
 }
