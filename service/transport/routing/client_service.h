@@ -100,8 +100,7 @@ class ClientService : public Service {
   ClientParts& parts_;
 
  private:
-  // Smaller requests are not charged, so that operators are served while appends use all memory.
-  // gRPC holds about as much for each open call.
+  // Smaller requests are not charged, because gRPC holds about as much for each open call.
   static constexpr size_t kFreeBytesMax = 64 << 10;
 
   template <typename Request, typename Response, typename Serve>
@@ -134,8 +133,9 @@ class ClientService : public Service {
     std::optional<CallError> error = ReadOptions(parts_, context, arrival->request, options);
     if (error.has_value()) return error->Refused();
     if (arrival->parsed_bytes <= kFreeBytesMax) return std::nullopt;
+    // Not the share of appends, because those queue for it and would leave nothing.
     MemoryBudget::Charge charge =
-        parts_.memory.Take(MemoryUse::kRequests, kRequestCopies * arrival->parsed_bytes);
+        parts_.memory.Take(MemoryUse::kRecords, kRequestCopies * arrival->parsed_bytes);
     if (!charge) return Throttled("this node has no memory left for long requests").Refused();
     arrival->kept = Share(std::move(charge));
     return std::nullopt;

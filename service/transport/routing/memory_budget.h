@@ -5,9 +5,9 @@
 // Each use has a share, so that appends cannot take the memory of readers, nor readers that of
 // appends:
 //
-//   requests  messages that are read or executed: one half
+//   requests  appends and uploads that are read or executed: one half
 //   unread    calls whose message has not been asked for, of which gRPC holds a little: a quarter
-//   records   records that are being sent to readers: a quarter
+//   records   records that are being sent to readers, and other long requests: a quarter
 //
 //   MemoryBudget::Charge charge = budget.Take(MemoryUse::kRequests, bytes);
 //   if (!charge) return Throttled("...");

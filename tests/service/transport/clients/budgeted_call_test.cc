@@ -114,6 +114,22 @@ TEST_F(BudgetedCallTest, WithoutMemoryAnAppendIsRefusedAndNeverReachesAShard) {
   EXPECT_EQ(later->response.base_offset(), 1);
 }
 
+TEST_F(BudgetedCallTest, ALongQuestionIsServedWhileAppendsHoldTheirMemory) {
+  const MemoryBudget::Charge appends = node_.parts.memory.Hold(MemoryUse::kRequests, 4 << 20);
+  v1::ListOffsetsRequest request;
+  v1::ListOffsetsRequest::Topic* topic = request.add_topics();
+  topic->set_topic("absent");
+  for (uint32_t index = 0; index < 5'000; ++index) topic->add_partitions(index);
+  const auto ask = [&] {
+    grpc::ClientContext context;
+    v1::ListOffsetsResponse response;
+    return node_.log().ListOffsets(&context, request, &response);
+  };
+  EXPECT_TRUE(ask().ok());
+  const MemoryBudget::Charge readers = node_.parts.memory.Hold(MemoryUse::kRecords, 2 << 20);
+  EXPECT_TRUE(HasReason(RpcStatusOf(ask()), v1::ERROR_REASON_THROTTLED));
+}
+
 TEST_F(BudgetedCallTest, BytesThatCannotBeParsedAreRefused) {
   const auto channel = grpc::CreateChannel(node_.Address(), grpc::InsecureChannelCredentials());
   grpc::TemplatedGenericStub<grpc::ByteBuffer, grpc::ByteBuffer> stub(channel);
