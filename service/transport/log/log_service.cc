@@ -106,10 +106,15 @@ std::vector<BatchEntry> MirrorEntries(const WithRecords<BatchRequest>& request,
 
 using Answer = std::function<void(const grpc::Status&)>;
 
+template <typename Reply>
+void AddWarning(const WireRecords& records, Reply* reply) {
+  const std::optional<std::string> warning = WarnOfUnencodedText(records.ParseIfShort());
+  if (warning.has_value()) reply->set_warning(*warning);
+}
+
 void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& request,
                  const CallOptions& options, v1::AppendResponse* response, const Answer& answer) {
-  const auto warning = WarnOfUnencodedText(*options.context, request.records[0].ParseIfShort());
-  if (warning.has_value()) response->set_warning(*warning);
+  if (WantsWarnings(*options.context)) AddWarning(request.records[0], response);
   auto done = [answer, response](const AppendOutcome& outcome) {
     if (outcome.kind != AppendOutcome::Kind::kCommitted) return answer(StatusOf(outcome.error));
     EncodeCommitted(outcome.committed, response);
@@ -133,6 +138,7 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
                    const CallOptions& options, BatchResponse* response, const Answer& answer) {
   const std::vector<BatchEntry> entries = MirrorEntries(request, response);
   const auto named = CountNames(request.message);
+  const bool warns = WantsWarnings(*options.context);
   const auto forwarder = MakeAppendForwarder(parts, options.deadline);
   const AppendForwarder::Gathering gathering(forwarder);
   const auto countdown = std::make_shared<EntryCountdown>([&parts, count = entries.size(), answer] {
@@ -145,8 +151,7 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
           InvalidField("partition", "is named twice").Refused().ToRpc();
       continue;
     }
-    const auto warning = WarnOfUnencodedText(*options.context, entry.records->ParseIfShort());
-    if (warning.has_value()) entry.answer->set_warning(*warning);
+    if (warns) AddWarning(*entry.records, entry.answer);
     countdown->Add();
     AppendFlow::Run(parts, EntryOf(*entry.topic, *entry.partition, *entry.records), options,
                     forwarder, [countdown, into = entry.answer](AppendOutcome outcome) {

@@ -134,11 +134,14 @@ std::optional<UnencodedText> FindUnencodedText(
   return found;
 }
 
+bool WantsWarnings(const grpc::CallbackServerContext& context) {
+  return TakesJson(context) && !SaysBase64(context);
+}
+
 std::optional<std::string> WarnOfUnencodedText(
-    const grpc::CallbackServerContext& context,
     const google::protobuf::RepeatedPtrField<v1::Record>& records) {
   const std::optional<UnencodedText> found = FindUnencodedText(records);
-  if (!found.has_value() || !TakesJson(context) || SaysBase64(context)) return std::nullopt;
+  if (!found.has_value()) return std::nullopt;
   return absl::StrCat("text may have been taken for base64: ", found->field, " became the bytes ",
                       absl::BytesToHexString(found->bytes.substr(0, kShownMax)),
                       found->bytes.size() > kShownMax ? "..." : "",

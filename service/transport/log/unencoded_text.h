@@ -38,11 +38,13 @@ struct UnencodedText {
 std::optional<UnencodedText> FindUnencodedText(
     const google::protobuf::RepeatedPtrField<v1::Record>& records);
 
-// Returns a warning for an append with unencoded text if the caller is a tool that takes JSON. The
-// append is not refused, because the bytes may be meant. The caller can send the metadata
-// "quorum-bytes: base64" to say so.
+// True if the caller is a tool that takes JSON. The caller can send the metadata
+// "quorum-bytes: base64" to say that its bytes are meant.
+bool WantsWarnings(const grpc::CallbackServerContext& context);
+
+// Returns a warning for an append with unencoded text. The append is not refused, because the bytes
+// may be meant.
 std::optional<std::string> WarnOfUnencodedText(
-    const grpc::CallbackServerContext& context,
     const google::protobuf::RepeatedPtrField<v1::Record>& records);
 
 }  // namespace quorum::transport
