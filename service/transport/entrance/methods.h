@@ -14,7 +14,8 @@
 namespace quorum::transport {
 
 // The callers for whom a method is meant. A connection without TLS does not prove who is calling,
-// so a node serves every method to every caller.
+// so a node serves every method to every caller. Nodes call the methods of every audience, when
+// they forward a call or act for a client.
 enum class Audience {
   // Everybody who uses the cluster.
   kAnyUser,

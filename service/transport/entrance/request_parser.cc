@@ -6,6 +6,16 @@
 #include "absl/strings/str_cat.h"
 
 namespace quorum::transport {
+namespace {
+
+// One part of `memory_max` is for the bytes on the wire, which take a quarter of the least
+// --memory-max. The requests of nodes are not copied, and a node could not send a shorter one.
+size_t ParsedBytesMax(const Method& method, size_t memory_max) {
+  const size_t parts = method.audience == Audience::kNode ? 2 : kRequestCopies + 1;
+  return std::min(method.budget.parsed_bytes_max, memory_max / parts);
+}
+
+}  // namespace
 
 bool FlatMessage::Take(grpc::ByteBuffer* message) {
   const bool taken = message->Valid() && (message->TrySingleSlice(&slice_).ok() ||
@@ -18,14 +28,9 @@ CallError Unparsable() {
   return CallError(v1::ERROR_REASON_INVALID_REQUEST, "the message cannot be parsed").Refused();
 }
 
-// One more part of `memory_max` is for the bytes on the wire. They take a quarter of the least
-// --memory-max.
 RequestParser::RequestParser(const Method& method, const google::protobuf::Descriptor& type,
                              size_t memory_max)
-    : method_(method),
-      type_(type),
-      bytes_max_(std::min(method.budget.parsed_bytes_max, memory_max / (kRequestCopies + 1))),
-      size_(type) {}
+    : method_(method), type_(type), bytes_max_(ParsedBytesMax(method, memory_max)), size_(type) {}
 
 std::optional<CallError> RequestParser::Parse(absl::string_view wire,
                                               google::protobuf::Message* request,

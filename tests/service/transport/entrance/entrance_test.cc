@@ -20,6 +20,7 @@
 #include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
+#include "service/shard/api/shard_config.h"
 #include "service/transport/entrance/methods.h"
 #include "service/transport/entrance/parsed_size.h"
 #include "service/transport/entrance/request_parser.h"
@@ -157,6 +158,20 @@ TEST(RequestParserTest, ANameCountsForEachEntryNextToIt) {
   };
   EXPECT_FALSE(with_name_of(249).has_value());
   EXPECT_TRUE(with_name_of(100'000).has_value());
+}
+
+// A follower would send a refused Fetch again and again.
+TEST(RequestParserTest, TheLargestFetchFitsTheLeastMemory) {
+  v1::FetchRequest request;
+  for (size_t i = 0; i < shard::ShardConfig().fetch_entries_max; ++i) {
+    v1::FetchRequest::Partition* entry = request.add_topics()->add_partitions();
+    entry->mutable_loading_snapshot();
+    entry->mutable_log_digest()->set_digest(1);
+    entry->mutable_held_image()->set_digest(std::string(32, 'd'));
+    for (int32_t node = 1; node <= 15; ++node) entry->add_reached_by(node);
+  }
+  const std::string wire = request.SerializeAsString();
+  EXPECT_FALSE(ParseAt<v1::FetchRequest>("/quorum.v1.ObserverService/Fetch", wire).has_value());
 }
 
 TEST(RequestParserTest, UnknownFieldsOfEachTypeAreAccepted) {
