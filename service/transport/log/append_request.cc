@@ -122,7 +122,7 @@ std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool
     }
     return std::nullopt;
   };
-  if (const auto error = entry.records.ForEach(limits.record_bytes_max, add)) return *error;
+  if (const auto error = entry.records.ForEach(limits, add)) return *error;
   BatchDraft draft = builder.Finish(now_ms);
   if (entry.producer != nullptr) {
     draft.producer = ProducerStamp{entry.producer->producer_id(), entry.producer->producer_epoch(),

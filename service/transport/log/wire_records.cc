@@ -72,8 +72,22 @@ bool DecodeWireHeader(absl::string_view wire, const RecordSchema& schema, Record
   return !reader.malformed();
 }
 
+// Returns an error if a record of `size` bytes may not have more than `count` headers.
+std::optional<CallError> CheckHeaderCount(size_t count, size_t size, const ClientLimits& limits) {
+  if (count * kHeaderBytesMin > limits.record_bytes_max) {
+    return RecordsTooLarge("a record", limits.record_bytes_max, size);
+  }
+  // Only a record above the default --record-bytes-max can reach this limit.
+  const size_t count_max = limits.memory_max / (kRequestCopies + 1) / sizeof(RecordHeader);
+  if (count < count_max) return std::nullopt;
+  return InvalidField(
+             "records.headers",
+             absl::StrCat("at most ", count_max, " in a record, unless --memory-max is raised"))
+      .Refused();
+}
+
 std::optional<CallError> DecodeWireRecord(absl::string_view wire, const RecordSchema& schema,
-                                          size_t bytes_max, RecordFields* record) {
+                                          const ClientLimits& limits, RecordFields* record) {
   WireReader reader(wire);
   for (WireField field; reader.Next(&field);) {
     if (!TakeBytesOrText(field, schema.key, &record->key)) return Unparsable();
@@ -82,9 +96,7 @@ std::optional<CallError> DecodeWireRecord(absl::string_view wire, const RecordSc
       record->timestamp_ms = static_cast<int64_t>(field.varint);
     }
     if (!field.IsDelimited(schema.headers)) continue;
-    if (record->headers.size() * kHeaderBytesMin > bytes_max) {
-      return RecordsTooLarge("a record", bytes_max, wire.size());
-    }
+    if (auto error = CheckHeaderCount(record->headers.size(), wire.size(), limits)) return error;
     RecordHeader& header = record->headers.emplace_back();
     if (!DecodeWireHeader(field.content, schema, &header)) return Unparsable();
     if (header.name.empty()) {
@@ -149,14 +161,15 @@ WireRecords::WireRecords(absl::string_view entry, Numbers numbers)
   }
 }
 
-std::optional<CallError> WireRecords::ForEach(size_t record_bytes_max, const Visit& visit) const {
+std::optional<CallError> WireRecords::ForEach(const ClientLimits& limits,
+                                              const Visit& visit) const {
   WireReader reader(entry_);
   for (WireField field; reader.Next(&field);) {
     const bool text = field.IsDelimited(numbers_.text_records);
     if (!text && !field.IsDelimited(numbers_.records)) continue;
     RecordFields record;
     const RecordSchema& schema = text ? kTextSchema : kPlainSchema;
-    if (auto error = DecodeWireRecord(field.content, schema, record_bytes_max, &record)) {
+    if (auto error = DecodeWireRecord(field.content, schema, limits, &record)) {
       return error;
     }
     if (auto error = visit(record)) return error;

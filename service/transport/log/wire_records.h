@@ -22,6 +22,7 @@
 #include "service/base/record_codec.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/entrance/request_parser.h"
+#include "service/transport/routing/client_parts.h"
 
 namespace quorum::transport {
 
@@ -43,8 +44,8 @@ class WireRecords {
 
   // Calls `visit` for each record, in order, and returns its first error. Also returns an error for
   // a record that is malformed, that has a header without a name, or that has more headers than fit
-  // into `record_bytes_max`.
-  std::optional<CallError> ForEach(size_t record_bytes_max, const Visit& visit) const;
+  // into a record or into the node's memory.
+  std::optional<CallError> ForEach(const ClientLimits& limits, const Visit& visit) const;
 
   // Adds the records to an encoded AppendBatchRequest.Partition.
   void AppendTo(std::string* partition) const;

@@ -14,8 +14,6 @@
 namespace quorum::transport {
 namespace {
 
-constexpr size_t kRecordBytesMax = 1'000;
-
 class WireRecordsTest : public testing::Test {
  protected:
   std::optional<CallError> Parse(const std::string& wire) {
@@ -27,7 +25,7 @@ class WireRecordsTest : public testing::Test {
   // Decodes the records of one batch into `decoded_`.
   std::optional<CallError> Decode(size_t batch) {
     decoded_.clear();
-    return records_.at(batch).ForEach(kRecordBytesMax, [this](const RecordFields& record) {
+    return records_.at(batch).ForEach(limits_, [this](const RecordFields& record) {
       decoded_.push_back(record);
       return std::optional<CallError>();
     });
@@ -35,6 +33,7 @@ class WireRecordsTest : public testing::Test {
 
   const RequestParser parser_{MethodAt("/quorum.v1.LogService/AppendBatch"),
                               *v1::AppendBatchRequest::descriptor(), size_t{64} << 20};
+  ClientLimits limits_;
   v1::AppendBatchRequest request_;
   std::string wire_;
   v1::AppendBatchRequest parsed_;
@@ -82,10 +81,14 @@ TEST_F(WireRecordsTest, TextThatIsNotUtf8IsRefused) {
   EXPECT_TRUE(Decode(0).has_value());
 }
 
-TEST_F(WireRecordsTest, HeadersAreNotDecodedBeyondTheSizeOfARecord) {
+TEST_F(WireRecordsTest, HeadersAreNotDecodedBeyondTheSizeOfARecordOrOfTheMemory) {
   v1::Record* record = request_.add_topics()->add_partitions()->add_records();
   for (int i = 0; i < 1'000; ++i) record->add_headers()->set_name("h");
   ASSERT_FALSE(Parse(request_.SerializeAsString()).has_value());
+  EXPECT_FALSE(Decode(0).has_value());
+  limits_.memory_max = 100'000;
+  EXPECT_TRUE(Decode(0).has_value());
+  limits_.record_bytes_max = 1'000;
   const std::optional<CallError> error = Decode(0);
   ASSERT_TRUE(error.has_value());
   EXPECT_EQ(error->reason(), v1::ERROR_REASON_RECORD_TOO_LARGE);
