@@ -194,6 +194,7 @@ struct ShowTable {
   // Empty: all keys.
   std::optional<std::string> key;
   bool watch = false;
+  bool stale_ok = false;
 };
 
 struct SnapshotUpload {

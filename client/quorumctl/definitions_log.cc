@@ -96,6 +96,7 @@ MadeCommand MakeRead(const Words& words, const CLI::App& verb) {
 MadeCommand MakeTable(const Words& words, const CLI::App& verb) {
   ShowTable command{*PartitionName::Parse(words.target), std::nullopt, words.follow};
   if (verb.count("--key") > 0) command.key = words.key;
+  command.stale_ok = words.stale_ok;
   if (command.watch && words.output == "raw")
     return "-o raw cannot show a deletion; use --watch with -o json";
   return command;
@@ -179,6 +180,8 @@ void Definitions::DefineReading() {
   AddPartition(table);
   table->add_option("--key", words_.key, "Show only this key");
   table->add_flag("--watch", words_.follow, "After the rows, show each change");
+  table->add_flag("--stale-ok", words_.stale_ok, "Stay at a node that may lack new changes")
+      ->needs("--watch");
 
   CLI::App* offsets = AddVerb(&app_, "offsets", kOffsetsHelp,
                               [](const Words& words, const CLI::App&) -> MadeCommand {

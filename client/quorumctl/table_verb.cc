@@ -70,6 +70,7 @@ ExitCode RunVerb(const ShowTable& command, Session& session) {
   bool watching = false;
   TableOptions options;
   options.consumer.timeout = session.timeout;
+  options.stale_ok = command.stale_ok;
   StallNotices stalls;
   options.consumer.on_retry = [&stalls](const RetryNotice& notice) { stalls.Note(notice); };
   if (command.key.has_value()) {

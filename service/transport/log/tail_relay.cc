@@ -25,7 +25,8 @@ constexpr Duration kSearchUnanswered = std::chrono::seconds(2);
 constexpr Duration kSearchStalled = std::chrono::seconds(1);
 // No progress message is larger.
 constexpr size_t kProgressBytesMax = 512;
-constexpr size_t kBulkBytesMin = 64 << 10;
+// The time of one byte on a line of 1 Mbit/s.
+constexpr Duration kSlowByteTime = std::chrono::microseconds(8);
 
 Duration ProgressIntervalOf(const v1::TailRequest& request) {
   const Duration usual = TailStart().progress_interval;
@@ -222,7 +223,8 @@ void TailRelay::OnCallMessage(const grpc::ByteBuffer& message) {
   if (cancelled) return Cancel();
   v1::TailResponse small = ParseIfSmall(message);
   std::string progress;
-  expects_bulk_ = message.Length() >= kBulkBytesMin || small.has_reset();
+  expects_bulk_ = small.has_reset();
+  silence_max_ = kRelaySilenceMax + static_cast<int64_t>(message.Length()) * kSlowByteTime;
   if (small.has_progress()) {
     const v1::TailResponse::Progress& told = small.progress();
     expects_bulk_ = !told.caught_up() && !told.has_stalled();
@@ -290,7 +292,7 @@ void TailRelay::Next() {
   }
   // Without a call the stream has ended, and `on_end_` has been called.
   if (call == nullptr) return;
-  if (!expects_bulk_) Watch(call, parts_.clock.Now() + kRelaySilenceMax);
+  if (!expects_bulk_) Watch(call, parts_.clock.Now() + silence_max_);
   call->Next();
 }
 

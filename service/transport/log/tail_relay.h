@@ -92,7 +92,10 @@ class TailRelay : public RoutedCall {
   // How long the next attempt may take to bring its first message.
   Duration first_wait_;
   uint64_t ticket_ = 0;
-  // The next message is probably large. It is not watched, because it may take long on a slow line.
+  // How long the next message may take. It may be as large as the last one, on a slow line.
+  Duration silence_max_ = Duration::zero();
+  // The next message begins a backlog or a snapshot. It is not watched, so that a stream gets at
+  // least one message of any size through.
   bool expects_bulk_ = false;
   // When the last message was passed on, and its content without `as_of` if it was a progress.
   MonoTime passed_at_;

@@ -487,6 +487,8 @@ void TailStream::SendWithPosition(v1::TailResponse message) {
 }
 
 void TailStream::SendRecords(grpc::ByteBuffer message) {
+  // The client may take long to read this, and the replica may hear its leader meanwhile.
+  stalls_at_ = kNever;
   if (!request_.as_text()) return Send(std::move(message));
   std::optional<grpc::ByteBuffer> text = TailMessageAsText(std::move(message));
   if (text.has_value()) return Send(*std::move(text));
