@@ -48,13 +48,13 @@ inline const char* Explain(Soundness soundness) {
     case Soundness::kNoRoom:
       return "has too little room on its disk";
     case Soundness::kRolledBack:
-      return "has lost records that it had acknowledged to its leader";
+      return "has lost records that it had acknowledged; it counts again after `quorumctl elect`";
     case Soundness::kStalled:
       return "lacks records and gets none of them";
     case Soundness::kBehind:
       return "has been behind its leader for long";
     case Soundness::kUnreachable:
-      return "cannot be reached by another voter; check --advertised-address, DNS and the firewall";
+      return "cannot be reached by another voter";
   }
   return "";
 }

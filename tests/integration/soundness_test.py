@@ -187,6 +187,25 @@ class SoundnessTest(unittest.TestCase):
             cluster.await_page(3, "readyz", 200)
             cluster.await_page(1, "stoppable", 200)
 
+    def test_a_leader_that_reaches_no_follower_may_not_stop(self):
+        cluster = self.make()
+        with contextlib.ExitStack() as relays:
+            for node in (2, 3):
+                port, behind = int(cluster.addresses[node].split(":")[1]), free_port()
+                cluster.listen[node] = f"127.0.0.1:{behind}"
+                relays.enter_context(contextlib.closing(Relay(port, behind)))
+            self.start(cluster)
+
+            def node_1_leads_all():
+                for topic in ("__metadata", "orders"):
+                    cluster.ctl("elect", f"{topic}:0", "--to=1")
+                rows = json.loads(cluster.ctl("status", "-o", "json") or "{}").get("partitions", [])
+                return [row.get("leaderId") for row in rows] == [1, 1]
+
+            wait_until("node 1 leads both partitions", node_1_leads_all, pause=0.2)
+        cluster.await_page(1, "stoppable", 503, "lose their majority")
+        cluster.await_status("orders", "last-majority", "2(unreachable)", "3(unreachable)")
+
     def test_a_node_that_was_down_gets_the_third_default_replica(self):
         cluster = self.make()
         self.start(cluster)

@@ -214,7 +214,6 @@ HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& cens
 void HealthWatch::TellCuts(const Heard& heard) {
   shard::Cuts cuts;
   for (const auto& [from, report] : heard.reports) {
-    if (report.ReachesNobody()) continue;
     for (const auto& [to, at] : report.reached) {
       if (!at.has_value()) cuts.emplace(from, to);
     }
@@ -239,10 +238,10 @@ void HealthWatch::AddMargin(MonoTime now, const Census& census, const Heard& hea
   inputs->weak = own.weak;
   inputs->weakness = own.weakness;
   inputs->weak_for = now - weak_since_.value_or(now);
+  inputs->not_reached_by = NotReachedBy(census, heard);
   if (parts_.health.was_ready()) return;
   const Successions successions = CountSuccessions(parts_.catalog, self_.key);
   inputs->replacing = successions.queued + std::max(successions.moving, census.replacing);
-  inputs->not_reached_by = NotReachedBy(census, heard);
 }
 
 // The margin is unknown if a replica here knows no leader, or if a leader has not answered with
@@ -264,7 +263,7 @@ std::vector<NodeId> HealthWatch::NotReachedBy(const Census& census, const Heard&
     const auto found = report.reached.find(self_.key.id);
     if (found == report.reached.end() || census.voters.count(node) == 0) continue;
     const bool proved = found->second.has_value() && *found->second >= started_at_;
-    if (!proved && !report.ReachesNobody()) nodes.push_back(node);
+    if (!proved) nodes.push_back(node);
   }
   return nodes;
 }

@@ -74,11 +74,6 @@ void NodeHealth::JudgeStart(const HealthInputs& inputs, std::vector<std::string>
     why->push_back(absl::StrCat("replicas that have not taken the vote of the replaced disk yet: ",
                                 inputs.replacing, "; `quorumctl status` says why"));
   }
-  for (const NodeId& node : inputs.not_reached_by) {
-    why->push_back(absl::StrCat("node ", node.value(),
-                                " has not reached this process yet; if that lasts, check "
-                                "--advertised-address, DNS and the firewall"));
-  }
   if (!inputs.margin.has_value()) {
     why->push_back(kMarginUnknown);
   } else if (inputs.margin->assigned > 0) {
@@ -90,7 +85,15 @@ void NodeHealth::JudgeStart(const HealthInputs& inputs, std::vector<std::string>
 
 void NodeHealth::JudgeWeakness(const HealthInputs& inputs, std::vector<std::string>* why) const {
   if (inputs.disk_full) why->push_back("the disk is full, so this node takes no records");
-  if (inputs.weak == 0 || (ready_ && inputs.weak_for < kWeakMax)) return;
+  const bool weak = inputs.weak > 0 && (!ready_ || inputs.weak_for >= kWeakMax);
+  if (weak || !was_ready_) {
+    for (const NodeId& node : inputs.not_reached_by) {
+      why->push_back(absl::StrCat("node ", node.value(),
+                                  " has not reached this process; if that lasts, check "
+                                  "--advertised-address here, and DNS and the firewall there"));
+    }
+  }
+  if (!weak) return;
   std::string text = absl::StrCat("partitions that cannot rely on the voter here: ", inputs.weak);
   if (inputs.weakness.has_value()) absl::StrAppend(&text, "; it ", raft::Explain(*inputs.weakness));
   why->push_back(std::move(text));

@@ -93,7 +93,8 @@ struct HealthInputs {
   std::optional<Margin> margin = Margin();
   // Replicas that have not taken the vote of an earlier disk of this node yet.
   size_t replacing = 0;
-  // The nodes that vote in a partition with this one, and have not reached this process yet.
+  // The nodes that vote in a partition with this one, and whose last call has not reached this
+  // process.
   std::vector<NodeId> not_reached_by;
   // The partitions in which this node's voter is weak while a majority is sound, the state of one
   // such voter if it is known, and for how long there have been such partitions.

@@ -15,11 +15,6 @@ uint32_t AgeInMs(MonoTime time, MonoTime now) {
 
 }  // namespace
 
-bool MarginReport::ReachesNobody() const {
-  const auto was_reached = [](const auto& entry) { return entry.second.has_value(); };
-  return reached.size() > 1 && std::none_of(reached.begin(), reached.end(), was_reached);
-}
-
 void EncodeReport(const MarginReport& report, MonoTime now,
                   v1::DescribeVoterMarginResponse* message) {
   Encode(report.margin, message);

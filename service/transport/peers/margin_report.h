@@ -33,10 +33,6 @@ struct MarginReport {
   // For each node that was asked, the time of the last question; absent if that has failed. Empty
   // in the report of an earlier version.
   std::map<NodeId, std::optional<MonoTime>> reached;
-
-  // True if the node reaches none of several others. Then the fault is probably its own, and the
-  // report says nothing about them.
-  bool ReachesNobody() const;
 };
 
 void EncodeReport(const MarginReport& report, MonoTime now,

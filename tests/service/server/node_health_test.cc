@@ -65,11 +65,13 @@ TEST_F(NodeHealthTest, ALastingWeaknessOrAFullDiskEndsReadinessButNotService) {
   HealthInputs inputs = Settled();
   inputs.weak = 4;
   inputs.weakness = raft::Soundness::kStalled;
+  inputs.not_reached_by.push_back(NodeId(2));
   (void)health_.Update(inputs);
   EXPECT_TRUE(health_.ready());
   inputs.weak_for = NodeHealth::kWeakMax;
   (void)health_.Update(inputs);
   EXPECT_NE(health_.WhyNotReady().find("4; it lacks records"), std::string::npos);
+  EXPECT_NE(health_.WhyNotReady().find("node 2 has not reached"), std::string::npos);
   inputs = Settled();
   inputs.disk_full = true;
   (void)health_.Update(inputs);

@@ -111,6 +111,17 @@ TEST_F(ThinLineTest, AFollowerGoesOnIfItsLineBecomesThin) {
   EXPECT_TRUE(CatchUp(3 * TimeAt(10 * kMegabit)));
 }
 
+TEST_F(ThinLineTest, AFollowerThatMakesProgressAndLagsForLongIsNotSound) {
+  LeaveBehind(Partitions(1), 60, 100'000);
+  cluster_.LimitLine(3, kMegabit);
+  cluster_.Restart(3);
+  cluster_.Advance(Ms(40'000));
+  EXPECT_EQ(cluster_.shard(1).JudgeVoters(partitions_[0]).at(2).second, raft::Soundness::kBehind);
+  ASSERT_TRUE(CatchUp(Ms(40'000)));
+  cluster_.Advance(Ms(1'000));
+  EXPECT_EQ(cluster_.shard(1).JudgeVoters(partitions_[0]).at(2).second, raft::Soundness::kSound);
+}
+
 TEST_F(ThinLineTest, TheCatalogComesFirst) {
   std::vector<PartitionId> partitions = Partitions(32);
   partitions.push_back(kMetadataPartition);

@@ -122,17 +122,14 @@ TEST(VoterMarginTest, AReportArrivesNoNewerThanItIs) {
   report.reached[NodeId(3)] = std::nullopt;
   v1::DescribeVoterMarginResponse message;
   EncodeReport(report, at(5'000), &message);
-  MarginReport read = DecodeReport(message, at(90'000));
+  const MarginReport read = DecodeReport(message, at(90'000));
   EXPECT_TRUE(read.as_of == at(85'999));
   EXPECT_TRUE(read.reached.at(NodeId(2)) == at(89'000));
   EXPECT_FALSE(read.reached.at(NodeId(3)).has_value());
   EXPECT_TRUE(read.margin.Of(NodeId(3)).weakness == Soundness::kStalled);
-  EXPECT_FALSE(read.ReachesNobody());
-  read.reached[NodeId(2)] = std::nullopt;
-  EXPECT_TRUE(read.ReachesNobody());
   const MarginReport earlier = DecodeReport(v1::DescribeVoterMarginResponse(), at(90'000));
   EXPECT_TRUE(earlier.as_of == at(87'500));
-  EXPECT_FALSE(earlier.ReachesNobody());
+  EXPECT_TRUE(earlier.reached.empty());
 }
 
 TEST(VoterMarginTest, SumsAreSentAndReadBack) {
