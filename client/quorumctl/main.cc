@@ -21,11 +21,11 @@ bool HasColour(int file) {
 }
 
 // A script that runs in a terminal passes the terminal on to its commands. But only an interactive
-// shell puts a command into another process group than its own. The parent is 0 if it is outside of
-// the container, as with `kubectl exec`.
+// shell makes a command the foreground of its own session, in another process group than its own.
 bool IsTyped() {
   const pid_t parent = getppid();
-  return isatty(STDERR_FILENO) == 1 && (parent == 0 || getpgid(parent) != getpgrp());
+  return tcgetpgrp(STDERR_FILENO) == getpgrp() && getsid(parent) == getsid(0) &&
+         getpgid(parent) != getpgrp();
 }
 
 }  // namespace

@@ -115,10 +115,11 @@ class OneNodeTest(unittest.TestCase):
         command = shlex.join([QUORUMCTL, "topic", "list", f"--bootstrap={self.address}"])
         plain = self.spawn(shlex.split(command), stdout=subprocess.DEVNULL)
         script = self.at_a_prompt(shlex.join(["bash", "-c", f"{command}; exit $?"]))
+        detached = self.at_a_prompt(f"setsid --wait {command}")
         self.assertNotEqual(self.at_a_prompt(command).wait(15), 0)
         time.sleep(1)
         self.serve()
-        self.assertEqual((plain.wait(WAIT_SECONDS), script.wait(WAIT_SECONDS)), (0, 0))
+        self.assertEqual([each.wait(WAIT_SECONDS) for each in (plain, script, detached)], [0, 0, 0])
 
     def test_both_programs_name_the_same_version_and_commit(self):
         lines = [subprocess.check_output([program, "--version"], text=True)
