@@ -166,15 +166,17 @@ MonoTime AskAgainAt(const State& state, Election::Answer answer, const StepConte
   return RoundUp(context.now + wait, config.timer_grid);
 }
 
-// This replica polls, and has just granted the poll of `other`, which had refused this replica's
-// own poll. `other` would grant that one now. If both polls were won, both replicas would campaign
-// and split the votes. So this replica lets `other` go first: it ignores an answer to the request
-// that it has already sent, and asks again later.
+// This replica polls, and has just granted the poll of `other`, which has answered this replica's
+// own poll before. `other` would grant that one now, or has. If both polls were won, both replicas
+// would campaign and split the votes. A voter with a slow disk makes that likely, because its
+// answers to both leave after the same sync. So this replica lets `other` go first: it counts no
+// grant that it has asked for already, and asks again later.
 void GiveWay(State& state, const ReplicaKey& other, StepContext& context) {
   auto* prospective = std::get_if<Prospective>(&state.role);
   if (prospective == nullptr) return;
   Election::Ballot* ballot = prospective->election.Find(other);
-  if (ballot == nullptr || ballot->answer != Election::Answer::kRefused) return;
+  if (ballot == nullptr || ballot->answer == Election::Answer::kNone) return;
+  if (ballot->answer == Election::Answer::kGranted) ballot->answer = Election::Answer::kNone;
   ballot->request_number = 0;
   ballot->send_at = AskAgainAt(state, ballot->answer, context);
 }

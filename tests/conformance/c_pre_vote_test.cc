@@ -511,5 +511,21 @@ TEST(ConformancePreVote, C043_TheOnlyPossibleWinnerWinsOnceTheOthersMissTheLeade
   }
 }
 
+// Node 3 has a slow disk, and grants the polls of nodes 1 and 2 after the same sync.
+TEST(ConformancePreVote, AReplicaThatGrantsThePollOfASupporterLetsItGoFirst) {
+  ReplicaHarness replica;
+  replica.Voters(4);
+  replica.Recover(Epoch(3));
+  replica.RecoverLog({{1, 3}});
+  replica.BecomeProspective();
+  replica.Grant(2);
+  ASSERT_TRUE(replica.RequestPreVote(2, Epoch(3), End(3, 1)).granted);
+  replica.Grant(3);
+  EXPECT_EQ(replica.role(), RoleKind::kProspective);
+  replica.Advance(replica.config().election_timeout / 2);
+  replica.Grant(2);
+  EXPECT_EQ(replica.role(), RoleKind::kCandidate);
+}
+
 }  // namespace
 }  // namespace quorum::conformance
