@@ -97,20 +97,22 @@ type AdminServiceClient interface {
 	// Makes the cluster forget a node. Its data directory can never join again. Errors:
 	// UNKNOWN_NODE, NODE_IN_USE, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
-	// Asks the leaders of partitions to hand over their leadership. The answer comes when the new
-	// leaders are known or the timeout has passed. Each partition has its own outcome.
+	// Asks the leaders of partitions to hand over their leadership. A leader first lets its successor
+	// catch up, so no append gets an unknown outcome. The answer comes when the new leaders are known
+	// or the timeout has passed. Each partition has its own outcome.
 	ElectLeader(ctx context.Context, in *ElectLeaderRequest, opts ...grpc.CallOption) (*ElectLeaderResponse, error)
 	// Describes the cluster: its id, its controller and its nodes. The node that receives the call
 	// asks the controller. If the controller does not answer soon, it answers from its own knowledge.
 	DescribeCluster(ctx context.Context, in *DescribeClusterRequest, opts ...grpc.CallOption) (*DescribeClusterResponse, error)
-	// Raises the format level of the cluster by one step (docs/snapshots.md). The level never falls,
-	// and programs that do not support it can no longer start. At the highest level that the
-	// controller supports, the call succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a
-	// registered node does not support the next level), REQUEST_TIMED_OUT.
+	// Raises the format level of the cluster (docs/snapshots.md). The level never falls, and programs
+	// that do not support it can no longer start. A new cluster has the highest level already; the
+	// call then succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a registered node does
+	// not support the level), REQUEST_TIMED_OUT.
 	UpgradeCluster(ctx context.Context, in *UpgradeClusterRequest, opts ...grpc.CallOption) (*UpgradeClusterResponse, error)
 	// Makes a quarantined replica give up its log and load that of its leader, even if no majority of
-	// the voters holds the log meanwhile. The answer comes when the replica begins to ask its leader;
-	// DescribeQuorum shows the progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED,
+	// the voters holds the log meanwhile. The answer comes when the replica has given up its log;
+	// DescribeQuorum shows the progress. Without a leader, a voter must show a log that reaches the
+	// end of this one. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED,
 	// FORMAT_LEVEL_TOO_LOW, LEADER_NOT_AVAILABLE (the node cannot be reached).
 	RefillReplica(ctx context.Context, in *RefillReplicaRequest, opts ...grpc.CallOption) (*RefillReplicaResponse, error)
 	// Gives out a block of producer ids that were never given out before. Nodes ask for such blocks
@@ -337,20 +339,22 @@ type AdminServiceServer interface {
 	// Makes the cluster forget a node. Its data directory can never join again. Errors:
 	// UNKNOWN_NODE, NODE_IN_USE, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
-	// Asks the leaders of partitions to hand over their leadership. The answer comes when the new
-	// leaders are known or the timeout has passed. Each partition has its own outcome.
+	// Asks the leaders of partitions to hand over their leadership. A leader first lets its successor
+	// catch up, so no append gets an unknown outcome. The answer comes when the new leaders are known
+	// or the timeout has passed. Each partition has its own outcome.
 	ElectLeader(context.Context, *ElectLeaderRequest) (*ElectLeaderResponse, error)
 	// Describes the cluster: its id, its controller and its nodes. The node that receives the call
 	// asks the controller. If the controller does not answer soon, it answers from its own knowledge.
 	DescribeCluster(context.Context, *DescribeClusterRequest) (*DescribeClusterResponse, error)
-	// Raises the format level of the cluster by one step (docs/snapshots.md). The level never falls,
-	// and programs that do not support it can no longer start. At the highest level that the
-	// controller supports, the call succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a
-	// registered node does not support the next level), REQUEST_TIMED_OUT.
+	// Raises the format level of the cluster (docs/snapshots.md). The level never falls, and programs
+	// that do not support it can no longer start. A new cluster has the highest level already; the
+	// call then succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a registered node does
+	// not support the level), REQUEST_TIMED_OUT.
 	UpgradeCluster(context.Context, *UpgradeClusterRequest) (*UpgradeClusterResponse, error)
 	// Makes a quarantined replica give up its log and load that of its leader, even if no majority of
-	// the voters holds the log meanwhile. The answer comes when the replica begins to ask its leader;
-	// DescribeQuorum shows the progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED,
+	// the voters holds the log meanwhile. The answer comes when the replica has given up its log;
+	// DescribeQuorum shows the progress. Without a leader, a voter must show a log that reaches the
+	// end of this one. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED,
 	// FORMAT_LEVEL_TOO_LOW, LEADER_NOT_AVAILABLE (the node cannot be reached).
 	RefillReplica(context.Context, *RefillReplicaRequest) (*RefillReplicaResponse, error)
 	// Gives out a block of producer ids that were never given out before. Nodes ask for such blocks

@@ -54,18 +54,27 @@ type LogServiceClient interface {
 	AppendBatch(ctx context.Context, in *AppendBatchRequest, opts ...grpc.CallOption) (*AppendBatchResponse, error)
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
 	// end that the request names. The stream stays open when the leader changes. It ends with
-	// UNAVAILABLE only when a process on its path ends: call Tail again, and start at the last
-	// `resume_token` or `next_offset`, with the `topic_id` of the stream.
+	// UNAVAILABLE when a process on its path ends: call Tail again, and start at the last
+	// `resume_token` or `next_offset`, with its `last_epoch` and the `topic_id` of the stream.
+	//
+	// A node may be unable to vouch for being current, because it is cut off or far behind, or
+	// because its disk is full or hangs. It then sends the records that it has, and a `progress` with
+	// `stalled`. After that it relays the stream of a node that is current, or ends with UNAVAILABLE
+	// and the reason LEADER_NOT_AVAILABLE, whose metadata `stalled` names the cause. Call Tail again,
+	// at another node if possible. `stale_ok` keeps the stream at its node.
+	//
+	// No message is larger than 4 MiB, unless a single record is.
 	//
 	// The first message is a `progress`. A reader that needs records which are gone gets a `reset`.
 	//
 	// Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION (also if the topic
 	// is deleted while the stream is open), NOT_LEADER (with `no_forward`), TOPIC_REPLACED (also
-	// while the stream is open), LEADER_NOT_AVAILABLE (with `linearizable`), REPLICA_BEHIND,
-	// RESTORING, THROTTLED, STORAGE_FAILED, RECORD_UNREADABLE, SHUTTING_DOWN.
+	// while the stream is open), LEADER_NOT_AVAILABLE, REPLICA_BEHIND, RESTORING, THROTTLED,
+	// STORAGE_FAILED, RECORD_UNREADABLE, RECORDS_LOST, SHUTTING_DOWN.
 	Tail(ctx context.Context, in *TailRequest, opts ...grpc.CallOption) (LogService_TailClient, error)
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
-	// wait for new records. Any replica answers.
+	// wait for new records. Any replica answers. No answer is larger than 4 MiB, unless a single
+	// record is.
 	//
 	// Errors: those of Tail, and OFFSET_OUT_OF_RANGE if the records were deleted and no snapshot
 	// stands for them.
@@ -240,18 +249,27 @@ type LogServiceServer interface {
 	AppendBatch(context.Context, *AppendBatchRequest) (*AppendBatchResponse, error)
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
 	// end that the request names. The stream stays open when the leader changes. It ends with
-	// UNAVAILABLE only when a process on its path ends: call Tail again, and start at the last
-	// `resume_token` or `next_offset`, with the `topic_id` of the stream.
+	// UNAVAILABLE when a process on its path ends: call Tail again, and start at the last
+	// `resume_token` or `next_offset`, with its `last_epoch` and the `topic_id` of the stream.
+	//
+	// A node may be unable to vouch for being current, because it is cut off or far behind, or
+	// because its disk is full or hangs. It then sends the records that it has, and a `progress` with
+	// `stalled`. After that it relays the stream of a node that is current, or ends with UNAVAILABLE
+	// and the reason LEADER_NOT_AVAILABLE, whose metadata `stalled` names the cause. Call Tail again,
+	// at another node if possible. `stale_ok` keeps the stream at its node.
+	//
+	// No message is larger than 4 MiB, unless a single record is.
 	//
 	// The first message is a `progress`. A reader that needs records which are gone gets a `reset`.
 	//
 	// Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION (also if the topic
 	// is deleted while the stream is open), NOT_LEADER (with `no_forward`), TOPIC_REPLACED (also
-	// while the stream is open), LEADER_NOT_AVAILABLE (with `linearizable`), REPLICA_BEHIND,
-	// RESTORING, THROTTLED, STORAGE_FAILED, RECORD_UNREADABLE, SHUTTING_DOWN.
+	// while the stream is open), LEADER_NOT_AVAILABLE, REPLICA_BEHIND, RESTORING, THROTTLED,
+	// STORAGE_FAILED, RECORD_UNREADABLE, RECORDS_LOST, SHUTTING_DOWN.
 	Tail(*TailRequest, LogService_TailServer) error
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
-	// wait for new records. Any replica answers.
+	// wait for new records. Any replica answers. No answer is larger than 4 MiB, unless a single
+	// record is.
 	//
 	// Errors: those of Tail, and OFFSET_OUT_OF_RANGE if the records were deleted and no snapshot
 	// stands for them.
