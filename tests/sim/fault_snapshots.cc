@@ -4,11 +4,13 @@
 // A damaged image and a wrong fold count as a destroyed replica, because a partition tolerates them
 // only in a minority of its voters.
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "tests/sim/faults.h"
@@ -116,6 +118,23 @@ void Faults::RaceRefill() {
     StartAgain(*victim);
     DemandRefill(*victim, partition, 8);
   });
+}
+
+void Faults::DamageMajority(const SimNode& spared, PartitionId partition) {
+  if (partition == kMetadataPartition || world_.catalog.partitions().count(partition) == 0) return;
+  const std::vector<ReplicaKey> voters = world_.catalog.Fact(partition).voters;
+  if (voters.size() < 3 || IsLost(partition.topic)) return;
+  for (const auto& node : nodes_) {
+    const bool votes = std::find(voters.begin(), voters.end(), node->key()) != voters.end();
+    if (!votes || node->id() == spared.id() || !node->up()) continue;
+    if (!node->disk().FlipBitOfLog(partition, &prng_)) continue;
+    world_.tracer.Note(node->id(), absl::StrCat(ToText(partition), " a bit of its log flips too"));
+    world_.oracle.OnDamaged(node->key(), partition);
+    MarkDestroyed(partition, node->key());
+    node->Crash(false);
+    OnStopped(*node);
+    StartAgain(*node);
+  }
 }
 
 void Faults::DemandRefill(SimNode& node, PartitionId partition, int tries) {

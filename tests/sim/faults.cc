@@ -91,6 +91,7 @@ void Faults::Inject(FaultKind kind) {
     case FaultKind::kShutdown:
       return ShutDown(node);
     case FaultKind::kDamage:
+      if (prng_.Chance(100'000)) return DamageMajority(node, RandomPartition());
       Damage(node, RandomPartition());
       return;
     case FaultKind::kWipe:

@@ -110,6 +110,9 @@ class Faults {
   void ShutDown(SimNode& node);
   // Flips a bit of the log. False if there is none, or if the partition would not survive it.
   bool Damage(SimNode& node, PartitionId partition);
+  // Flips a bit in the log of each voter but `spared`, and restarts them. They may heal without a
+  // leader, and must keep their promises then. Nobody waits for that: the topic counts as lost.
+  void DamageMajority(const SimNode& spared, PartitionId partition);
   void Wipe(SimNode& node);
   // Wipes the disk, whether or not its partitions survive that.
   void LoseDisk(SimNode& node);
