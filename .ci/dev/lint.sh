@@ -74,28 +74,13 @@ buf_lint() {
   "${tools}/node_modules/.bin/buf" lint
 }
 
-# Prints the commit with which the schemas must stay compatible. On a branch, that is the commit
-# where it left main. On main, it is the previous commit. Prints nothing if there is none.
-compatible_commit() {
-  local git=(git -c safe.directory="*") head base branch
-  head="$("${git[@]}" rev-parse --verify --quiet HEAD)" || return 0
-  for branch in main origin/main; do
-    base="$("${git[@]}" merge-base HEAD "${branch}" 2>/dev/null)" || continue
-    [[ "${base}" != "${head}" ]] ||
-      base="$("${git[@]}" rev-parse --verify --quiet "HEAD^1")" || return 0
-    echo "${base}"
-    return 0
-  done
-}
-
-# buf can compare with a .git directory, but a git worktree has none. So this writes the old files
-# to a folder first.
+# Compares the schemas with those in a release's source.tar.gz, by the rules of today's buf.yaml.
 buf_breaking() {
-  local before status=0
-  before="$(mktemp -d)"
-  git -c safe.directory="*" archive "$1" buf.yaml proto | tar -x -C "${before}"
-  "${tools}/node_modules/.bin/buf" breaking --against "${before}" || status=$?
-  rm -rf "${before}"
+  local released status=0
+  released="$(mktemp -d)"
+  tar -xzf "$1" -C "${released}" buf.yaml proto &&
+    "${tools}/node_modules/.bin/buf" breaking --against "${released}" || status=$?
+  rm -rf "${released}"
   return "${status}"
 }
 
@@ -132,16 +117,11 @@ bazel_checks() {
 tools="$(.ci/dev/install_npm_tools.sh)"
 check "clang-format" clang_format
 check "buildifier" buildifier
-if [[ -d proto ]]; then
-  check "buf format" buf_format
-  check "buf lint" buf_lint
-  against="$(compatible_commit)"
-  if [[ -n "${against}" ]]; then
-    check "buf breaking" buf_breaking "${against}"
-  else
-    echo "  skip  buf breaking: no earlier commit of main here"
-  fi
-fi
+check "buf format" buf_format
+check "buf lint" buf_lint
+for sources in tests/releases/*/source.tar.gz; do
+  check "buf breaking, against $(basename "${sources%/*}")" buf_breaking "${sources}"
+done
 check "shellcheck" shell_check
 check "Kubernetes schemas" kubernetes_schemas
 check "hadolint" dockerfile_check

@@ -9,10 +9,13 @@ import concurrent.futures
 import filecmp
 import json
 import os
+import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 import unittest
 import zipfile
@@ -60,10 +63,10 @@ def run(command, folder=ROOT, **environment):
     return output
 
 
-def commands(language):
+def commands(language, root=ROOT):
     """Returns the commands below a heading of the README: those that build the program, and the one
     that runs it."""
-    with open(os.path.join(ROOT, "client", "examples", "README.md"), encoding="utf-8") as stream:
+    with open(os.path.join(root, "client", "examples", "README.md"), encoding="utf-8") as stream:
         section = stream.read().split(f"\n## {language}\n")[1].split("\n## ")[0]
     lines = re.findall(r"^    (.*)$", section.replace("\\\n", ""), re.MULTILINE)
     program, arguments = lines[-1].split(" $nodes ")
@@ -127,6 +130,42 @@ class ControllerTest(unittest.TestCase):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_exhausted(self, commands(language)[1])
+
+
+class ReleasedExamplesTest(unittest.TestCase):
+    """Builds the controllers of each release of tests/releases, by the commands of that release.
+    Java and Node.js use the schemas of the release, and Go uses today's module. The tests in that
+    folder run the examples in C++ and Python."""
+
+    def run_controllers(self, language, folder):
+        archives = sorted(pathlib.Path(ROOT).glob("tests/releases/*/source.tar.gz"))
+        tested = 0
+        for archive in archives:
+            root = self.enterContext(tempfile.TemporaryDirectory())
+            with tarfile.open(archive) as sources:
+                sources.extractall(root)
+            if not os.path.isdir(os.path.join(root, "client", "examples", folder)):
+                continue
+            shutil.copytree(os.path.join(ROOT, "client", "go"), os.path.join(root, "client", "go"))
+            steps, program = commands(language, root)
+            for command in steps:
+                # Today's Go module may need newer packages than the old go.mod names.
+                run(command, root, GOFLAGS="-buildvcs=false -mod=mod")
+            CLUSTER.start()
+            topic = f"{folder}-{archive.parent.name}"
+            CLUSTER.create_topic(topic)
+            ControllerScenario(self, CLUSTER, topic, ["env", f"--chdir={root}", *program]).run()
+            tested += 1
+        self.assertGreater(tested, 0)
+
+    def test_go(self):
+        self.run_controllers("Go", "go")
+
+    def test_java(self):
+        self.run_controllers("Java", "java")
+
+    def test_node(self):
+        self.run_controllers("Node.js", "node")
 
 
 class StubsTest(unittest.TestCase):

@@ -1,0 +1,190 @@
+"""Opens everything that a release has stored with today's programs. stored_data.py made the data.
+
+usage: data_test.py RELEASE QUORUMD QUORUMCTL [CLOCK_BACK_LIBRARY]
+
+Without the library, the producers of a recording that is older than a day have expired.
+"""
+
+import json
+import pathlib
+import shlex
+import shutil
+import sys
+import tempfile
+import time
+import unittest
+
+import case_report
+import generated_stubs
+import grpc
+import operations_document
+from local_cluster import wait_until
+from mixed_cluster import NODES, MixedCluster, Programs, json_lines
+from release import Release
+from stamped import Stamp, connect, reason_of
+
+RELEASE = Release(sys.argv[1])
+QUORUMD, QUORUMCTL, *CLOCK_BACK = (pathlib.Path(path).resolve() for path in sys.argv[2:])
+RECORDED = RELEASE.read("stopped")["time"]
+
+
+def part_of(found, recorded):
+    """Returns `found` without the JSON members that the release did not know."""
+    if isinstance(found, dict) and isinstance(recorded, dict):
+        return {name: part_of(found[name], recorded[name]) for name in found if name in recorded}
+    if isinstance(found, list) and isinstance(recorded, list):
+        return [part_of(*pair) for pair in zip(found, recorded, strict=False)] + (
+            found[len(recorded):]
+        )
+    return found
+
+
+def setUpModule():
+    stubs = tempfile.TemporaryDirectory()
+    unittest.addModuleCleanup(stubs.cleanup)
+    generated_stubs.make(stubs.name)
+
+
+class DataCase(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.programs = Programs(QUORUMD, QUORUMCTL, self.folder)
+        self.cluster = MixedCluster(self.folder, {
+            "LD_PRELOAD": " ".join(map(str, CLOCK_BACK)),
+            "QUORUM_TEST_CLOCK_BACK_SECONDS": str(max(0, int(time.time()) - RECORDED)),
+        })
+
+    def ctl(self, words):
+        return self.programs.output(f"quorumctl {words}")
+
+    def check_dumps(self, note):
+        """Reads each directory alone, because a running node would get lost records from others."""
+        for command, recorded in note["dumps"].items():
+            lines = self.programs.output(command).splitlines()
+            self.assertEqual(len(lines), len(recorded), f"{command}: {lines}")
+            for line, wanted in zip(lines, recorded, strict=True):
+                missing = set(shlex.split(wanted)) - set(shlex.split(line))
+                self.assertFalse(missing, f"{command}: {line}")
+
+    def check_answers(self, note, ignored=()):
+        for command, recorded in note["answers"].items():
+            wanted = [{name: line[name] for name in line if name not in ignored}
+                      for line in recorded]
+            # A node that has just started may not know yet how far its log is committed.
+            current = " --linearizable" if " tail " in command else ""
+            found = json_lines(self.programs.insist(command + current))
+            # The records of a restored topic follow a reset.
+            found = [line for line in found if "reset" not in line]
+            self.assertEqual(part_of(found, wanted), wanted, command)
+        for partition, text in note["snapshots"].items():
+            self.programs.insist(f"quorumctl snapshot download {partition} --to=downloaded")
+            self.assertEqual((self.folder / "downloaded").read_text(), text)
+            (self.folder / "downloaded").unlink()
+
+    def check_producers(self, note):
+        log = connect()
+        for repeat in note["repeats"]:
+            answer = Stamp(**repeat["stamp"]).append(log, b"once")
+            self.assertEqual((answer.base_offset, answer.duplicate), (repeat["offset"], True))
+        for stamp in note["fenced"]:
+            with self.assertRaises(grpc.RpcError) as caught:
+                Stamp(**stamp).append(log, b"fenced")
+            self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
+
+    def check_work_goes_on(self, note):
+        log = connect()
+        for repeat in note["repeats"]:
+            self.assertFalse(Stamp(**repeat["stamp"]).next().append(log, b"next").duplicate)
+        if CLOCK_BACK:
+            offset = json.loads(self.ctl("append orders:0 now -o json"))["baseOffset"]
+            record = json.loads(self.ctl(f"tail orders:0 --from={offset} --max=1 -o json"))
+            self.assertLess(int(record["timestampMs"]) / 1000, RECORDED + 600, "the clock is back")
+        used = {repeat["stamp"]["producer_id"] for repeat in note["repeats"]}
+        self.assertNotIn(Stamp.first(log, "orders", 0).producer_id, used)
+        for topic, old_id in note["deleted"].items():
+            self.assertEqual(self.programs.run(f"quorumctl offsets {topic}").returncode, 3)
+            created = json.loads(self.ctl(f"topic create {topic} -o json"))
+            self.assertGreater(int(created["topicId"]), int(old_id))
+            self.assertEqual(self.ctl(f"tail {topic}:0 --until-end --linearizable -o json"), "")
+
+    def start(self, nodes):
+        if nodes == NODES:
+            self.cluster.start(self.programs)
+        else:
+            # The only node after a recovery is not ready, because it waits for more voters.
+            self.cluster.spawn(self.programs, nodes[0])
+
+    def check_directories(self, part, nodes=NODES):
+        note = RELEASE.read(part)
+        RELEASE.unpack(part, self.folder)
+        self.check_dumps(note)
+        with self.cluster:
+            self.start(nodes)
+            self.check_answers(note)
+            self.check_producers(note)
+            self.programs.insist("quorumctl cluster upgrade")
+            self.cluster.kill(nodes)
+            self.start(nodes)
+            self.check_answers(note)
+            self.check_producers(note)
+            self.check_work_goes_on(note)
+            self.cluster.stop(nodes)
+        for node in nodes:
+            self.programs.output(f"quorumd verify --data-dir=node{node}")
+
+
+class DirectoriesTest(DataCase):
+    def test_stopped_nodes(self):
+        self.check_directories("stopped")
+
+    def test_killed_nodes(self):
+        self.check_directories("killed")
+
+
+if RELEASE.has("backup"):
+
+    class BackupTest(DataCase):
+        def test_restore_into_a_new_cluster(self):
+            note = RELEASE.read("backup")
+            RELEASE.unpack("backup", self.folder)
+            self.ctl("verify backup")
+            with self.cluster:
+                self.cluster.found(self.programs)
+                self.programs.insist("quorumctl cluster upgrade")
+                self.ctl(f"restore {' '.join(note['topics'])} --from=backup")
+                # A restored topic has a new id, and its leaders have new epochs.
+                self.check_answers(note, ignored=("topicId", "leaderEpoch"))
+
+
+if RELEASE.has("recovery"):
+
+    class RecoveryTest(DataCase):
+        def test_node_that_the_release_has_recovered(self):
+            self.check_directories("recovered", (1,))
+
+        def recover(self, make_plan):
+            RELEASE.unpack("killed", self.folder)
+            accept = RELEASE.read("recovery")["accept"]
+            make_plan()
+            self.programs.output(f"quorumd recover apply recovery.plan --data-dir=node1 {accept}")
+            with self.cluster:
+                self.start((1,))
+                wait_until("a leader", lambda: not self.programs.run("quorumctl status").returncode)
+                self.check_answers(RELEASE.read("killed"))
+
+        def test_plan_of_the_release(self):
+            self.recover(lambda: shutil.copy(RELEASE.folder / "recovery.plan", self.folder))
+
+        def test_inspection_of_the_release(self):
+            lost = RELEASE.read("recovery")["lost"]
+            shutil.copy(RELEASE.folder / "node1.inspection", self.folder)
+            self.recover(
+                lambda: self.ctl(f"recover plan node1.inspection {lost} --to=recovery.plan")
+            )
+
+
+if __name__ == "__main__":
+    operations_document.enter_namespaces()
+    case_report.main()

@@ -1,0 +1,114 @@
+"""Runs the examples of a release in C++ and Python against today's server.
+
+usage: examples_test.py RELEASE QUORUMD [CPP_EXAMPLE...]
+
+The C++ programs are compiled against today's client library. The Python programs use stubs of the
+release's own schemas. ./dev polyglot runs the examples in Go, Java and Node.js.
+"""
+
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import case_report
+import generated_stubs
+from controller_scenario import ControllerScenario, Program
+from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from release import Release
+
+SCRATCH = tempfile.TemporaryDirectory()
+FOLDER = pathlib.Path(SCRATCH.name)
+PYTHON = Release(sys.argv[1]).unpack("source", FOLDER / "source") / "client/examples/python"
+CPP = {os.path.basename(path): os.path.abspath(path) for path in sys.argv[3:]}
+CLUSTER = LocalCluster(sys.argv[2], SCRATCH.name)
+NODES = ",".join(CLUSTER.addresses.values())
+
+
+def setUpModule():
+    subprocess.run(["bash", PYTHON / "generate.sh", FOLDER / "old_stubs"], check=True)
+    generated_stubs.make(str(FOLDER / "stubs"))
+    unittest.addModuleCleanup(CLUSTER.__exit__)
+
+
+def python(name, *words):
+    return ["env", f"PYTHONPATH={FOLDER}/old_stubs", "/usr/bin/python3", "-B", PYTHON / name,
+            *words]
+
+
+class ExampleCase(unittest.TestCase):
+    def setUp(self):
+        CLUSTER.start()
+        self.topic = self.id().rpartition(".test_")[2]
+
+    def output(self, words, lines=""):
+        done = subprocess.run(words, input=lines, text=True, capture_output=True, check=False,
+                              timeout=2 * WAIT_SECONDS)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout
+
+    def await_output(self, words, text):
+        program = Program(words)
+        self.addCleanup(program.close)
+        wait_until(f"{text!r} from {words}", lambda: text in program.output())
+
+
+if CPP:
+
+    class CppTest(ExampleCase):
+        def test_admin(self):
+            CLUSTER.create_topic(self.topic, 3)
+            self.assertIn("admin:2 is led by node", self.output([CPP["admin"], NODES, self.topic]))
+
+        def test_producer_and_consumer(self):
+            CLUSTER.create_topic(self.topic)
+            words = [NODES, f"{self.topic}:0", "500"]
+            self.assertEqual(self.output([CPP["producer"], *words]),
+                             "500 committed, 0 refused, 0 unknown\n")
+            self.assertIn("at the end: 500 records", self.output([CPP["consumer"], *words]))
+
+
+if "controller" in CPP:
+
+    class CppControllerTest(ExampleCase):
+        def test_cpp_controller(self):
+            CLUSTER.create_topic(self.topic)
+            ControllerScenario(self, CLUSTER, self.topic, [CPP["controller"]]).run()
+
+        def test_append_of_the_bazel_workspace(self):
+            CLUSTER.create_topic(self.topic)
+            self.output([CPP["append"], NODES, f"{self.topic}:0", "hello"])
+
+
+if (PYTHON / "follow.py").exists():
+
+    class FirstPythonTest(ExampleCase):
+        """The examples of 063c612, which take other arguments than the later ones."""
+
+        def setUp(self):
+            super().setUp()
+            CLUSTER.create_topic(self.topic)
+            self.place = [CLUSTER.target, self.topic, "0"]
+
+        def test_append_and_follow(self):
+            offsets = self.output(python("append.py", *self.place), "a\nb\n").split()
+            self.await_output(python("follow.py", *self.place), "{} a\n{} b\n".format(*offsets))
+
+        def test_controller(self):
+            words = python("controller.py", *self.place, "controller")
+            self.assertIn("knows 0\ndecided at", self.output(words, "shard-1 node-a\n"))
+            self.assertEqual(self.output(words), "in charge, knows 2\n")
+
+else:
+
+    class PythonTest(ExampleCase):
+        def test_controller_and_table(self):
+            CLUSTER.create_topic(self.topic)
+            ControllerScenario(self, CLUSTER, self.topic, python("controller.py")).run()
+            self.await_output(python("table.py", NODES, self.topic, "0"), "b'shard-999'")
+
+
+if __name__ == "__main__":
+    case_report.main()

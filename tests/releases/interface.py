@@ -1,0 +1,195 @@
+"""Describes what scripts and monitors see of a build: flags, exit codes, JSON, metrics and pages.
+
+A description is a set of facts, each a line of text. record.py keeps the facts of a release, and
+interface_test.py demands each of them from today's programs. New facts are always allowed.
+"""
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from local_cluster import wait_until
+from mixed_cluster import NODES, MixedCluster, Programs, get_page, json_lines
+
+PAGES = ["/livez", "/readyz", "/stoppable", "/metrics"]
+# The values of these JSON members are the same in each run. Of all others, only the type is kept.
+STEADY_MEMBERS = {
+    "topic", "partition", "name", "outcome", "code", "reason", "key", "value", "recordCount",
+    "duplicate", "partitionCount", "replicaCount", "internal", "clusterId",
+}
+# These members come and go with the timing of a run.
+PASSING_MEMBERS = {"lastFetchAge", "lastCaughtUpAge", "asOf"}
+
+# Commands for a new cluster, in this order. The text after "<" is the input, a line for each word.
+COMMANDS = [
+    "quorumctl topic create orders --partitions=2 --replicas=3 -o json",
+    "quorumctl topic create orders -o json",
+    "quorumctl topic create wide --replicas=9 -o json",
+    "quorumctl append orders:0 v1 v2 -o json",
+    "quorumctl append orders:0 --key=k1 v3 -o json",
+    "quorumctl append orders:0 --key=k1 --tombstone -o json",
+    "quorumctl append orders:0 --producer=controller v4 -o json",
+    "quorumctl append orders:0 --expected-offset=1 late -o json",
+    "quorumctl append orders:1 --batch=2 -o json < 1 2 3 4 5",
+    "quorumctl append nowhere:0 v1 -o json",
+    "quorumctl append orders:7 v1 -o json",
+    "quorumctl append orders v1",
+    "quorumctl tail orders:0 --max=5 -o json",
+    "quorumctl tail orders:0 --from=latest --max=1 --timeout=300ms -o json",
+    "quorumctl tail nowhere:0 -o json",
+    "quorumctl offsets orders:0 -o json",
+    "quorumctl topic list -o json",
+    "quorumctl topic describe orders -o json",
+    "quorumctl topic describe nowhere -o json",
+    "quorumctl quorum describe orders:0 -o json",
+    "quorumctl cluster describe -o json",
+    "quorumctl status -o json",
+    "quorumctl status --bootstrap=127.0.0.1:7109 --timeout=300ms",
+    "quorumctl elect orders:0 --to=2 -o json",
+    "quorumctl elect orders:0 --to=9 -o json",
+    "quorumctl topic create gone -o json",
+    "quorumctl topic delete gone -o json",
+    "quorumctl topic delete gone -o json",
+    "quorumctl nonsense",
+    "quorumd --nonsense",
+    "quorumd serve --data-dir=nowhere --cluster-id=released --node-id=9",
+    "quorumd serve --data-dir=node1 --cluster-id=released --node-id=1",
+]
+# The commands that 063c612 does not have.
+LATER_COMMANDS = [
+    "quorumctl topic create events --config=cleanup.policy=delete -o json",
+    "quorumctl append events:0 --input=json -o json < '{\"value\":\"djE=\"}' '{\"key\":\"azE=\"}'",
+    "quorumctl append events:0 v2 v3 -o json",
+    "quorumctl topic alter events --config=retention.bytes=1000000 -o json",
+    "quorumctl topic trim events:0 --before=3 -o json",
+    "quorumctl read events:0 --from=0 --linearizable -o json",
+    "quorumctl read orders:0 --max=2 --linearizable -o json",
+    "quorumctl topic create owners --config=cleanup.policy=compact -o json",
+    "quorumctl append owners:0 --key=k1 v1 -o json",
+    "quorumctl table owners:0 -o json",
+    "quorumctl table owners:0 --key=k2 -o json",
+    "quorumctl snapshot download owners:0 --to=state -o json",
+    "quorumctl backup orders --to=backup -o json",
+    "quorumctl verify backup -o json",
+    "quorumctl restore orders --from=backup --as=copy -o json",
+    "quorumctl quorum alter orders:1 --replicas=1,2 --wait -o json",
+    "quorumctl node drain 3 -o json",
+    "quorumctl node remove 9 -o json",
+    "quorumctl cluster upgrade -o json",
+]
+
+
+def server_flags(programs: Programs) -> list[str]:
+    """The flags with their defaults, and the ends of their ranges that the server accepts."""
+    facts = []
+    flag = r"^  (--[a-z-]+) \((\w+), default (.*)\)\n(.*)"
+    for name, kind, default, text in re.findall(flag, programs.output("quorumd --help"), re.M):
+        facts += [f"{name} is {kind}", f"{name} has the default {default}"]
+        facts += [f"{name}={end} is served" for end in range_ends(text)
+                  if is_served(programs, f"{name}={end}")]
+    return facts
+
+
+def range_ends(help_text: str) -> list[str]:
+    found = re.search(r"Range \[(\d+), (\d+)\]", help_text)
+    return list(found.groups()) if found else []
+
+
+def is_served(programs: Programs, flag: str) -> bool:
+    command = f"quorumd serve {MixedCluster.identity(1)} --check-config {flag}"
+    return programs.run(command).returncode == 0
+
+
+def client_flags(programs: Programs, command: str = "quorumctl") -> list[str]:
+    facts = [command]
+    options = programs.output(f"{command} --help").partition("\nOptions:\n")[2].split("\n\n")[0]
+    for names, kind in re.findall(r"^  (-\S+)((?: [^ \n]+)*)", options, re.MULTILINE):
+        facts += [f"{command} {name}" for name in names.split(",")]
+        last = f"{command} {names.split(',')[-1]}"
+        facts += [f"{last} has the default {value}" for value in re.findall(r"=(\S+)", kind)]
+        for choices in re.findall(r"\{(.*?)\}", kind):
+            facts += [f"{last}={choice}" for choice in choices.split(",")]
+    for verb in programs.verbs(command):
+        facts += client_flags(programs, f"{command} {verb}")
+    return facts
+
+
+def _json_facts(path: str, value: Any) -> Iterator[str]:
+    name = path.rpartition(".")[2]
+    if name in PASSING_MEMBERS:
+        return
+    if isinstance(value, dict):
+        for member, inner in value.items():
+            yield from _json_facts(f"{path}.{member}", inner)
+    elif isinstance(value, list):
+        yield f"{path} is a list"
+        for inner in value:
+            yield from _json_facts(f"{path}[]", inner)
+    elif name in STEADY_MEMBERS:
+        yield f"{path} = {value!r}"
+    else:
+        yield f"{path} is {type(value).__name__}"
+
+
+def command_facts(programs: Programs, command: str) -> list[str]:
+    """Runs a command of the form of COMMANDS. Tables are for people, so they are left out."""
+    words, _, lines = command.partition(" < ")
+    done = programs.run(words, "".join(word.strip("'") + "\n" for word in lines.split()))
+    facts = [f"exit code {done.returncode}"]
+    facts += re.findall(r"^FATAL reason=\w+", done.stderr, re.MULTILINE)
+    if "-o json" in words:
+        documents = json_lines(done.stdout)
+        facts.append(f"{len(documents)} lines")
+        for number, document in enumerate(documents, 1):
+            facts += sorted(set(_json_facts(f"line {number}: ", document)))
+    return facts
+
+
+def await_calm(programs: Programs) -> None:
+    """Waits until no partition is being created or lacks a voter, so that answers are steady."""
+    def calm() -> bool:
+        done = programs.run("quorumctl status -o json")
+        if done.returncode != 0:
+            return False
+        names = programs.output("quorumctl topic list -o json")
+        return "CREATING" not in "".join(
+            programs.output(f"quorumctl topic describe {topic['name']} -o json")
+            for topic in json_lines(names)[0]["topics"]
+        ) and all(get_page(node, "/readyz")[0] == 200 for node in NODES)
+
+    wait_until("a calm cluster", calm, pause=0.1)
+
+
+def page_facts() -> list[str]:
+    """The pages, and the names, types and labels of the metrics, of all nodes together."""
+    facts = {f"{path} exists" for path in PAGES if get_page(1, path)[0] in (200, 503)}
+    for node in NODES:
+        text = get_page(node, "/metrics")[1]
+        facts |= {f"{name} is a {kind}" for name, kind in re.findall(r"# TYPE (\S+) (\S+)", text)}
+        for name, labels in re.findall(r"^(\w+)\{(.*)\} ", text, re.MULTILINE):
+            facts |= {f"{name} has the label {label}" for label in re.findall(r'(\w+)="', labels)}
+    return sorted(facts)
+
+
+def cluster_facts(programs: Programs, commands: list[str]) -> tuple[list[list[str]], list[str]]:
+    """Founds a cluster, and returns the facts of each command, and then those of the pages."""
+    with MixedCluster(programs.folder) as cluster:
+        cluster.found(programs)
+        if programs.has_format_levels:
+            programs.insist("quorumctl cluster upgrade")
+        results = []
+        for command in commands:
+            await_calm(programs)
+            results.append(command_facts(programs, command))
+        return results, page_facts()
+
+
+def describe(programs: Programs) -> dict[str, Any]:
+    commands = COMMANDS + (LATER_COMMANDS if programs.has_format_levels else [])
+    results, pages = cluster_facts(programs, commands)
+    return {
+        "quorumd": server_flags(programs),
+        "quorumctl": client_flags(programs),
+        "commands": [{"command": c, "facts": f} for c, f in zip(commands, results, strict=True)],
+        "pages": pages,
+    }

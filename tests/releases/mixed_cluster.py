@@ -1,0 +1,172 @@
+"""Three quorumd processes on 127.0.0.1, each of which may be the program of another release.
+
+The cluster uses only flags and pages that every release has. A data directory holds the addresses
+of the voters, so the ports are fixed, and a program that uses this module needs a network of its
+own: operations_document.enter_namespaces().
+"""
+
+import dataclasses
+import http.client
+import json
+import os
+import pathlib
+import re
+import shlex
+import signal
+import subprocess
+from collections.abc import Iterable
+from typing import Any
+
+from local_cluster import QUICK, WAIT_SECONDS, wait_until
+
+NODES = (1, 2, 3)
+CLUSTER_ID = "released"
+
+
+def address(node: int) -> str:
+    return f"127.0.0.1:710{node}"
+
+
+def directory_id(node: int) -> str:
+    return f"3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a0{node}"
+
+
+BOOTSTRAP = ",".join(address(node) for node in NODES)
+
+
+def json_lines(text: str) -> list[Any]:
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def get_page(node: int, path: str) -> tuple[int, str]:
+    """Returns the status and the text of a page. The status is 0 if the node does not answer."""
+    connection = http.client.HTTPConnection("127.0.0.1", 7200 + node, timeout=5)
+    try:
+        connection.request("GET", path)
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode()
+    except (OSError, http.client.HTTPException):
+        return 0, ""
+    finally:
+        connection.close()
+
+
+@dataclasses.dataclass(frozen=True)
+class Programs:
+    """quorumd and quorumctl of one build. Commands run in `folder`, which has the data."""
+
+    quorumd: pathlib.Path
+    quorumctl: pathlib.Path
+    folder: pathlib.Path
+
+    def run(self, command: str, lines: str = "") -> subprocess.CompletedProcess[str]:
+        """Runs a command that begins with the word quorumd or quorumctl."""
+        name, *words = shlex.split(command)
+        program = {"quorumd": self.quorumd, "quorumctl": self.quorumctl}[name]
+        return subprocess.run(
+            [program, *words], input=lines, cwd=self.folder, text=True, capture_output=True,
+            env=dict(os.environ, QUORUM_BOOTSTRAP=BOOTSTRAP), check=False,
+            timeout=4 * WAIT_SECONDS,
+        )
+
+    def output(self, command: str, lines: str = "") -> str:
+        """Runs a command that must succeed."""
+        done = self.run(command, lines)
+        if done.returncode != 0:
+            raise AssertionError(f"exit {done.returncode} of {command}: {done.stderr}")
+        return done.stdout
+
+    def insist(self, command: str) -> str:
+        """Repeats a command until it succeeds. A new topic, for example, refuses changes."""
+        def succeeded() -> list[str]:
+            done = self.run(command)
+            return [done.stdout] if done.returncode == 0 else []
+
+        try:
+            return str(wait_until(command, succeeded, pause=0.1)[0])
+        except AssertionError:
+            return self.output(command)
+
+    def verbs(self, parent: str = "quorumctl") -> list[str]:
+        listed = self.output(f"{parent} --help").partition("\nSubcommands:\n")[2]
+        return re.findall(r"^  ([a-z-]+) ", listed.split("\n\n")[0], re.MULTILINE)
+
+    @property
+    def has_format_levels(self) -> bool:
+        """False only for 063c612. It has no cleanup, backup, move, recovery or rolling upgrade."""
+        return "upgrade" in self.verbs("quorumctl cluster")
+
+
+class MixedCluster:
+    """Node N has its data in the folder nodeN, and its log in nodeN.log."""
+
+    def __init__(self, folder: pathlib.Path, environment: dict[str, str] | None = None) -> None:
+        self._folder = folder
+        self._environment = {**os.environ, **(environment or {})}
+        self._processes: dict[int, subprocess.Popen[bytes]] = {}
+
+    def __enter__(self) -> "MixedCluster":
+        return self
+
+    def __exit__(self, failure: object, *unused: object) -> None:
+        self.kill(list(self._processes))
+        if failure is not None:
+            for log in sorted(self._folder.glob("node*.log")):
+                lines = log.read_text(errors="replace").splitlines()
+                print(f"--- {log.name}:", *lines[-15:], sep="\n")
+
+    @staticmethod
+    def identity(node: int) -> str:
+        return f"--data-dir=node{node} --cluster-id={CLUSTER_ID} --node-id={node}"
+
+    def found(self, programs: Programs) -> None:
+        voters = ",".join(f"{node}@{address(node)}:{directory_id(node)}" for node in NODES)
+        for node in NODES:
+            programs.output(f"quorumd format {self.identity(node)} "
+                            f"--directory-id={directory_id(node)} --initial-voters={voters}")
+        self.start(programs)
+
+    def serve_words(self, node: int) -> list[str]:
+        return ["serve", *self.identity(node).split(), *QUICK, f"--bootstrap={BOOTSTRAP}",
+                f"--listen-address={address(node)}", f"--http-address=127.0.0.1:720{node}"]
+
+    def spawn(self, programs: Programs, node: int) -> None:
+        words = self.serve_words(node)
+        if programs.has_format_levels:
+            # The catalog is folded early, so that its images are tested too.
+            words.append("--metadata-segment-bytes=1024")
+        with (self._folder / f"node{node}.log").open("ab") as log:
+            self._processes[node] = subprocess.Popen(
+                [programs.quorumd, *words], cwd=self._folder, env=self._environment,
+                stdout=log, stderr=log,
+            )
+
+    def start(self, programs: Programs, nodes: Iterable[int] = NODES) -> None:
+        """Starts the nodes, and waits until all that run are ready."""
+        for node in nodes:
+            self.spawn(programs, node)
+        for node in self._processes:
+            self.await_page(node, "/readyz")
+
+    def await_page(self, node: int, path: str) -> None:
+        def says_yes() -> bool:
+            for other, process in self._processes.items():
+                if process.poll() is not None:
+                    raise AssertionError(f"node {other} ended with {process.returncode}")
+            return get_page(node, path)[0] == 200
+
+        wait_until(f"{path} of node {node} says yes", says_yes, pause=0.05)
+
+    def stop(self, nodes: Iterable[int] = NODES) -> None:
+        codes = self._end(nodes, signal.SIGTERM)
+        if any(codes.values()):
+            raise AssertionError(f"the exit codes of the stopped nodes are {codes}")
+
+    def kill(self, nodes: Iterable[int] = NODES) -> None:
+        self._end(nodes, signal.SIGKILL)
+
+    def _end(self, nodes: Iterable[int], how: signal.Signals) -> dict[int, int]:
+        ending = {node: self._processes.pop(node) for node in nodes}
+        for process in ending.values():
+            process.send_signal(how)
+        return {node: process.wait(WAIT_SECONDS) for node, process in ending.items()}

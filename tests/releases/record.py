@@ -1,0 +1,66 @@
+"""Records a release in a new folder of tests/releases. `./dev record-release COMMIT` runs it.
+
+usage: record.py COMMIT QUORUMD QUORUMCTL
+"""
+
+import gzip
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+import generated_stubs
+import interface
+import operations_document
+from mixed_cluster import Programs
+from release import FOLDER, SOURCES, Release
+from stored_data import Recorder
+
+BUILD_FILE = """\
+# Made by ./dev record-release; see ../README.md.
+load("//tests/releases:defs.bzl", "release_tests")
+
+release_tests(cpp_examples = [
+{}])
+"""
+
+
+def keep_sources(release: Release, scratch: pathlib.Path) -> None:
+    command = ["git", "-c", "safe.directory=*", "archive", release.name, *SOURCES]
+    tar = subprocess.run(command, cwd=FOLDER.parents[1], check=True, stdout=subprocess.PIPE).stdout
+    (release.folder / "source.tar.gz").write_bytes(gzip.compress(tar, mtime=0))
+    examples = release.unpack("source", scratch) / "client" / "examples"
+    paths = sorted(path.relative_to(examples) for path in examples.glob("*/*.cc"))
+    lines = "".join(f'    "{path}",\n' for path in paths)
+    (release.folder / "BUILD.bazel").write_text(BUILD_FILE.format(lines))
+
+
+def record(release: Release, quorumd: pathlib.Path, quorumctl: pathlib.Path) -> None:
+    with tempfile.TemporaryDirectory() as name:
+        scratch = pathlib.Path(name)
+        for part in ("source", "data", "interface"):
+            (scratch / part).mkdir()
+        generated_stubs.make(str(scratch / "stubs"))
+        keep_sources(release, scratch / "source")
+        Recorder(release, Programs(quorumd, quorumctl, scratch / "data")).record()
+        facts = interface.describe(Programs(quorumd, quorumctl, scratch / "interface"))
+        release.write("interface", facts)
+
+
+def main() -> None:
+    release = Release(sys.argv[1])
+    if release.folder.exists():
+        sys.exit(f"{release.folder} exists, and the record of a release never changes")
+    release.folder.mkdir()
+    try:
+        record(release, pathlib.Path(sys.argv[2]).resolve(), pathlib.Path(sys.argv[3]).resolve())
+    except BaseException:
+        shutil.rmtree(release.folder)
+        raise
+    print(f"recorded {release.folder}; commit it, and add the release to CHANGELOG.md")
+
+
+if __name__ == "__main__":
+    operations_document.enter_namespaces()
+    main()

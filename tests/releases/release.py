@@ -1,0 +1,51 @@
+"""The files that record.py keeps of one release. README.md describes them."""
+
+import dataclasses
+import json
+import pathlib
+import tarfile
+from typing import Any
+
+FOLDER = pathlib.Path(__file__).resolve().parent
+# The parts of a release's tree that users copy or generate code from.
+SOURCES = ["buf.yaml", "proto", "client/examples", "client/service_config.json"]
+
+
+@dataclasses.dataclass(frozen=True)
+class Release:
+    name: str
+
+    @property
+    def folder(self) -> pathlib.Path:
+        return FOLDER / self.name
+
+    def has(self, part: str) -> bool:
+        return (self.folder / f"{part}.json").exists()
+
+    def read(self, part: str) -> Any:
+        return json.loads((self.folder / f"{part}.json").read_text(encoding="utf-8"))
+
+    def write(self, part: str, value: Any) -> None:
+        text = json.dumps(value, indent=1, sort_keys=True)
+        (self.folder / f"{part}.json").write_text(text + "\n", encoding="utf-8")
+
+    def pack(self, part: str, parent: pathlib.Path, names: list[str]) -> None:
+        with tarfile.open(self.folder / f"{part}.tar.xz", "w:xz") as archive:
+            for name in names:
+                archive.add(parent / name, name, filter=_without_owner)
+
+    def unpack(self, part: str, parent: pathlib.Path) -> pathlib.Path:
+        (path,) = self.folder.glob(f"{part}.tar.*")
+        with tarfile.open(path) as archive:
+            archive.extractall(parent)
+        return parent
+
+
+def _without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+    entry.uid = entry.gid = 0
+    entry.uname = entry.gname = ""
+    return entry
+
+
+def all_releases() -> list[Release]:
+    return [Release(path.parent.name) for path in sorted(FOLDER.glob("*/source.tar.gz"))]

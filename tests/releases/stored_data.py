@@ -1,0 +1,206 @@
+"""Lets a release store each kind of data that it knows, and notes what the data must yield.
+
+data_test.py reads the notes. A note has these members:
+  answers    commands, with the JSON that they print while the cluster runs
+  dumps      commands, with the lines that they print for the directories of stopped nodes
+  snapshots  partitions, with the text of their uploaded snapshot
+  repeats    stamps of appends that are in the log, with their offsets
+  fenced     stamps of producers that have a successor
+  deleted    names of deleted topics, with their ids
+  time       of the recording, in seconds since 1970
+"""
+
+import dataclasses
+import json
+import re
+import shutil
+import time
+from typing import Any
+
+from local_cluster import wait_until
+from mixed_cluster import NODES, MixedCluster, Programs, directory_id, json_lines
+from release import Release
+from stamped import Stamp, connect
+
+DIRECTORIES = [f"node{node}" for node in NODES]
+ODD_RECORDS = [
+    {"key": "AP8K", "value": "q80=", "headers": [{"name": "source", "value": "AAE="}]},
+    {"key": "", "value": "", "timestampMs": "1000"},
+]
+
+
+def numbers(first: int, count: int, form: str = "{}") -> str:
+    return "".join(form.format(number) + "\n" for number in range(first, first + count))
+
+
+def records_command(partition: str) -> str:
+    return f"quorumctl tail {partition} --until-end -o json"
+
+
+class Recorder:
+    def __init__(self, release: Release, programs: Programs) -> None:
+        self._release, self._programs = release, programs
+        self._cluster = MixedCluster(programs.folder)
+        self._logs = ["orders:0", "orders:1", "again:0"]
+        self._tables: list[str] = []
+        self._note: dict[str, Any] = {"snapshots": {}, "repeats": [], "fenced": [], "deleted": {}}
+
+    def record(self) -> None:
+        with self._cluster:
+            self._cluster.found(self._programs)
+            self._store_logs()
+            if self._programs.has_format_levels:
+                self._store_short_logs()
+                self._keep_backup()
+            self._note_answers()
+            self._cluster.stop()
+            self._keep("stopped", DIRECTORIES)
+
+            # The records of this second life are only in the write-ahead log.
+            self._cluster.start(self._programs)
+            self._append("orders:0", numbers(100, 4), "--batch=2")
+            self._store_producers("orders", 1, "second")
+            self._delete("late")
+            self._note_answers()
+            self._cluster.kill()
+            self._keep("killed", DIRECTORIES)
+            if self._programs.has_format_levels:
+                self._keep_recovery()
+
+    def _ctl(self, words: str, lines: str = "") -> str:
+        return self._programs.output(f"quorumctl {words}", lines)
+
+    def _append(self, partition: str, lines: str, flags: str = "") -> None:
+        self._ctl(f"append {partition} {flags}", lines)
+
+    def _offset(self, partition: str, which: str) -> int:
+        return int(json.loads(self._ctl(f"offsets {partition} -o json"))[f"{which}Offset"])
+
+    def _delete(self, topic: str) -> None:
+        created = json.loads(self._ctl(f"topic create {topic} -o json"))
+        self._append(f"{topic}:0", "deleted\n")
+        self._ctl(f"topic delete {topic}")
+        self._note["deleted"][topic] = created["topicId"]
+
+    def _store_producers(self, topic: str, partition: int, name: str) -> None:
+        log = connect()
+        predecessor = Stamp.first(log, topic, partition, name)
+        predecessor.append(log, b"predecessor")
+        self._note["fenced"].append(dataclasses.asdict(predecessor.next()))
+        for stamp in (Stamp.first(log, topic, partition, name), Stamp.first(log, topic, partition)):
+            offset = stamp.append(log, b"once").base_offset
+            self._note["repeats"].append({"stamp": dataclasses.asdict(stamp), "offset": offset})
+
+    def _store_logs(self) -> None:
+        self._ctl("topic create orders --partitions=2 --replicas=3")
+        self._append("orders:0", numbers(0, 6), "--batch=3")
+        self._ctl("append orders:0 --key=k1 v1")
+        self._ctl("append orders:0 --key=k1 --tombstone")
+        self._append("orders:0", "\n")
+        # A second epoch.
+        leader = json.loads(self._ctl("offsets orders:0 -o json"))["leaderId"]
+        self._programs.insist(f"quorumctl elect orders:0 --to={leader % len(NODES) + 1}")
+        self._store_producers("orders", 0, "first")
+        self._store_odd_records()
+        self._delete("gone")
+        self._delete("again")
+        del self._note["deleted"]["again"]
+        self._ctl("topic create again")
+        self._ctl("append again:0 second-history")
+
+    def _store_odd_records(self) -> None:
+        from google.protobuf import json_format
+        from quorum.v1 import log_pb2
+
+        request = {"topic": "orders", "partition": 1, "records": ODD_RECORDS}
+        connect().Append(json_format.ParseDict(request, log_pb2.AppendRequest()), timeout=30)
+
+    def _store_short_logs(self) -> None:
+        """Stores a trimmed log, a fold, an uploaded snapshot, and a log whose voters have moved."""
+        create = "quorumctl topic create {} --config=cleanup.policy={} --config=segment.bytes=4096"
+        self._programs.insist(create.format("trimmed", "delete") + " --config=retention.ms=-1")
+        self._append("trimmed:0", numbers(0, 12), "--batch=2")
+        self._ctl("topic trim trimmed:0 --before=9")
+
+        self._programs.output(create.format("owners", "compact"))
+        self._ctl("append owners:0 --key=deleted v1")
+        self._ctl("append owners:0 --key=deleted --tombstone")
+        self._append("owners:0", numbers(0, 4, "shard-{0}:node-{0}"), "--key-separator=:")
+        end = self._offset("owners:0", "latest")
+
+        def folded() -> bool:
+            self._ctl("append owners:0 --key=filler " + "x" * 5000)
+            return self._offset("owners:0", "earliest") > end
+
+        wait_until("a fold", folded, pause=0.3)
+        self._ctl("append owners:0 --key=filler --tombstone")
+        self._ctl("append owners:0 --key=shard-1 after-the-fold")
+
+        self._programs.output(create.format("sums", "snapshot"))
+        self._append("sums:0", numbers(1, 4))
+        (self._programs.folder / "state").write_text("sum 10\n")
+        end = self._offset("sums:0", "latest")
+        self._ctl(f"snapshot upload sums:0 --from=state --before={end} --producer=adder")
+        wait_until("the snapshot counts", lambda: self._offset("sums:0", "earliest") == end)
+        self._append("sums:0", numbers(5, 2))
+        self._note["snapshots"]["sums:0"] = "sum 10\n"
+
+        self._ctl("topic create moved --replicas=1")
+        for nodes in ("2", "2,3", "1,3"):
+            self._ctl(f"append moved:0 before-{nodes}")
+            self._programs.insist(f"quorumctl quorum alter moved --replicas={nodes} --wait")
+        self._logs += ["trimmed:0", "moved:0", f"sums:0 --from={end}"]
+        self._tables.append("owners:0")
+
+    def _note_answers(self) -> None:
+        # A follower may lag, and these answers must hold every acknowledged record.
+        time.sleep(2)
+        commands = [records_command(log) for log in self._logs]
+        commands += [f"quorumctl table {table} -o json" for table in self._tables]
+        self._note["answers"] = {
+            command: json_lines(self._programs.output(command))
+            for command in [*commands, "quorumctl topic list -o json"]
+        }
+
+    def _keep(self, part: str, directories: list[str]) -> None:
+        self._release.pack(part, self._programs.folder, directories)
+        topics = self._note["answers"]["quorumctl topic list -o json"][0]["topics"]
+        whole = [topic["topicId"] for topic in topics if topic["name"] in ("orders", "moved")]
+        commands = [f"quorumd dump log --records --partition={id_}:0" for id_ in whole]
+        dumps = {}
+        for directory in directories:
+            for command in [*commands, "quorumd dump quorum-state", "quorumd verify"]:
+                done = self._programs.run(f"{command} --data-dir={directory}")
+                if done.returncode == 0:
+                    dumps[f"{command} --data-dir={directory}"] = done.stdout.splitlines()
+        self._release.write(part, dict(self._note, dumps=dumps, time=int(time.time())))
+
+    def _keep_backup(self) -> None:
+        self._note_answers()
+        answers = dict(self._note["answers"])
+        names = [each["name"] for each in answers.pop("quorumctl topic list -o json")[0]["topics"]]
+        self._ctl(f"backup {' '.join(names)} --to=backup")
+        self._release.pack("backup", self._programs.folder, ["backup"])
+        note = {"topics": names, "answers": answers, "snapshots": self._note["snapshots"]}
+        self._release.write("backup", note)
+
+    def _keep_recovery(self) -> None:
+        """Keeps the files of a recovery from the killed node 1, and the directory afterwards."""
+        folder = self._programs.folder
+        inspection = self._programs.output("quorumd recover inspect --data-dir=node1")
+        (folder / "node1.inspection").write_text(inspection)
+        lost = " ".join(f"--lost={directory_id(node)}" for node in NODES[1:])
+        table = self._ctl(f"recover plan node1.inspection {lost} --to=recovery.plan")
+        accept = re.findall(r"--accept-loss=\d+", table)[0]
+        for name in ("node1.inspection", "recovery.plan"):
+            shutil.copy(folder / name, self._release.folder)
+        self._release.write("recovery", {"lost": lost, "accept": accept})
+
+        self._programs.output(f"quorumd recover apply recovery.plan --data-dir=node1 {accept}")
+        self._cluster.spawn(self._programs, 1)
+        self._ctl("append orders:0 recovered --timeout=30s")
+        self._note_answers()
+        self._cluster.stop([1])
+        # A later release may shut out the producers from before a recovery.
+        self._note["repeats"] = []
+        self._keep("recovered", ["node1"])

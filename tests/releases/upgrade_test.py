@@ -1,0 +1,211 @@
+"""Upgrades a loaded cluster from older programs to today's, and checks every acknowledged record.
+`./dev upgrade-test COMMIT` runs it.
+
+usage: upgrade_test.py OLD_QUORUMD OLD_QUORUMCTL QUORUMD QUORUMCTL
+
+The cluster rolls forward, back, forward again, and through `cluster upgrade`. Programs without
+format levels cannot run together with today's, so all their nodes stop at once, and never return.
+"""
+
+import json
+import pathlib
+import shlex
+import sys
+import tempfile
+import threading
+import unittest
+
+import case_report
+import generated_stubs
+import grpc
+import operations_document
+from local_cluster import WAIT_SECONDS, wait_until
+from mixed_cluster import NODES, MixedCluster, Programs, address
+from stamped import PASSING, Stamp, connect, reason_of
+
+PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
+PARTITIONS = 3
+TABLE_KEYS = 20
+
+
+def records_of(message):
+    for batch in message.records.batches:
+        for record in batch.records:
+            yield batch.base_offset + record.offset_delta, record.value
+
+
+class Client(threading.Thread):
+    """Repeats `step` until it is stopped. `records` has the (offset, value) that it knows."""
+
+    def __init__(self, topic, partition):
+        super().__init__(daemon=True)
+        self.topic, self.partition = topic, partition
+        self.log = connect()
+        self.records = []
+        self.failure = None
+        self.stopping = threading.Event()
+
+    def run(self):
+        try:
+            while not self.stopping.wait(0.005):
+                self.step()
+        except (grpc.RpcError, AssertionError) as failure:
+            self.failure = failure
+
+    def await_count(self, count):
+        what = f"{type(self).__name__} of {self.topic}:{self.partition}"
+        wait_until(f"{what} goes on", lambda: self.failure or len(self.records) >= count)
+        if self.failure:
+            raise AssertionError(f"{what} has failed") from self.failure
+
+
+class Writer(Client):
+    """Keeps one producer through all steps, and repeats an append until it is acknowledged."""
+
+    def __init__(self, topic, partition, name=""):
+        super().__init__(topic, partition)
+        self.stamp = Stamp.first(self.log, topic, partition, name)
+
+    def step(self):
+        number = self.stamp.base_sequence
+        value = f"{number:0200}".encode()
+        answer = self.stamp.append(self.log, value, b"%d" % (number % TABLE_KEYS))
+        self.records.append((answer.base_offset, value))
+        self.stamp = self.stamp.next()
+
+
+class Reader(Client):
+    def step(self):
+        from quorum.v1 import log_pb2
+
+        offset = self.records[-1][0] + 1 if self.records else 0
+        request = log_pb2.TailRequest(topic=self.topic, partition=self.partition, offset=offset)
+        try:
+            for message in self.log.Tail(request, timeout=3):
+                self.records.extend(records_of(message))
+        except grpc.RpcError as error:
+            if error.code() not in PASSING:
+                raise
+
+
+class UpgradeTest(unittest.TestCase):
+    def setUp(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        generated_stubs.make(str(folder / "stubs"))
+        self.old, self.new = Programs(*PATHS[:2], folder), Programs(*PATHS[2:], folder)
+        self.rolls = self.old.has_format_levels
+        self.cluster = MixedCluster(folder)
+        self.topics = {}
+
+    def start_load(self):
+        self.old.output(f"quorumctl topic create load --partitions={PARTITIONS} --replicas=3")
+        self.fenced = Stamp.first(connect(), "load", 0, "owner")
+        self.writers = [Writer("load", 0, "owner")]
+        self.writers += [Writer("load", partition) for partition in range(1, PARTITIONS)]
+        self.readers = [Reader("load", partition) for partition in range(PARTITIONS)]
+        self.clients = self.writers + self.readers
+        if self.rolls:
+            # Small segments make folds, so that a returning node loads an image of another build.
+            self.old.insist("quorumctl topic create table --replicas=3 "
+                            "--config=cleanup.policy=compact --config=segment.bytes=4096")
+            self.table = Writer("table", 0)
+            self.clients.append(self.table)
+        for client in self.clients:
+            self.addCleanup(client.stopping.set)
+            client.start()
+
+    def await_progress(self):
+        for client, count in [(client, len(client.records)) for client in self.clients]:
+            client.await_count(count + 30)
+
+    def work(self, step):
+        """Checks that the load goes on, and that both quorumctl can change the catalog."""
+        self.await_progress()
+        for programs in (self.old, self.new) if self.rolls else (self.old,):
+            topic = f"topic-{len(self.topics)}"
+            for name in (topic, "passing"):
+                programs.output(f"quorumctl topic create {name} --replicas=3")
+            programs.output(f"quorumctl append {topic}:0 {shlex.quote(step)}")
+            programs.output("quorumctl topic delete passing")
+            self.topics[topic] = step
+        with self.assertRaises(grpc.RpcError) as caught:
+            self.fenced.append(connect(), b"fenced")
+        self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
+        count = sum(len(writer.records) for writer in self.writers)
+        print(f"\n  {step}: {count} records acknowledged", end="", flush=True)
+
+    def roll(self, programs, direction, nodes, killed=None):
+        for node in nodes:
+            self.cluster.await_page(node, "/stoppable")
+            (self.cluster.kill if node == killed else self.cluster.stop)([node])
+            self.await_progress()
+            self.cluster.start(programs, [node])
+            # The node leads the catalog and a partition, so that each build serves the other.
+            for partition in ("__metadata:0", "load:0"):
+                self.new.insist(f"quorumctl elect {partition} --to={node}")
+            self.work(f"node {node} {direction}")
+
+    def level(self):
+        return json.loads(self.new.insist("quorumctl cluster describe -o json")).get("formatLevel")
+
+    def check_records(self):
+        from quorum.v1 import log_pb2
+
+        for writer, reader in zip(self.writers, self.readers, strict=True):
+            reader.await_count(len(writer.records))
+            self.assertEqual(reader.records, writer.records)
+            request = log_pb2.TailRequest(
+                topic="load", partition=writer.partition, earliest=True, no_forward=True,
+                min_offset=writer.records[-1][0] + 1, until_high_watermark=True,
+            )
+            for node in NODES:
+                messages = connect(address(node)).Tail(request, timeout=WAIT_SECONDS)
+                stored = [record for message in messages for record in records_of(message)]
+                self.assertEqual(stored, writer.records, f"node {node}")
+        for topic, step in self.topics.items():
+            command = f"quorumctl read {topic}:0 --linearizable -o raw"
+            self.assertEqual(self.new.output(command), step + "\n")
+        if self.rolls:
+            values = self.new.output("quorumctl table table:0 -o raw").encode().split()
+            last = [value for _, value in self.table.records[-TABLE_KEYS:]]
+            self.assertEqual(sorted(set(values) & set(last)), last)
+
+    def test_no_acknowledged_record_is_lost(self):
+        with self.cluster:
+            self.cluster.found(self.old)
+            self.start_load()
+            self.work("old programs")
+            if self.rolls:
+                level = self.level()
+                self.roll(self.new, "forward", NODES)
+                self.roll(self.old, "back", NODES, killed=2)
+                self.roll(self.new, "forward again", NODES[::-1], killed=1)
+                self.assertEqual(self.level(), level, "only cluster upgrade raises the level")
+            else:
+                level = None
+                self.cluster.kill([1])
+                self.cluster.stop([2, 3])
+                self.cluster.start(self.new)
+                self.work("all nodes forward")
+            self.new.insist("quorumctl cluster upgrade")
+            self.work("cluster upgrade")
+            self.roll(self.new, "restarted", NODES[:1], killed=1)
+            for client in self.clients:
+                if isinstance(client, Writer):
+                    client.stopping.set()
+                    client.join()
+                    client.await_count(1)
+            self.check_records()
+            raised = self.level() != level
+            self.cluster.stop()
+        if raised:
+            refused = self.old.run(shlex.join(["quorumd", *self.cluster.serve_words(1)]))
+            self.assertEqual(refused.returncode, 4, "the old program refuses the new level")
+        for node in NODES:
+            self.new.output(f"quorumd verify --data-dir=node{node}")
+        print()
+
+
+if __name__ == "__main__":
+    operations_document.enter_namespaces()
+    case_report.main()
