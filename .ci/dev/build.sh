@@ -14,9 +14,8 @@ for argument in "$@"; do
     *) targets+=("${argument}") ;;
   esac
 done
-steps=0
-((${#targets[@]})) || targets=(//...) steps=2800
+((${#targets[@]})) || targets=(//...)
 if [[ " ${flags[*]} " =~ \ --config=(asan|tsan)\  ]]; then
   ensure_packages "libclang-rt-$(clang -dumpversion | cut -d. -f1)-dev"
 fi
-build_with_progress "${steps}" "${flags[@]}" -- "${targets[@]}"
+build_with_progress "${flags[@]}" -- "${targets[@]}"

@@ -139,7 +139,7 @@ build_programs() {
     echo "dev: building for the first time; about $(((16 + cores - 1) / cores)) minutes on" \
       "${cores} cores" >&2
   fi
-  build_with_progress 500 --ui_event_filters=-info -- "${targets[@]}" ||
+  build_with_progress --ui_event_filters=-info -- "${targets[@]}" ||
     die "the build failed (above)"
 }
 

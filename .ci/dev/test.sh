@@ -63,7 +63,7 @@ lint() {
 }
 
 build() {
-  build_with_progress 2800 --nocache_test_results --keep_going //...
+  build_with_progress --nocache_test_results --keep_going -- //...
 }
 
 # Runs Bazel tests with the given tags. Never takes their results from the cache.

@@ -227,6 +227,9 @@ class FlagsTest(DevCase):
             (["start", "1", "2"], "usage: ./dev start N"),
             (["logs"], "usage: ./dev logs N [-f]"),
             (["test", "--quick"], "usage: ./dev test [--fast]"),
+            (["upgrade-test"], "usage: ./dev upgrade-test"),
+            (["record-release", "HEAD", "--all"], "usage: ./dev record-release"),
+            (["compile-commands", "//..."], "usage: ./dev compile-commands"),
             (["destroy"], "unknown verb: destroy"),
         ):
             with self.subTest(words):
@@ -247,24 +250,33 @@ class ProgressTest(unittest.TestCase):
         said = "[1 / 9] checking\nERROR: a.cc:1\n    int x = ;\n[1,234 / 2,000] Compiling b.cc\n"
         self.assertEqual(self.run_bash("show_progress", said), "ERROR: a.cc:1\n    int x = ;\n")
 
-    def test_steps_that_bazel_has_not_found_yet_count(self):
+    def test_progress_is_the_share_of_the_compiling_and_a_unit_counts_threefold(self):
         terminal, output = os.openpty()
-        script = f"source {ROOT}/.ci/dev/progress.bash; show_progress 500"
-        subprocess.run(["bash", "-c", script], input=b"[100 / 110] Compiling a.cc\n", check=True,
-                       stdout=output)
+        with tempfile.TemporaryDirectory() as root:
+            script = f"source {ROOT}/.ci/dev/progress.bash; touch a.o; show_progress a.o b_unit_0.o"
+            subprocess.run(["bash", "-c", script], input=b"[100 / 110] Compiling b.cc\n",
+                           check=True, stdout=output, cwd=root)
         os.close(output)
-        self.assertIn("100 of 500 steps", os.read(terminal, 1000).decode())
+        self.assertIn("25 % compiled", os.read(terminal, 1000).decode())
         os.close(terminal)
 
     def test_a_build_is_a_first_one_until_the_same_build_has_succeeded(self):
         with tempfile.TemporaryDirectory() as root:
             os.mkdir(os.path.join(root, "bazel-bin"))
             script = (
-                f'QUORUM_ROOT={root}; exec 2>&1; show_progress() {{ echo "$1"; }}; '
-                "bazel() { false; }; build_with_progress 500; bazel() { true; }; "
-                "build_with_progress 500; build_with_progress 2800; build_with_progress 500"
+                f'cd {root}; exec 2>&1; show_progress() {{ echo "$#"; }}; '
+                "missing_objects() { echo a.o; }; bazel() { false; }; build_with_progress -- a; "
+                "bazel() { true; }; for target in a b a; do build_with_progress -- $target; done"
             )
-            self.assertEqual(self.run_bash(script).split(), ["500", "500", "2800", "0"])
+            self.assertEqual(self.run_bash(script).split(), ["1", "1", "1", "0"])
+
+    def test_bazel_names_the_object_files_of_a_build(self):
+        # No build uses this output folder, so all its object files are missing.
+        script = f"cd {ROOT}; missing_objects --platform_suffix=unbuilt -- //service/base:basics"
+        objects = self.run_bash(script).split()
+        self.assertTrue(objects)
+        for path in objects:
+            self.assertRegex(path, r"^/.*/bazel-out/.*unbuilt/bin/.*\.o$")
 
     def test_the_time_that_is_left_follows_from_the_time_that_was_needed(self):
         self.assertEqual(self.run_bash("time_left 100 400 120"), ", about 6 minutes left\n")

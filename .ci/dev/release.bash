@@ -1,0 +1,41 @@
+# Gets the programs of another commit, for ./dev upgrade-test and ./dev record-release. They source
+# this file after common.bash.
+# shellcheck shell=bash
+
+# The programs of each commit that was built. You may delete this folder at any time.
+QUORUM_RELEASES="${XDG_CACHE_HOME:-${HOME}/.cache}/quorum-releases"
+
+# Prints the full hash of a commit.
+find_commit() {
+  git -c safe.directory="*" rev-parse --verify --quiet "$1^{commit}" ||
+    die "this clone has no commit $1; if it is shallow, run git fetch --unshallow"
+}
+
+# Ends the command unless the folder has both programs.
+require_programs() {
+  [[ -x "$1/quorumd" && -x "$1/quorumctl" ]] || die "$1 does not have quorumd and quorumctl"
+}
+
+# build_commit HASH: builds quorumd and quorumctl of a commit into ${QUORUM_RELEASES}/HASH, unless
+# they are there.
+build_commit() {
+  local folder="${QUORUM_RELEASES}/$1"
+  [[ ! -d "${folder}" ]] || return 0
+  echo "dev: building $1 into ${folder}; this takes as long as a first ./dev up, or longer" >&2
+  # The path is the same each time, so that an interrupted build goes on where it was.
+  mkdir -p "${folder}.source"
+  (
+    cd "${folder}.source" || exit 1
+    flock 9
+    [[ ! -d "${folder}" ]] || exit 0
+    git -C "${QUORUM_ROOT}" -c safe.directory="*" archive "$1" | tar -x
+    # That commit's own script knows the packages that it needs. Bazel's server must not keep the
+    # lock, so it does not get the descriptor.
+    ./dev build //service/server:quorumd //client/quorumctl 9>&- >&2 ||
+      die "the build of $1 failed (above)"
+    install -D -t programs bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl
+    mv programs "${folder}"
+    bazel clean --expunge --ui_event_filters=-info 9>&- >&2
+  ) 9>"${folder}.lock"
+  rm -rf "${folder}.source" "${folder}.lock"
+}
