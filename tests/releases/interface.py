@@ -35,7 +35,6 @@ COMMANDS = [
     "quorumctl append orders:7 v1 -o json",
     "quorumctl append orders v1",
     "quorumctl tail orders:0 --max=5 -o json",
-    "quorumctl tail orders:0 --from=latest --max=1 --timeout=300ms -o json",
     "quorumctl tail nowhere:0 -o json",
     "quorumctl offsets orders:0 -o json",
     "quorumctl topic list -o json",
@@ -57,6 +56,7 @@ COMMANDS = [
 ]
 # The commands that 063c612 does not have.
 LATER_COMMANDS = [
+    "quorumctl tail orders:0 --from=latest --max=1 --timeout=300ms -o json",
     "quorumctl topic create events --config=cleanup.policy=delete -o json",
     "quorumctl append events:0 --input=json -o json < '{\"value\":\"djE=\"}' '{\"key\":\"azE=\"}'",
     "quorumctl append events:0 v2 v3 -o json",

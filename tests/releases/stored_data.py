@@ -165,14 +165,16 @@ class Recorder:
     def _keep(self, part: str, directories: list[str]) -> None:
         self._release.pack(part, self._programs.folder, directories)
         topics = self._note["answers"]["quorumctl topic list -o json"][0]["topics"]
-        whole = [topic["topicId"] for topic in topics if topic["name"] in ("orders", "moved")]
-        commands = [f"quorumd dump log --records --partition={id_}:0" for id_ in whole]
+        ids = {topic["name"]: topic["topicId"] for topic in topics}
+        dump = "quorumd dump log" + (" --records" if self._programs.has_format_levels else "")
         dumps = {}
         for directory in directories:
-            for command in [*commands, "quorumd dump quorum-state", "quorumd verify"]:
-                done = self._programs.run(f"{command} --data-dir={directory}")
-                if done.returncode == 0:
-                    dumps[f"{command} --data-dir={directory}"] = done.stdout.splitlines()
+            commands = [f"{dump} --partition={ids['orders']}:0"]
+            if "moved" in ids and directory != "node2":
+                commands.append(f"{dump} --partition={ids['moved']}:0")
+            for words in [*commands, "quorumd dump quorum-state", "quorumd verify"]:
+                command = f"{words} --data-dir={directory}"
+                dumps[command] = self._programs.output(command).splitlines()
         self._release.write(part, dict(self._note, dumps=dumps, time=int(time.time())))
 
     def _keep_backup(self) -> None:
