@@ -6,6 +6,6 @@
 
 namespace quorum::client {
 
-using ::quorum::SystemClock;
+using ::quorum::SystemClock;  // NOLINT(misc-unused-using-decls): for the programs that include it.
 
 }  // namespace quorum::client

@@ -47,6 +47,11 @@ grpcurl_packages() {
   echo ca-certificates
   command -v go >/dev/null || echo golang-go
 }
+# Prints the packages of the checkers of new files (checkers.bash).
+checker_packages() {
+  echo clang-tidy python3-pip
+  command -v go >/dev/null || echo golang-go
+}
 # Prints the packages of the compilers that this machine does not have from elsewhere.
 polyglot_packages() {
   command -v go >/dev/null || echo golang-go

@@ -51,6 +51,8 @@ packages() {
   local wanted=("${BUILD_PACKAGES[@]}" "${LINT_PACKAGES[@]}" "${TEST_PACKAGES[@]}")
   # shellcheck disable=SC2207 # One word a package.
   "${fast}" || wanted+=($(npm_packages) $(hadolint_packages) $(grpcurl_packages))
+  # shellcheck disable=SC2207 # One word a package.
+  "${fast}" || wanted+=($(checker_packages))
   # Use a subshell, because ensure_packages ends the shell if a package is missing.
   (ensure_packages "${wanted[@]}")
 }
@@ -101,14 +103,15 @@ python_test() {
   stage_failed=$((stage_failed + BASH_REMATCH[2]))
 }
 
-# Runs the commands of README.md and of docs/api.md, the tests of ./dev up, and a program in another
-# Bazel workspace.
+# Runs the commands of README.md and of docs/api.md, the tests of ./dev up and of the checkers,
+# and a program in another Bazel workspace.
 command_line() {
   local grpcurl code=0
   grpcurl="$(.ci/dev/install_grpcurl.sh)" || return 1
   tests/integration/command_line_test.sh "${grpcurl}" "${scratch}/command_line" || true
   read -r stage_passed stage_failed <"${scratch}/command_line" || return 1
   python_test tests/integration/dev_up_test.py || code=1
+  python_test tests/integration/checkers_test.py || code=1
   python_test tests/integration/bazel_workspace_test.py bazel-bin/service/server/quorumd || code=1
   ((code == 0 && stage_failed == 0 && stage_passed > 0))
 }

@@ -1,0 +1,83 @@
+"""Tests that ./dev lint tells new files from old ones, and that each checker can fail."""
+
+import json
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import case_report
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+GIT = "git -c user.name=test -c user.email=test@example.com"
+
+
+class TreeCase(unittest.TestCase):
+    def setUp(self):
+        self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def shell(self, script, code=0):
+        done = subprocess.run(["bash", "-o", "pipefail", "-ec", script], cwd=self.tree, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        self.assertEqual(done.returncode, code, done.stdout)
+        return done.stdout
+
+
+class NewFilesTest(TreeCase):
+    def test_a_file_that_was_moved_and_rewritten_is_old(self):
+        self.shell(f"""
+            git init -q; seq 100 >kept; seq 200 300 >moved; git add .; {GIT} commit -qm old
+            git tag old; git mv moved renamed; {GIT} commit -qm move
+            seq 400 500 >renamed; seq 600 700 >added; git add .; {GIT} commit -qm rewrite
+            git mv renamed staged; git mv added added-and-moved; echo text >untracked
+        """)
+        found = self.shell(f"{ROOT}/.ci/dev/new_files.py old")
+        self.assertEqual(found.split(), ["added-and-moved", "untracked"])
+        self.shell(f"{ROOT}/.ci/dev/new_files.py 13b958d", code=3)
+
+
+class CheckersTest(TreeCase):
+    def setUp(self):
+        super().setUp()
+        shutil.copytree(ROOT / ".ci", self.tree / ".ci")
+        for name in ("ruff.toml", ".clang-tidy"):
+            shutil.copy(ROOT / name, self.tree)
+
+    def check(self, command, name, good, bad, *findings):
+        script = f"source .ci/dev/common.bash; source .ci/dev/checkers.bash; {command} || exit 1"
+        (self.tree / name).write_text(good)
+        self.shell(script)
+        (self.tree / name).write_text(bad)
+        output = self.shell(script, code=1)
+        for finding in findings:
+            self.assertIn(finding, output)
+
+    def test_ruff(self):
+        self.check("check_ruff a.py", "a.py", "print(1)\n", "print(b)\n", "F821")
+
+    def test_mypy(self):
+        self.check("check_mypy a.py", "a.py", "a: int = 1\n", "def f(): pass\n", "no-untyped-def")
+
+    def test_eslint(self):
+        self.check("check_eslint a.js", "a.js", "console.log(1);\n", "console.log(b);\n",
+                   "no-undef")
+
+    def test_go_has_no_findings_in_the_old_file_of_a_package(self):
+        (self.tree / "go.mod").write_text("module example.com/a\n\ngo 1.19\n")
+        (self.tree / "old.go").write_text("package a\n\nfunc unused() {}\n")
+        bad = 'package a\n\nimport "fmt"\n\nfunc f() { fmt.Printf("%d", "text") }\n'
+        self.check("check_go new.go", "new.go", "package a\n", bad, "Printf format %d", "U1000")
+
+    def test_clang_tidy_reads_a_header_with_its_source_and_alone(self):
+        (self.tree / ".ci/dev/compile-commands.sh").write_text("#!/bin/bash\n")
+        command = {"directory": str(self.tree), "file": "a.cc", "command": "clang++ -c a.cc"}
+        (self.tree / "compile_commands.json").write_text(json.dumps([command]))
+        (self.tree / "a.cc").write_text('#include "a.h"\n')
+        for files in ("a.cc a.h", "a.h"):
+            self.check(f"check_clang_tidy {files}", "a.h", "#pragma once\nint* F();\n",
+                       "#pragma once\ninline int* F() { return 0; }\n", "modernize-use-nullptr")
+
+
+if __name__ == "__main__":
+    case_report.main()
