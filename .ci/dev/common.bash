@@ -79,6 +79,26 @@ missing_packages() {
 
 # Installs the given packages that are missing. Takes only milliseconds if there are none.
 ensure_packages() {
+  install_packages "$@"
+  refresh_toolchain
+}
+
+# Bazel lists the headers of the system once, and the layering check refuses all others. So the list
+# is made again if a package of the build is newer, also if the user has installed it by hand.
+refresh_toolchain() {
+  local headers=bazel-out/../../../external/local_config_cc/module.modulemap package list
+  [[ -f "${headers}" ]] || return 0
+  for package in "${BUILD_PACKAGES[@]}"; do
+    for list in "${DPKG_ADMINDIR:-/var/lib/dpkg}/info/${package}"{,:*}.list; do
+      [[ "${list}" -nt "${headers}" ]] || continue
+      echo "dev: ${package} is newer than the last build, so Bazel lists the headers again" >&2
+      bazel sync --configure >&2 || die "bazel sync --configure failed (above)"
+      return 0
+    done
+  done
+}
+
+install_packages() {
   local missing
   if ! command -v apt-get >/dev/null; then
     [[ "${QUORUM_PACKAGES:-}" != installed ]] || return 0

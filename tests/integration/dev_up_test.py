@@ -284,6 +284,22 @@ class ProgressTest(unittest.TestCase):
         self.assertEqual(self.run_bash("time_left 3 400 2"), "", "too early to say")
 
 
+class ToolchainTest(unittest.TestCase):
+    def test_headers_are_listed_again_only_after_a_package_of_the_build_is_installed(self):
+        with tempfile.TemporaryDirectory() as root:
+            script = f"""
+                source {ROOT}/.ci/dev/common.bash; cd {root}; export DPKG_ADMINDIR=.
+                bazel() {{ echo "$*" >>calls; }}; install_packages() {{ :; }}; touch calls
+                mkdir -p info base/execroot/quorum/out base/external/local_config_cc
+                ln -s base/execroot/quorum/out bazel-out
+                touch -d '1 hour ago' base/external/local_config_cc/module.modulemap
+                touch info/shellcheck.list; ensure_packages; echo installed >>calls
+                touch info/libssl-dev:amd64.list; ensure_packages; cat calls
+            """
+            said = subprocess.check_output(["bash", "-ec", script], text=True)
+        self.assertEqual(said, "installed\nsync --configure\n")
+
+
 class PackagesTest(DevCase):
     """The machine lacks packages, and the user is not root and has no terminal."""
 
