@@ -127,6 +127,8 @@ struct CatalogSource {
   // The end of the last batch that was read from any replica, or the start of another node's log.
   // The next Fetch begins there. The catalog may be further, because an image names no epoch.
   OffsetAndEpoch cursor;
+  // How many bytes the next question asks for. It follows what the line carries in time.
+  size_t answer_bytes = 4 << 10;
   // When to tell the controller next that this node is alive. Absent while the node reads its own
   // replica.
   std::optional<MonoTime> report_at;

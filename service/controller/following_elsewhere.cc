@@ -26,7 +26,21 @@
 namespace quorum::controller {
 namespace {
 
-constexpr size_t kFetchBytes = 1 << 20;
+constexpr size_t kAskedBytesMin = 64;
+constexpr size_t kAskedBytesMax = 1 << 20;
+
+// An answer that misses its deadline is thrown away, so on a thin line a fixed size would never
+// arrive. The size doubles only after a full answer that took less than half of its time.
+void FitAnswerBytes(ControllerState& state, MonoTime asked_at,
+                    const std::optional<shard::LaneResponse>& response) {
+  size_t& bytes = state.source.answer_bytes;
+  const bool late = state.now - asked_at >= state.config.request_timeout / 2;
+  if (!response.has_value()) {
+    if (late) bytes = std::max(bytes / 4, kAskedBytesMin);
+  } else if (!late && 2 * shard::CarriedBytes(*response) >= bytes) {
+    bytes = std::min(2 * bytes, kAskedBytesMax);
+  }
+}
 
 // The next node to ask. If an answer has named a leader, only every second question goes to it,
 // because it may be outdated.
@@ -159,7 +173,7 @@ shard::LaneRequest MakeQuestion(const ControllerState& state, const ReplicaKey& 
   entry.current_leader_epoch = std::max(state.source.epoch, state.source.cursor.epoch);
   shard::FetchBatch batch;
   batch.anonymous = true;
-  batch.max_bytes = kFetchBytes;
+  batch.max_bytes = state.source.answer_bytes;
   batch.entries.push_back(entry);
   return shard::LaneRequest{EnvelopeTo(state, respondent), std::move(batch)};
 }
@@ -175,10 +189,12 @@ void FollowElsewhere(ControllerState& state) {
   Mailbox<Task>* mailbox = &state.mailbox;
   state.seams.transport.Send(
       MakeQuestion(state, *respondent), state.config.request_timeout,
-      [mailbox, asked = *respondent](shard::PeerResult result) {
-        PostOwn(mailbox, [asked, response = std::move(result.response)](ControllerState& owner) {
-          OnAnswer(owner, asked, response);
-        });
+      [mailbox, asked = *respondent, asked_at = state.now](shard::PeerResult result) {
+        PostOwn(mailbox,
+                [asked, asked_at, response = std::move(result.response)](ControllerState& owner) {
+                  FitAnswerBytes(owner, asked_at, response);
+                  OnAnswer(owner, asked, response);
+                });
       });
 }
 
@@ -200,19 +216,21 @@ void FetchPiece(ControllerState& state, const ReplicaKey& from, const shard::Sna
                 PieceDone done) {
   shard::SnapshotBatch batch;
   batch.anonymous = true;
-  batch.max_bytes = state.config.image_piece_bytes;
+  batch.max_bytes = std::min(state.config.image_piece_bytes, state.source.answer_bytes);
   batch.entries.push_back(entry);
   state.reading = true;
   Mailbox<Task>* mailbox = &state.mailbox;
   state.seams.transport.Send(
       shard::LaneRequest{EnvelopeTo(state, from), std::move(batch)}, state.config.request_timeout,
-      [mailbox, position = entry.position,
-       done = std::move(done)](const shard::PeerResult& result) {
-        PostOwn(mailbox, [done, piece = PieceOf(result, position)](ControllerState& owner) {
-          owner.reading = false;
-          owner.read_at = owner.now + owner.config.retry;
-          done(owner, piece);
-        });
+      [mailbox, position = entry.position, asked_at = state.now,
+       done = std::move(done)](shard::PeerResult result) {
+        PostOwn(mailbox,
+                [done, position, asked_at, answer = std::move(result)](ControllerState& owner) {
+                  FitAnswerBytes(owner, asked_at, answer.response);
+                  owner.reading = false;
+                  owner.read_at = owner.now + owner.config.retry;
+                  done(owner, PieceOf(answer, position));
+                });
       });
 }
 

@@ -54,6 +54,12 @@ TEST(LostMajority, NewerTopicIsPlacedOnTheSurvivor_AnotherOneIsCreated) {
   EXPECT_EQ(RunLostMajority(6573, nullptr), "");
 }
 
+// The old voters asked for the whole image of the recovered catalog at once, and it always came
+// late.
+TEST(LostMajority, ThinLine_TheOldVotersStillReadTheCatalog) {
+  EXPECT_EQ(RunLostMajority(23, nullptr), "");
+}
+
 TEST(LostMajority, GenerationIsNotCompared_IsFound) {
   const std::string violation = FindWith(Plant::kGenerationIsNotCompared);
   EXPECT_EQ(violation.rfind("I28: ", 0), 0u) << violation;
