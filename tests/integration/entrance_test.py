@@ -133,6 +133,25 @@ class RequestTest(unittest.TestCase):
             with self.within_budget(cluster.processes[1], "headers"):
                 self.assertRegex(call(channel, APPEND, request)[1], "^a record takes")
 
+    def test_a_compressed_request_is_served_and_not_decompressed_beyond_the_limit(self):
+        value = b"v" * 100_000
+        place = field(1, b"t") + field(2, 0)
+        with cluster_of(1, f"--memory-max={MEMORY_MAX}") as cluster, cluster.channel(1) as channel:
+            cluster.create_topic("t", 1, 1)
+            append = channel.unary_unary(APPEND)
+            read = channel.unary_unary("/quorum.v1.LogService/Read")
+            for kind in (grpc.Compression.Gzip, grpc.Compression.Deflate):
+                options = {"compression": kind, "timeout": WAIT_SECONDS}
+                answer = append(place + field(3, field(2, value)), **options)
+                offset = log_pb2.AppendResponse.FromString(answer).base_offset
+                # gRPC compresses only a message that becomes shorter.
+                padding = field(1000, bytes(1000))
+                self.assertIn(value, read(place + field(3, offset) + padding, **options))
+                with self.within_budget(cluster.processes[1], "zeros"):
+                    with self.assertRaises(grpc.RpcError) as raised:
+                        append(bytes(2 * MEMORY_MAX), **options)
+                self.assertEqual(raised.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+
     def test_a_long_name_is_not_copied_into_thousands_of_entries(self):
         entries = b"".join(field(2, field(1, index)) for index in range(5_000))
         request = field(1, field(1, b"n" * 100_000) + entries)

@@ -17,13 +17,6 @@ size_t ParsedBytesMax(const Method& method, size_t memory_max) {
 
 }  // namespace
 
-bool FlatMessage::Take(grpc::ByteBuffer* message) {
-  const bool taken = message->Valid() && (message->TrySingleSlice(&slice_).ok() ||
-                                          message->DumpToSingleSlice(&slice_).ok());
-  message->Clear();
-  return taken;
-}
-
 CallError Unparsable() {
   return CallError(v1::ERROR_REASON_INVALID_REQUEST, "the message cannot be parsed").Refused();
 }
@@ -47,7 +40,7 @@ std::optional<CallError> RequestParser::Parse(grpc::ByteBuffer* wire,
                                               google::protobuf::Message* request,
                                               size_t* parsed_bytes) const {
   FlatMessage flat;
-  if (!flat.Take(wire)) return Unparsable();
+  if (auto error = flat.Take(wire)) return error;
   return Parse(flat.bytes(), request, parsed_bytes);
 }
 

@@ -27,8 +27,9 @@ inline constexpr size_t kRequestCopies = 3;
 // The bytes of one message in one piece of memory.
 class FlatMessage {
  public:
-  // Takes the bytes out of `message`. Returns false if the caller has sent no message.
-  bool Take(grpc::ByteBuffer* message);
+  // Takes the bytes out of `message`, and decompresses them. Returns an error if the caller has
+  // sent no message, or one that is damaged or too long.
+  std::optional<CallError> Take(grpc::ByteBuffer* message);
   // Valid while this object lives and is not moved.
   absl::string_view bytes() const {
     return absl::string_view(reinterpret_cast<const char*>(slice_.begin()), slice_.size());

@@ -21,6 +21,8 @@ void Bound(const GrpcServerOptions& options, grpc::ServerBuilder* builder) {
   builder->SetMaxSendMessageSize(kPeerMessageBytesMax);
   builder->AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, options.streams_max);
   builder->AddChannelArgument(GRPC_ARG_MAX_METADATA_SIZE, 16 << 10);
+  // The entrance decompresses requests, with a limit (entrance/flat_message.cc).
+  builder->AddChannelArgument(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
   // With this probe, gRPC lets the window of each stream grow to megabytes. Clients would fill it
   // with messages that the server has not asked for yet (budgeted_call.h). A message that the
   // server reads gets a window of its own size anyway. Without the probe, a connection carries

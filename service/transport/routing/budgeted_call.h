@@ -80,7 +80,7 @@ class BudgetedCall final : public grpc::ServerBidiReactor<grpc::ByteBuffer, grpc
       End(grpc::Status(grpc::StatusCode::CANCELLED, "the client has gone"));
       return;
     }
-    if (!flat_.Take(&message_)) return End(Unparsable().ToGrpc());
+    if (const auto unread = flat_.Take(&message_)) return End(unread->ToGrpc());
     size_t bytes = flat_.bytes().size();
     std::optional<CallError> error = request_.Parse(parser_, flat_.bytes(), &bytes);
     charge_.Resize(kRequestCopies * bytes);

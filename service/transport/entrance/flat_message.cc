@@ -1,0 +1,74 @@
+// gRPC 1.51 would decompress a message whole before it checks the size, so a request of 300 KB
+// could take 300 MB. The server therefore turns that off (listener/grpc_server.cc), and messages
+// are decompressed here, up to the limit.
+
+#include <grpc/byte_buffer.h>
+#include <zlib.h>
+
+#include <cstddef>
+#include <string>
+#include <type_traits>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/check.h"
+#include "service/transport/common/wire_limits.h"
+#include "service/transport/entrance/request_parser.h"
+
+namespace quorum::transport {
+namespace {
+
+// ByteBuffer has no getter for this. Its only member is the pointer to gRPC's C structure.
+bool IsCompressed(const grpc::ByteBuffer& message) {
+  static_assert(std::is_standard_layout_v<grpc::ByteBuffer>);
+  static_assert(sizeof(grpc::ByteBuffer) == sizeof(void*));
+  const grpc_byte_buffer* buffer = *reinterpret_cast<grpc_byte_buffer* const*>(&message);
+  return buffer->data.raw.compression != GRPC_COMPRESS_NONE;
+}
+
+// Takes both formats of gRPC, gzip and deflate.
+std::optional<CallError> Decompress(absl::string_view compressed, std::string* plain) {
+  constexpr auto kPlainBytesMax = static_cast<size_t>(kClientMessageBytesMax);
+  constexpr int kEitherFormat = MAX_WBITS + 32;
+  z_stream stream{};
+  CHECK_EQ(inflateInit2(&stream, kEitherFormat), Z_OK);
+  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(compressed.data()));
+  stream.avail_in = static_cast<uInt>(compressed.size());
+  int result = Z_OK;
+  while (result == Z_OK && plain->size() <= kPlainBytesMax) {
+    char piece[16 << 10];
+    stream.next_out = reinterpret_cast<Bytef*>(piece);
+    stream.avail_out = sizeof(piece);
+    result = inflate(&stream, Z_NO_FLUSH);
+    plain->append(piece, sizeof(piece) - stream.avail_out);
+  }
+  const bool whole = result == Z_STREAM_END && stream.avail_in == 0;
+  inflateEnd(&stream);
+  if (plain->size() > kPlainBytesMax) {
+    // gRPC gives this code to a long message that is not compressed.
+    return CallError(v1::ERROR_REASON_INVALID_REQUEST,
+                     absl::StrCat("the decompressed message has more than ", kPlainBytesMax,
+                                  " bytes: send less in one call"))
+        .WithCode(grpc::StatusCode::RESOURCE_EXHAUSTED)
+        .Refused();
+  }
+  if (!whole) return Unparsable();
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<CallError> FlatMessage::Take(grpc::ByteBuffer* message) {
+  if (!message->Valid()) return Unparsable();
+  const bool compressed = IsCompressed(*message);
+  const bool taken =
+      message->TrySingleSlice(&slice_).ok() || message->DumpToSingleSlice(&slice_).ok();
+  message->Clear();
+  if (!taken) return Unparsable();
+  if (!compressed) return std::nullopt;
+  std::string plain;
+  if (auto error = Decompress(bytes(), &plain)) return error;
+  slice_ = grpc::Slice(plain);
+  return std::nullopt;
+}
+
+}  // namespace quorum::transport
