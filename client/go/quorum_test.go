@@ -35,19 +35,19 @@ func TestReasonComesOnlyFromNodes(t *testing.T) {
 	}
 }
 
-func TestOnlyThrottlingPassesAmongExhaustedResources(t *testing.T) {
+func TestExhaustedResourcesPassOnlyWithAReason(t *testing.T) {
 	exhausted := status.New(codes.ResourceExhausted, "no room")
 	if Passing(exhausted.Err()) {
 		t.Error("a message that is too large would be asked for again")
 	}
-	for reason, passes := range map[string]bool{"THROTTLED": true, "STORAGE_FULL": false} {
+	for _, reason := range []string{"THROTTLED", "STORAGE_FULL"} {
 		refused, err := exhausted.WithDetails(
 			&errdetails.ErrorInfo{Domain: "quorum.v1", Reason: reason})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if Passing(refused.Err()) != passes {
-			t.Errorf("%s: want %v", reason, passes)
+		if !Passing(refused.Err()) {
+			t.Errorf("%s is taken for final", reason)
 		}
 	}
 }

@@ -16,8 +16,8 @@ func Passing(err error) bool {
 	case codes.Unavailable, codes.DeadlineExceeded:
 		return true
 	case codes.ResourceExhausted:
-		// A message that is too large has the same code, and would be too large again.
-		return Reason(err) == "THROTTLED"
+		// A busy or full node names a reason. gRPC names none for a message that is too large.
+		return Reason(err) != ""
 	}
 	return false
 }

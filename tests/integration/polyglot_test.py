@@ -125,7 +125,7 @@ class ControllerTest(unittest.TestCase):
                 BUILDS[language].result()
                 scripted_log.check_reset(self, commands(language)[1])
 
-    def test_only_throttling_is_repeated(self):
+    def test_a_message_that_is_too_large_is_an_error(self):
         for language in ("Go", "Java", "Node.js", "Python"):
             with self.subTest(language):
                 BUILDS[language].result()

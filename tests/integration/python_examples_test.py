@@ -43,7 +43,7 @@ class ControllerTest(unittest.TestCase):
     def test_records_that_are_gone_are_an_error(self):
         scripted_log.check_reset(self, CONTROLLER)
 
-    def test_only_throttling_is_repeated(self):
+    def test_a_message_that_is_too_large_is_an_error(self):
         scripted_log.check_exhausted(self, CONTROLLER)
 
 

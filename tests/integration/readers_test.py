@@ -156,6 +156,8 @@ class StalledNodeTest(unittest.TestCase):
 
     def test_the_disk_of_a_follower_hangs(self):
         self.lead_at(2)
+        maps = pathlib.Path(f"/proc/{self.cluster.processes[1].pid}/maps").read_text()
+        self.assertIn("libstuck_sync", maps)
         self.check(self.stuck.touch, relays=True)
 
     def test_idleness_and_an_election_disturb_nobody(self):

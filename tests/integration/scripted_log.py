@@ -75,27 +75,31 @@ def check_reset(case, words):
 
 
 def check_exhausted(case, words):
-    """Runs a controller of client/examples. Its first Tail is throttled, and must be repeated. The
-    second one brings a message above gRPC's limit, which has the same code, and must end it."""
+    """Runs a controller of client/examples. Its first append meets a full disk and its first Tail
+    is throttled, so both must be repeated. The second Tail brings a message above gRPC's limit,
+    which has the same code, and must end the program."""
     from google.rpc import error_details_pb2, status_pb2
     from quorum.v1 import log_pb2
 
-    calls = []
+    reasons = []
 
-    def tail(request, context):
-        calls.append(request)
-        if len(calls) == 1:
-            status = status_pb2.Status(code=8, message="busy")
-            status.details.add().Pack(error_details_pb2.RetryInfo())
-            status.details.add().Pack(
-                error_details_pb2.ErrorInfo(domain="quorum.v1", reason="THROTTLED")
-            )
-            context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
-            context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, status.message)
-        yield log_pb2.TailResponse(snapshot_piece={"data": bytes(5 << 20)})
+    def refuse_once(context, reason):
+        reasons.append(reason)
+        if reasons.count(reason) > 1:
+            return
+        status = status_pb2.Status(code=8, message="not now")
+        status.details.add().Pack(error_details_pb2.RetryInfo())
+        status.details.add().Pack(error_details_pb2.ErrorInfo(domain="quorum.v1", reason=reason))
+        context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
+        context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, status.message)
 
-    def append(_request, _context):
+    def append(_request, context):
+        refuse_once(context, "STORAGE_FULL")
         return log_pb2.AppendResponse(base_offset=9)
+
+    def tail(_request, context):
+        refuse_once(context, "THROTTLED")
+        yield log_pb2.TailResponse(snapshot_piece={"data": bytes(5 << 20)})
 
     with serve(InitProducer=make_producer, Append=append, Tail=tail) as address:
         done = subprocess.run(
@@ -104,4 +108,4 @@ def check_exhausted(case, words):
         )
     case.assertNotEqual(done.returncode, 0, done.stdout)
     case.assertIn("4194304", done.stdout.decode())
-    case.assertEqual(len(calls), 2)
+    case.assertEqual(reasons, ["STORAGE_FULL"] * 2 + ["THROTTLED"] * 2)

@@ -41,8 +41,9 @@ export function reason(error) {
 /** Waits if the same call may succeed a moment later. Throws every other error again. */
 async function pause(error) {
   const lost = [grpc.status.UNAVAILABLE, grpc.status.DEADLINE_EXCEEDED].includes(error.code);
-  // The code of THROTTLED is not enough, because a message that is too large has it too.
-  if (!lost && reason(error) !== 'THROTTLED') throw error;
+  // A busy or full node names a reason. gRPC names none for a message that is too large.
+  const busy = error.code === grpc.status.RESOURCE_EXHAUSTED && reason(error);
+  if (!lost && !busy) throw error;
   await sleep(100);
 }
 

@@ -26,9 +26,11 @@ def reason(error: grpc.RpcError) -> str:
 
 
 def passing(error: grpc.RpcError) -> bool:
-    """Whether the same call may succeed a moment later. Every other error is final. The code of
-    THROTTLED is not enough, because a message that is too large has it too."""
-    return error.code() in PASSING or reason(error) == "THROTTLED"
+    """Whether the same call may succeed a moment later. Every other error is final."""
+    if error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED:
+        # A busy or full node names a reason. gRPC names none for a message that is too large.
+        return bool(reason(error))
+    return error.code() in PASSING
 
 
 def connect(nodes):

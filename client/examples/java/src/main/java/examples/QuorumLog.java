@@ -137,10 +137,11 @@ final class QuorumLog {
   private static void pause(StatusRuntimeException error) throws InterruptedException {
     switch (error.getStatus().getCode()) {
       case UNAVAILABLE, DEADLINE_EXCEEDED -> {}
-      // The code of THROTTLED is not enough, because a message that is too large has it too.
-      default -> {
-        if (!reason(error).equals("THROTTLED")) throw error;
+      // A busy or full node names a reason. gRPC names none for a message that is too large.
+      case RESOURCE_EXHAUSTED -> {
+        if (reason(error).isEmpty()) throw error;
       }
+      default -> throw error;
     }
     Thread.sleep(100);
   }
