@@ -267,7 +267,9 @@ TEST_F(PlanningTest, NewNode_GetsItsShareAndThenTheClusterIsIdle) {
   ASSERT_TRUE(Settles());
   EXPECT_THAT(Voters(pinned), ElementsAre(1, 2, 3));
   cluster().RunFor(seconds(6));
-  EXPECT_EQ(CountLed(4), 2u);
+  // The topic's id decides which replicas move. If a leader's replica moves after the new node has
+  // got its two leaderships, one node gets a third.
+  EXPECT_THAT(CountLed(4), testing::AnyOf(2u, 3u));
   int calls = 0;
   for (MiniNode* up : cluster().Up()) {
     up->on_call = [&calls](shard::ShardCall& call) {
