@@ -472,7 +472,7 @@ def render(runs, facts):
     compared = any("etcd" in systems and "quorum" in systems for systems in groups.values())
     lines = [f"* {key}: {value}" for key, value in facts] + [f"* rounds: {rounds}"]
     lines += noise_lines(runs)
-    lines += section("Load", table(header, load_rows(groups)) if groups else [])
+    lines += section("Throughput and latency", table(header, load_rows(groups)) if groups else [])
     lines += section("Floors, failover and idle partitions", floor_lines(runs))
     lines += section("Aims", aim_lines(runs, groups))
     if compared:

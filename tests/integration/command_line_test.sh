@@ -1,6 +1,7 @@
 #!/bin/bash
-# Runs every command of README.md in its order, with a cluster of ./dev up. Then runs grpcurl on the
-# same cluster, and every example of docs/api.md on a new one. Each command is a test case.
+# Runs every command of README.md and docs/start.md in its order, with a cluster of ./dev up, and
+# the installation of the programs. Then runs grpcurl on the same cluster, and every example of
+# docs/api.md on a new one. Each command is a test case.
 #
 # usage: command_line_test.sh GRPCURL RESULTS
 #
@@ -54,17 +55,19 @@ $(seq -s '|' "$((port + 100))" "$((port + 102))"))\$" || {
 }
 base_port="$(pick_base_port)"
 
-# --- README.md ---
+# --- README.md, docs/start.md and the installation ---
 
-# Prints the commands of the README, one on each line. They are the lines that are indented as code.
-# Leaves out apt-get, because ./dev test has installed all packages and need not be root, and ./dev
-# test, because this script is a part of it.
+# Prints the commands, one on each line. They are the lines that are indented as code, except for
+# the Python program. Leaves out apt-get, because ./dev test has installed all packages and need not
+# be root, and ./dev test, because this script is a part of it.
 readme_commands() {
-  local commands='(\.\/dev|seq|wait|grpcurl|sed)( .*)?'
-  local others='(bazel-bin\/|client\/|127\.0\.0\.1:|PATH=|PYTHONPATH=).*'
-  sed -nE "s/^ {4,}(${commands}|${others})\$/\1/p" README.md |
+  {
+    cat README.md
+    sed '/^    import grpc/,/^    print/d' docs/start.md
+    sed -n '/^## Install$/,/^## /p' docs/operations/install.md
+  } | sed -e '/^```/,/^```/d' | sed -n 's/^    //p' |
     sed -e ':join' -e '/\\$/{N;s/\\\n */ /;bjoin' -e '}' |
-    grep -vxE '\./dev test( +#.*)?'
+    grep -vxE '\./dev test|apt-get .*'
 }
 
 # Prints the command with the addresses and folders of this test, and with the number of the present
@@ -72,10 +75,11 @@ readme_commands() {
 here() {
   local leader="$1" command="$2"
   command="${command//\/tmp\//${scratch}/}"
+  command="${command//\/usr\/local\/bin\//${scratch}/}"
   command="${command//127.0.0.1:7101/127.0.0.1:${base_port}}"
   command="${command//127.0.0.1:7102/127.0.0.1:$((base_port + 1))}"
   command="${command//.quorum\//${QUORUM_CLUSTER_DIR}/}"
-  # The program in the README also contains addresses.
+  # The Python program also contains addresses.
   [[ "${command}" != sed* ]] || command+="; sed -i -e s/127.0.0.1:7101/127.0.0.1:${base_port}/ \
     -e s/127.0.0.1:7102/127.0.0.1:$((base_port + 1))/ \
     -e s/127.0.0.1:7103/127.0.0.1:$((base_port + 2))/ '${scratch}/controller.py'"
@@ -104,13 +108,7 @@ run_readme() {
         0 | 6) ok "README: the appends go on after the leader is killed" ;;
         *) bad "README: ${command}" "$(cat "${scratch}/background")" ;;
       esac
-    elif [[ "${mine}" == PATH=* ]]; then
-      # This command sets PATH for the later ones, so it must run in this shell.
-      eval "${mine}"
-      if command -v grpcurl >"${output}"; then ok "README: ${command}"; else
-        bad "README: ${command}" "it brings no grpcurl"
-      fi
-    elif [[ "${mine}" == "./dev up"* ]]; then
+    elif [[ "${mine}" == "./dev up"* || "${mine}" == "./dev build"* ]]; then
       # This command builds first, so it has no time limit.
       if eval "${mine}" >"${output}" 2>&1; then ok "README: ${command}"; else
         bad "README: ${command}" "$(cat "${output}")"

@@ -1,16 +1,17 @@
 """Compares the documents with the code. For example, links must lead to files, the tests behind the
 guarantees must exist, and the table of errors must agree with the schema."""
 
-import glob
 import os
 import re
+import subprocess
 import unittest
 
 import case_report
 
 # Bazel runs this file through a symbolic link, which leads to the whole tree.
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-LINK = re.compile(r"\[([^\]]*)\]\(([^)#\s]+)[^)]*\)")
+LINK = re.compile(r"\[([^\[\]]*)\]\(([^)#\s]+)[^)]*\)")
+SCREEN_LINES = 50
 CODES = {
     "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND", "ALREADY_EXISTS",
     "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "FAILED_PRECONDITION", "ABORTED", "OUT_OF_RANGE",
@@ -61,26 +62,128 @@ class GuaranteesTest(unittest.TestCase):
         self.assertFalse(has_case("tests/integration/failover_test.cc", "AwaitAcks"))
 
 
-class LinksTest(unittest.TestCase):
-    def test_links_lead_to_files(self):
-        documents = ["README.md", "client/examples/README.md", "deploy/README.md"]
-        documents += ["proto/README.md"]
-        documents += [os.path.relpath(path, ROOT) for path in glob.glob(f"{ROOT}/docs/**/*.md",
-                                                                        recursive=True)]
-        for document in documents:
-            for _, target in LINK.findall(read(document)):
-                if "://" not in target:
-                    path = os.path.join(ROOT, os.path.dirname(document), target)
-                    self.assertTrue(os.path.exists(path), f"{document}: {target}")
+def files():
+    """The files of the repository, without those that others have written or that are generated."""
+    listed = subprocess.check_output(
+        ["git", "-c", "safe.directory=*", "ls-files", "--cached", "--others", "--exclude-standard"],
+        cwd=ROOT, text=True)
+    foreign = re.compile(r"^third_party/grpc_proto/|\.pb\.go$|(^|/)releases/")
+    return [path for path in listed.splitlines() if not foreign.search(path) and exists(path)]
 
+
+def exists(path):
+    return os.path.exists(os.path.join(ROOT, path))
+
+
+def pages(folder=""):
+    return [path for path in files() if path.startswith(folder) and path.endswith(".md")]
+
+
+def manual():
+    """The pages that state the present. Decisions and the changelog may name what is gone."""
+    return [page for page in pages() if not page.startswith(("docs/adr/", "CHANGELOG"))]
+
+
+def sections(page):
+    """The text below each heading of a page, up to the next heading."""
+    _, *parts = re.split(r"^#+ (.*)\n", read(page), flags=re.MULTILINE)
+    return dict(zip(parts[::2], parts[1::2]))
+
+
+def anchor(heading):
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+
+
+def broken_links(path, text):
+    for target, place in re.findall(r"\]\(([^)#\s:]*)(?:#([^)\s]+))?\)", text):
+        page = os.path.normpath(os.path.join(os.path.dirname(path), target)) if target else path
+        if not exists(page) or (place and place not in map(anchor, sections(page))):
+            yield f"{path}: {target}#{place}"
+
+
+def broken_citations(path, text):
+    """A citation names a page from the root or from the folder of its file, and then perhaps
+    headings in quotes. It names no number of a section."""
+    text = re.sub(r"\s*\n\s*(?://|#)?\s*", " ", LINK.sub("", text))
+    citation = r'(?<![\w/.*"{-])([\w/-]+\.md)\b`?((?:, "[A-Z][^"]*")*)(,? (?:section )?\d)?'
+    for name, headings, number in re.findall(citation, text):
+        found = list(filter(exists, (os.path.join(os.path.dirname(path), name), name)))
+        wanted = set(re.findall(r'"([^"]*)"', headings))
+        if number or not any(wanted <= set(sections(page)) for page in found):
+            yield f"{path}: {name}{headings}{number}"
+
+
+def missing_paths(path, text):
+    """Paths and Bazel labels from the root. A name may lack the ending of its file."""
+    top = r"(?:\.ci|client|deploy|docs|proto|service|storage|tests|third_party)"
+    start = rf"(?:(?<=`)|(?<=`//))({top}/[\w./-]*\w)(?=[`:])"
+    comment = rf"(?<![\w/.\"<-])({top}/[\w/-]+\.(?:h|cc|py|sh|proto|bzl))\b"
+    if path.endswith(".md"):
+        names = re.findall(start, text)
+    else:
+        names = re.findall(comment, "\n".join(re.findall(r"(?m)(?:^|\s)(?://|#) (.*)", text)))
+    for name in names:
+        places = (name, os.path.join(os.path.dirname(path), name))
+        if not any(exists(place + end) for place in places for end in ("", ".h", ".cc", ".py")):
+            yield f"{path}: {name}"
+
+
+class ReferencesTest(unittest.TestCase):
+    maxDiff = None
+
+    def check(self, faults, paths):
+        self.assertEqual([fault for path in paths for fault in faults(path, read(path))], [])
+
+    def sources(self):
+        endings = (".h", ".cc", ".proto", ".py", ".sh", ".bash", ".bazel", ".bzl", ".yaml", ".go",
+                   ".txt", "WORKSPACE")
+        # These tests contain wrong references on purpose.
+        exempt = ("tests/integration/documents_test.py", "tests/tidy/tidy_test.py")
+        return [path for path in files() if path.endswith(endings) and path not in exempt]
+
+    def test_links_lead_to_files_and_headings(self):
+        self.check(broken_links, pages())
+
+    def test_cited_pages_and_headings_exist(self):
+        self.check(broken_citations, self.sources() + pages())
 
     def test_named_paths_exist(self):
-        documents = ["README.md", "deploy/README.md", "client/examples/README.md"]
-        documents += ["docs/api.md", "docs/guarantees.md", "docs/operations.md"]
-        for document in documents:
-            for path in re.findall(r"`((?:client|deploy|proto|tests)/[\w./-]+)`", read(document)):
-                there = [os.path.exists(os.path.join(ROOT, path + end)) for end in ("", ".py")]
-                self.assertTrue(any(there), f"{document}: {path}")
+        self.check(missing_paths, self.sources() + manual())
+
+    def test_wrong_references_are_noticed(self):
+        page = "docs/internals/protocol.md"
+        for faults, path, right, wrong in [
+            (broken_links, "a.md", f"[a]({page}#vote)", f"[a]({page}#votes)"),
+            (broken_links, "docs/a.md", "[a](api.md)", "[a](docs/api.md)"),
+            (broken_citations, "a.h", f'// {page}, "Read\n// rounds"', f'// {page}, "Rounds"'),
+            (broken_citations, "a.h", f"// ({page})", f"// ({page} 8.6)"),
+            (broken_citations, "a.h", f"// {page}", "// protocol.md"),
+            (missing_paths, "a.md", "`service/raft/replica.h`", "`service/replica.h`"),
+            (missing_paths, "a.h", "// See service/raft/replica.h.", "// See service/replica.h."),
+        ]:
+            self.assertEqual(list(faults(path, right)), [])
+            self.assertEqual(len(list(faults(path, wrong))), 1, wrong)
+
+    def test_the_readme_leads_to_every_page(self):
+        linked = {target for page in ("README.md", "CONTRIBUTING.md")
+                  for _, target in LINK.findall(read(page))}
+        self.assertEqual({page for page in manual() if page.startswith("docs/")} - linked, set())
+
+    def test_each_question_of_the_readme_is_answered_on_one_screen(self):
+        questions = re.findall(r"\[[^\]]*\?\]\((.*?)#(.*?)\)", read("README.md"))
+        self.assertGreaterEqual(len(questions), 6)
+        for page, place in questions:
+            text, = (text for title, text in sections(page).items() if anchor(title) == place)
+            self.assertLessEqual(text.count("\n"), SCREEN_LINES, f"{page}#{place}")
+
+    def test_commands_of_dev_exist(self):
+        # This covers the commands that take too long to be run by a test.
+        for page in manual():
+            for verb, flags in re.findall(r"\./dev ([a-z][a-z-]+)((?: --[^\s`]+)*)", read(page)):
+                self.assertTrue(exists(f".ci/dev/{verb}.sh"), f"{page}: ./dev {verb}")
+                if verb in ("bench", "down", "lint", "test", "up"):
+                    for flag in re.findall(r"--[a-z-]+", flags):
+                        self.assertIn(flag, read(f".ci/dev/{verb}.sh"), f"{page}: ./dev {verb}")
 
 
 def quotes(document):
@@ -101,7 +204,7 @@ def quotes(document):
 
 class QuotesTest(unittest.TestCase):
     def test_blocks_are_in_the_programs_that_they_are_taken_from(self):
-        found = list(quotes("docs/api.md"))
+        found = list(quotes("docs/clients.md"))
         self.assertGreater(len(found), 12)
         for path, lines in found:
             program = "\n".join(line.strip() for line in read(path).split("\n"))
@@ -112,7 +215,8 @@ class OperationsTest(unittest.TestCase):
     def test_metrics_with_an_alarm_exist(self):
         source = read("service/server/health/metrics.cc")
         metrics = set(re.findall(r'"((?:quorum|process)_\w+)"', source))
-        named = set(re.findall(r"\b((?:quorum|process)_\w+)", read("docs/operations.md")))
+        text = "".join(map(read, pages("docs/operations/")))
+        named = set(re.findall(r"\b((?:quorum|process)_\w+)", text))
         self.assertGreater(len(named), 8)
         self.assertLessEqual(named, metrics)
 
@@ -121,14 +225,12 @@ class OperationsTest(unittest.TestCase):
         flags = set(re.findall(r"(?:DEFINE_\w+|QUORUM_NUMBER_FLAG)\(\s*(\w+),", text))
         flags.add("flagfile")
         flags |= {f"no{flag}" for flag in re.findall(r"DEFINE_bool\(\s*(\w+),", text)}
-        for document in ("docs/operations.md", "deploy/README.md"):
-            table = read(document)
-            named = re.findall(r"`--([a-z-]+)", table)
-            self.assertTrue(named)
+        for document in pages("docs/operations/") + ["docs/reference.md", "deploy/README.md"]:
+            named = re.findall(r"`--([a-z-]+)", read(document))
             self.assertLessEqual({name.replace("-", "_") for name in named}, flags, document)
 
 
-class BadInputTest(unittest.TestCase):
+class ExitCodesTest(unittest.TestCase):
     def test_every_token_of_the_daemon_is_listed(self):
         tokens = set()
         for header in ("storage/layout/store_error.h", "service/server/process/exit.h"):
@@ -139,8 +241,13 @@ class BadInputTest(unittest.TestCase):
         literals = re.findall(r'FATAL reason=([A-Z_]+) ', read("service/server/process/exit.cc"))
         self.assertTrue(literals)
         tokens |= set(literals)
-        listed = set(re.findall(r"\b[A-Z]+(?:_[A-Z]+)*\b", read("docs/bad-input.md")))
+        listed = set(re.findall(r"\b[A-Z]+(?:_[A-Z]+)*\b", read("docs/reference.md")))
         self.assertLessEqual(tokens, listed)
+
+    def test_the_codes_of_quorumctl_are_those_of_the_program(self):
+        table = sections("docs/reference.md")["Exit codes of quorumctl"]
+        self.assertEqual(re.findall(r"^\| (\d+) ", table, re.MULTILINE),
+                         re.findall(r"k\w+ = (\d+),", read("client/quorumctl/exit_code.h")))
 
 
 class ErrorsTest(unittest.TestCase):

@@ -1,11 +1,11 @@
-"""The commands of docs/operations.md, and a shell that runs them as an operator would.
+"""The commands of the pages in docs/operations, and a shell that runs them as an operator would.
 
     operations_document.enter_namespaces()
     with Shell(folder, [quorumd, quorumctl]) as shell:
         for block in sections()["Start"]:
             shell.run(block)
 
-The ports are those of the document, so a test needs a network of its own: a namespace.
+The ports are those of the pages, so a test needs a network of its own: a namespace.
 """
 
 import collections
@@ -17,6 +17,7 @@ import sys
 
 import generated_stubs
 
+FOLDER = os.path.join(generated_stubs.ROOT, "docs", "operations")
 # The sections that make a running cluster of three nodes.
 SETUP = ["Found a cluster", "Start"]
 # The sections that procedures_test.py runs under load.
@@ -52,17 +53,33 @@ def read(path):
         return stream.read()
 
 
-def sections():
-    """The indented blocks of each section, by its title, in the order of the document."""
+def pages():
+    """The file names of all pages."""
+    return sorted(os.listdir(FOLDER))
+
+
+def sections(*names):
+    """The indented blocks of each section of these pages, or of all pages, by its title and in
+    their order. A section ends at the next title of the second level."""
     found = {}
-    text = read(os.path.join(generated_stubs.ROOT, "docs", "operations.md"))
-    for section in re.split(r"^## ", text, flags=re.MULTILINE)[1:]:
-        blocks = found.setdefault(section.split("\n", 1)[0], [])
-        for block in re.findall(r"(?:^    .*\n)+", section, re.MULTILINE):
-            lines = [line[4:] for line in block.splitlines()]
-            commands = "\n".join(line for line in lines if not line.startswith("#"))
-            blocks.append(Block(commands, [line[2:] for line in lines if line.startswith("#")]))
+    for name in names or pages():
+        for section in re.split(r"^##? ", read(os.path.join(FOLDER, name)), flags=re.MULTILINE)[1:]:
+            title = section.split("\n", 1)[0]
+            assert title not in found, f"two sections have the title {title!r}"
+            found[title] = list(_blocks(section))
     return found
+
+
+def _blocks(section):
+    for block in re.findall(r"(?:^    .*\n)+", section, re.MULTILINE):
+        lines = [line[4:] for line in block.splitlines()]
+        commands = "\n".join(line for line in lines if not line.startswith("#"))
+        yield Block(commands, [line[2:] for line in lines if line.startswith("#")])
+
+
+def blocks(name):
+    """The indented blocks of one page."""
+    return [block for section in sections(name).values() for block in section]
 
 
 class Shell:

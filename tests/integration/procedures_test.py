@@ -1,4 +1,4 @@
-"""Runs the procedures of docs/operations.md that change a cluster, as they are written there.
+"""Runs the procedures of docs/operations that change a cluster, as they are written there.
 
 usage: procedures_test.py QUORUMD QUORUMCTL RECORDED_LOAD
 

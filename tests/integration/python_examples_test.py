@@ -1,5 +1,5 @@
-"""Tests the controllers of client/examples/python and of README.md with the Python packages of
-Debian.
+"""Tests the controllers of client/examples/python and of docs/start.md with the Python packages
+of Debian.
 
 usage: python_examples_test.py QUORUMD
 """
@@ -48,10 +48,10 @@ class ControllerTest(unittest.TestCase):
 
 
 class ReadmeTest(unittest.TestCase):
-    """Runs the program of README.md. Only its addresses are replaced."""
+    """Runs the program of docs/start.md. Only its addresses are replaced."""
 
     def run_program(self, target):
-        with open(os.path.join(generated_stubs.ROOT, "README.md"), encoding="utf-8") as stream:
+        with open(os.path.join(generated_stubs.ROOT, "docs/start.md"), encoding="utf-8") as stream:
             found = re.search(r"(?ms)^    import grpc.*?^    print.*?$", stream.read())
         text = re.sub(r"(?m)^    ", "", found.group()).replace(
             "ipv4:127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103", target

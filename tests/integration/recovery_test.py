@@ -1,4 +1,4 @@
-"""Runs the section "Recover from a lost majority" of docs/operations.md, as it is written there.
+"""Runs docs/operations/recover.md, as it is written there.
 
 usage: recovery_test.py QUORUMD QUORUMCTL RECORDED_LOAD
 
@@ -26,7 +26,6 @@ from truth_watch import TruthWatch
 
 QUORUMD, QUORUMCTL, RECORDED_LOAD = (os.path.abspath(path) for path in sys.argv[1:4])
 ADDRESSES = [f"127.0.0.1:710{node}" for node in (1, 2, 3)]
-TITLE = "Recover from a lost majority"
 CLIENT_TOPICS = ["cpp-log", "cpp-table", "python-log", "python-table"]
 LOST = "--lost=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a0"
 
@@ -149,7 +148,7 @@ class RecoveryTest(unittest.TestCase):
         wait_until(f"all voters have {topic}", lambda: len(set(found := ends())) == 1 < len(found))
 
     def test_two_disks_of_three_are_lost(self):
-        loss, inspect, plan, apply, returning, replace = self.sections[TITLE]
+        loss, inspect, plan, apply, returning, replace = operations_document.blocks("recover.md")
         self.run_line("quorumctl topic create ledger --replicas=3")
         self.run_line("quorumctl topic create recorded --partitions=3 --replicas=3")
         for topic in CLIENT_TOPICS:
