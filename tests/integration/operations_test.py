@@ -3,7 +3,6 @@
 usage: operations_test.py QUORUMD QUORUMCTL
 """
 
-import functools
 import os
 import subprocess
 import sys
@@ -39,7 +38,10 @@ class OperationsTest(unittest.TestCase):
 
 def add_a_case_for_each_page():
     for name in filter(operations_document.blocks, operations_document.pages()):
-        case = functools.partialmethod(OperationsTest.run_page, name)
+
+        def case(test, name=name):
+            test.run_page(name)
+
         setattr(OperationsTest, f"test_{name.removesuffix('.md')}", case)
 
 
