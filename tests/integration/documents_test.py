@@ -67,7 +67,7 @@ def files():
     listed = subprocess.check_output(
         ["git", "-c", "safe.directory=*", "ls-files", "--cached", "--others", "--exclude-standard"],
         cwd=ROOT, text=True)
-    foreign = re.compile(r"^third_party/grpc_proto/|\.pb\.go$|(^|/)releases/")
+    foreign = re.compile(r"^third_party/grpc_proto/|\.pb\.go$|^tests/releases/[0-9a-f]{7}/")
     return [path for path in listed.splitlines() if not foreign.search(path) and exists(path)]
 
 
