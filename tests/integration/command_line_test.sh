@@ -65,7 +65,7 @@ readme_commands() {
     cat README.md
     sed '/^    import grpc/,/^    print/d' docs/start.md
     sed -n '/^## Install$/,/^## /p' docs/operations/install.md
-  } | sed -e '/^```/,/^```/d' | sed -n 's/^    //p' |
+  } | sed '/^```/,//d' | sed -n 's/^    //p' |
     sed -e ':join' -e '/\\$/{N;s/\\\n */ /;bjoin' -e '}' |
     grep -vxE '\./dev test|apt-get .*'
 }
