@@ -1,8 +1,8 @@
 // JudgeFailure: decides what a failed batch means for its appends, and for the batches behind it.
 //
 // The log knows a batch by its producer id, epoch and sequence number, and takes a batch only if no
-// number is missing before it (KIP-98, protocol.md 8.8). A producer can therefore make two mistakes
-// after a failure:
+// number is missing before it (KIP-98, docs/internals/protocol.md, "Producers and conditions"). A
+// producer can therefore make two mistakes after a failure:
 //   * It sends a batch that is in the log again, with other numbers. Then its records are in the
 //     log twice. So a batch that may be in the log never gets another number.
 //   * It goes on after a batch that is not in the log. Then the log refuses all later batches. So

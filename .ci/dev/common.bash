@@ -11,7 +11,7 @@ QUORUM_TOOLS="${XDG_CACHE_HOME:-${HOME}/.cache}/quorum-tools"
 # shellcheck source=.ci/dev/progress.bash
 source "${QUORUM_ROOT}/.ci/dev/progress.bash"
 
-# The packages that the build needs. docs/dependencies.md explains each of them.
+# The packages that the build needs. docs/internals/dependencies.md explains each of them.
 BUILD_PACKAGES=(
   bazel-bootstrap bazel-platforms bazel-rules-java bazel-rules-proto bazel-skylib
   clang lld g++

@@ -1,5 +1,5 @@
 // CleanupPolicy: the settings of a topic that say how its partitions forget old records
-// (docs/snapshots.md).
+// (docs/internals/snapshots.md).
 //
 // Thread: a plain value.
 

@@ -1,7 +1,8 @@
-// Control records: the records that Quorum itself writes into the log of a partition (protocol.md
-// 1.12). They have the wire format of quorum.v1.ControlRecord. This code encodes them by hand,
-// because the layers that need them must not depend on protobuf. Tests in tests/service/base
-// compare the result with the generated classes.
+// Control records: the records that Quorum itself writes into the log of a partition
+// (docs/internals/protocol.md, "Control records"). They have the wire format of
+// quorum.v1.ControlRecord. This code encodes them by hand, because the layers that need them must
+// not depend on protobuf. Tests in tests/service/base compare the result with the generated
+// classes.
 //
 // Thread: plain values and pure functions.
 

@@ -1,6 +1,6 @@
 // ElectionState: the facts about elections that a replica must remember across a restart (KIP-595;
-// protocol.md 2.1). Leader and vote belong to the one epoch in it. Both are cleared when the epoch
-// rises.
+// docs/internals/protocol.md, "Election state"). Leader and vote belong to the one epoch in it.
+// Both are cleared when the epoch rises.
 //
 // Thread: a plain value.
 

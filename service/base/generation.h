@@ -1,5 +1,5 @@
 // Quorum generations, which separate the history before a recovery from the one after it
-// (docs/voters.md, "A lost majority").
+// (docs/internals/voters.md, "A lost majority").
 //
 // A recovery gives a partition a leader that no majority has elected. Old voters must not follow
 // that leader, because it would truncate their records. So a recovery continues in an epoch that no

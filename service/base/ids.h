@@ -44,7 +44,7 @@ using Epoch = StrongInt<EpochTag, int64_t>;
 
 inline constexpr Epoch Next(Epoch epoch) { return Epoch(epoch.value() + 1); }
 
-// A replica never adopts an epoch at or above this one (protocol.md 8.6).
+// A replica never adopts an epoch at or above this one (docs/internals/protocol.md, "Epochs").
 inline constexpr Epoch kEpochLimit{int64_t{1} << 62};
 
 // A single message cannot raise the epoch of a replica by more than this.

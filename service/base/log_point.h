@@ -1,4 +1,5 @@
-// LogPoint: the control record by which a leader moves the start of a log (docs/snapshots.md).
+// LogPoint: the control record by which a leader moves the start of a log
+// (docs/internals/snapshots.md).
 //
 // A *point* is the offset after such a record, and a log can begin only at a point. An *image*
 // stands for the records below its end. The leader first *offers* an image, so that the replicas

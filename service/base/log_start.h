@@ -1,4 +1,4 @@
-// The state at a point, and the start of a log (docs/snapshots.md).
+// The state at a point, and the start of a log (docs/internals/snapshots.md).
 //
 // A replica that deletes the beginning of its log must go on as if it were there. So it keeps
 // everything that these records have decided. This state follows from the log alone, and is equal

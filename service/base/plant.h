@@ -1,7 +1,7 @@
-// Planted bugs: bugs that are built in on purpose, to test the tests (reliability.md 6.4). Core,
-// shard and storage have a second build flavour, with QUORUM_PLANTS, that contains all of them. A
-// test switches one on at run time, and the simulator must find it. In the release flavour
-// Planted() is always false, and the compiler removes the planted code.
+// Planted bugs: bugs that are built in on purpose, to test the tests (docs/internals/testing.md,
+// "Planted bugs"). Core, shard and storage have a second build flavour, with QUORUM_PLANTS, that
+// contains all of them. A test switches one on at run time, and the simulator must find it. In the
+// release flavour Planted() is always false, and the compiler removes the planted code.
 //
 // Thread: SetPlant before any other thread starts; Planted from anywhere.
 

@@ -1,5 +1,5 @@
-// Decides how partitions continue that have lost the majority of their voters (docs/voters.md, "A
-// lost majority").
+// Decides how partitions continue that have lost the majority of their voters
+// (docs/internals/voters.md, "A lost majority").
 //
 //   quorumd recover inspect   a stopped directory  ->  Inspection
 //   quorumctl recover plan    all inspections      ->  RecoveryPlan

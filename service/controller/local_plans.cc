@@ -1,4 +1,4 @@
-// Connects the plans in the catalog with the replicas of this node (docs/voters.md).
+// Connects the plans in the catalog with the replicas of this node (docs/internals/voters.md).
 //
 // Each replica is told its plan, and the leader among them follows it without further help. Two
 // events end a move, and this node looks for both. Its replica leads and has reached the plan: the

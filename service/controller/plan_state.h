@@ -1,4 +1,4 @@
-// The parts of ControllerState that deal with plans (docs/voters.md).
+// The parts of ControllerState that deal with plans (docs/internals/voters.md).
 //
 // Thread: the controller's thread.
 

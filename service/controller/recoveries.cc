@@ -1,4 +1,4 @@
-// A node's part in a recovery from a lost majority (docs/voters.md).
+// A node's part in a recovery from a lost majority (docs/internals/voters.md).
 //
 // A recovery is applied to stopped nodes, so the catalog knows nothing of it. Each node therefore
 // compares its directory with the catalog, and reports what the catalog lacks: recovered

@@ -1,6 +1,7 @@
-// Creates and deletes the replicas of this node as the catalog demands (docs/architecture.md 7). A
-// replica that starts with the wrong voters could elect a leader without the committed records, and
-// a replica that is deleted too early loses data. So there are five rules:
+// Creates and deletes the replicas of this node as the catalog demands
+// (docs/internals/architecture.md, "The catalog"). A replica that starts with the wrong voters
+// could elect a leader without the committed records, and a replica that is deleted too early loses
+// data. So there are five rules:
 //
 //   1. Nothing is done before the catalog was read up to a high watermark that a leader has named
 //      since this start, or while a newer catalog is loaded.

@@ -36,9 +36,9 @@ bool IsAdoptable(const State& state, Epoch epoch);
 bool IsKnown(const State& state, const ReplicaKey& key);
 
 // Enters the claimed epoch if it is higher, and follows the claimed leader if the replica did not
-// know it (protocol.md 0.3). The claimed epoch must be adoptable. An observer enters a higher epoch
-// only together with its leader. Returns false if the replica does not accept the claim; then
-// nothing has changed, and the refusal is traced.
+// know it (docs/internals/protocol.md, "Answers and claims"). The claimed epoch must be adoptable.
+// An observer enters a higher epoch only together with its leader. Returns false if the replica
+// does not accept the claim; then nothing has changed, and the refusal is traced.
 bool Adopt(State& state, const Claim& claim, StepContext& context);
 
 // Checks a message in which a leader tells `voter` that it leads (BeginQuorumEpoch) or that it

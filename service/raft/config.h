@@ -1,4 +1,5 @@
-// Config: the timeouts and limits of a replica. The defaults are those of Kafka (protocol.md 4).
+// Config: the timeouts and limits of a replica. The defaults are those of Kafka
+// (docs/internals/protocol.md, "Configuration").
 //
 // Validate checks these rules: election_timeout < fetch_timeout; request_timeout <= fetch_timeout;
 // fetch_max_wait < fetch_timeout / 2; retry_backoff > 0.

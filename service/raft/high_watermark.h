@@ -1,4 +1,5 @@
-// Computes the high watermark from the durable log ends of the voters (KIP-595; protocol.md 3.1).
+// Computes the high watermark from the durable log ends of the voters (KIP-595;
+// docs/internals/protocol.md, "High watermark").
 //
 // Thread: any.
 

@@ -1,6 +1,6 @@
-// The peer RPCs of one partition as plain structs (protocol.md 1). On the wire one request carries
-// many partitions, and the fields that are the same for all of them are in its envelope. The shard
-// copies those fields into each struct.
+// The peer RPCs of one partition as plain structs (docs/internals/protocol.md, "Calls between
+// nodes"). On the wire one request carries many partitions, and the fields that are the same for
+// all of them are in its envelope. The shard copies those fields into each struct.
 //
 // A peer may send any value. Each handler checks the ranges of a request before it changes any
 // state.
@@ -21,8 +21,9 @@
 
 namespace quorum::raft {
 
-// The part that all answers have in common (protocol.md 0.2): the result of the request, the epoch
-// of the replica that answers, and the leader of that epoch, if the replica knows it.
+// The part that all answers have in common (docs/internals/protocol.md, "Checks of a request"): the
+// result of the request, the epoch of the replica that answers, and the leader of that epoch, if
+// the replica knows it.
 struct ResponseHeader {
   RaftError error = RaftError::kNone;
   Epoch epoch;

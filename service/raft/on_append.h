@@ -1,6 +1,6 @@
 // Client appends. A step gives the offsets at once; nothing is collected or delayed first. The
 // records of one append are one batch, at consecutive offsets, all or nothing. Each append has
-// exactly one outcome: refused, committed or unknown (architecture.md 6).
+// exactly one outcome: refused, committed or unknown (docs/internals/architecture.md, "The wire").
 //
 // Thread: the shard thread of the partition.
 

@@ -1,5 +1,6 @@
-// BeginQuorumEpoch: a leader announces itself to the voters that do not fetch from it (protocol.md
-// 1.2, 3.8). In a pull protocol, a voter that does not know the leader sends it nothing.
+// BeginQuorumEpoch: a leader announces itself to the voters that do not fetch from it
+// (docs/internals/protocol.md, "BeginQuorumEpoch", "Announcing the leader"). In a pull protocol, a
+// voter that does not know the leader sends it nothing.
 //
 // Thread: the shard thread of the partition.
 

@@ -1,6 +1,7 @@
 // Fetch: a follower asks its leader for the records after its log end. The leader compares the logs
 // and answers, or holds the Fetch until there is news. The follower appends or truncates, and its
-// next Fetch acknowledges the result (protocol.md 1.4, 3.2-3.4).
+// next Fetch acknowledges the result (docs/internals/protocol.md, "Fetch", "Reconciliation", "Long
+// poll").
 //
 // Thread: the shard thread of the partition.
 

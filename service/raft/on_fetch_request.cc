@@ -63,7 +63,8 @@ bool IsWellFormed(const State& state, const FetchRequest& request) {
          (request.high_watermark >= Offset(0) && request.high_watermark < kOffsetLimit);
 }
 
-// The checks of a request that only a leader serves, in the order of protocol.md 0.2.
+// The checks of a request that only a leader serves, in the order of docs/internals/protocol.md,
+// "Checks of a request".
 RaftError JudgeFetch(const State& state, const FetchRequest& request) {
   if (!IsWellFormed(state, request)) return RaftError::kInvalidRequest;
   if (request.current_leader_epoch < state.election.epoch) return RaftError::kFencedLeaderEpoch;

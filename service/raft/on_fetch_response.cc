@@ -272,7 +272,8 @@ FetchRequest MakeFetch(const State& state) {
 
 }  // namespace
 
-// Each truncation makes the log shorter, so the search for the common point ends (protocol.md 3.3).
+// Each truncation makes the log shorter, so the search for the common point ends
+// (docs/internals/protocol.md, "Reconciliation").
 Offset TruncationPoint(const State& state, const OffsetAndEpoch& diverging) {
   const Offset start = state.log.start();
   const Offset end = state.log.end();

@@ -1,4 +1,5 @@
-// Refill: a quarantined replica gives up its log and loads that of its leader (docs/snapshots.md).
+// Refill: a quarantined replica gives up its log and loads that of its leader
+// (docs/internals/snapshots.md).
 //
 // The problem: the replica has acknowledged records, and a leader may have committed them with that
 // acknowledgement. With an empty log, the replica would vote for a candidate that lacks them.

@@ -1,5 +1,5 @@
 // Resignation: when a leader resigns, how it tells the voters (EndQuorumEpoch), and in which order
-// they campaign (protocol.md 1.3, 3.6, 3.7).
+// they campaign (docs/internals/protocol.md, "EndQuorumEpoch", "Check-quorum", "Elections").
 //
 // Thread: the shard thread of the partition.
 

@@ -1,5 +1,5 @@
 // The start of a log in the core: when a follower needs a snapshot, how it installs one, and how a
-// replica trims its log (docs/snapshots.md). The shard moves the bytes.
+// replica trims its log (docs/internals/snapshots.md). The shard moves the bytes.
 //
 // Thread: the shard thread of the partition.
 

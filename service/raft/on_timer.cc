@@ -69,8 +69,9 @@ void Note(State& state, const PeerSeen& seen) {
   follower->fetch_deadline = std::max(follower->fetch_deadline, deadline);
 }
 
-// A replica that shuts down does not campaign, but waits for another candidate (protocol.md 2.6).
-// If none comes in time, it stops without a new leader. Returns true if the replica shuts down.
+// A replica that shuts down does not campaign, but waits for another candidate
+// (docs/internals/protocol.md, "Events in each role"). If none comes in time, it stops without a
+// new leader. Returns true if the replica shuts down.
 bool LeavesInstead(State& state, MonoTime* deadline) {
   if (!state.shutting_down) return false;
   state.waited_for_leader = true;
@@ -274,8 +275,8 @@ Duration SilenceMax(const Config& config, bool ready) {
 
 // Until a vote is answered, the disk needs four syncs at most: one for the writes that it is busy
 // with and one for those with the vote, and after each of them one for the acked floor
-// (docs/architecture.md 5). A disk that needs more than a fetch timeout for one sync counts as
-// stuck.
+// (docs/internals/architecture.md, "Storage"). A disk that needs more than a fetch timeout for one
+// sync counts as stuck.
 Duration VotePatience(const Config& config) {
   constexpr int kSyncsOfAVote = 4;
   return kSyncsOfAVote * config.fetch_timeout;

@@ -1,5 +1,5 @@
 // Deadlines: the time at which each role must act without having got a message, and the action
-// (protocol.md 2.2, 3.6, 3.7).
+// (docs/internals/protocol.md, "The six roles", "Check-quorum", "Elections").
 //
 // A deadline measures how long others have been silent. But while the replica waits for its own
 // disk, it sends nothing, so nobody can answer it. Therefore its timers stand still while its

@@ -56,7 +56,8 @@ bool GrantsOpenVote(const State& state, const VoteRequest& request) {
   return IsUpToDate(state, request);
 }
 
-// The answer of each role to a request of its own epoch (protocol.md 2.3).
+// The answer of each role to a request of its own epoch (docs/internals/protocol.md, "Granting
+// votes").
 bool Grants(const State& state, const Unattached&, const VoteRequest& request) {
   return request.pre_vote ? IsUpToDate(state, request) : GrantsOpenVote(state, request);
 }

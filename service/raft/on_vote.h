@@ -1,5 +1,5 @@
 // Vote and pre-vote (poll): judges the requests of others, counts the answers to own requests, and
-// asks for votes (protocol.md 1.1, 2.3).
+// asks for votes (docs/internals/protocol.md, "Vote", "Granting votes").
 //
 // Thread: the shard thread of the partition.
 

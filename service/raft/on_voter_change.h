@@ -1,5 +1,5 @@
-// The leader's side of a change of the voters (docs/voters.md). These functions check only what
-// safety needs. plan_steps.h decides whether a change is wise.
+// The leader's side of a change of the voters (docs/internals/voters.md). These functions check
+// only what safety needs. plan_steps.h decides whether a change is wise.
 //
 // Thread: the shard thread of the partition.
 

@@ -1,4 +1,4 @@
-// Chooses the next step from the voters of a partition towards its plan (docs/voters.md).
+// Chooses the next step from the voters of a partition towards its plan (docs/internals/voters.md).
 //
 // Thread: pure functions.
 

@@ -83,10 +83,10 @@ class Replica {
   // `config` must be valid (config.h).
   Replica(ReplicaKey self, const Config& config, RecoveredState recovered);
 
-  // Takes the first role (protocol.md 2.5 with 8.7). A former leader becomes Resigned. A vote of
-  // the replica for itself is kept, but the replica does not continue that campaign. A sole voter
-  // leads at once. A damaged replica takes no role, because it could write over the records that it
-  // has lost: it is quarantined.
+  // Takes the first role (docs/internals/protocol.md, "Start of a replica"). A former leader
+  // becomes Resigned. A vote of the replica for itself is kept, but the replica does not continue
+  // that campaign. A sole voter leads at once. A damaged replica takes no role, because it could
+  // write over the records that it has lost: it is quarantined.
   void Start(StepContext& context);
 
   void Step(const Event& event, StepContext& context);
@@ -133,7 +133,8 @@ class Replica {
   // The election state that must stay if this replica gives up its log: the present one with a
   // promised end.
   ElectionState ElectionWithPromise() const;
-  // After ShutdownRequested: true if the replica has nothing left to wait for (protocol.md 2.6).
+  // After ShutdownRequested: true if the replica has nothing left to wait for
+  // (docs/internals/protocol.md, "Events in each role").
   bool ShutdownFinished() const;
 
   // This replica first, then the other voters, then the observers that fetch. Empty unless this

@@ -1,4 +1,5 @@
-// ReplicaProgress: what a leader knows of another replica in its epoch (protocol.md 1.6, 3.1).
+// ReplicaProgress: what a leader knows of another replica in its epoch (docs/internals/protocol.md,
+// "DescribeQuorum", "High watermark").
 //
 // Guarantees:
 //   1. durable_end is the offset that the replica has acknowledged in this epoch, by a Fetch at

@@ -1,4 +1,5 @@
-// The part of response handling that all peer RPCs share (protocol.md 0.3).
+// The part of response handling that all peer RPCs share (docs/internals/protocol.md, "Answers and
+// claims").
 //
 // Thread: the shard thread of the partition.
 

@@ -28,7 +28,8 @@
 namespace quorum::raft {
 namespace {
 
-// Whether a role of kind `from` may become one of kind `to` in the same epoch (protocol.md 2.4).
+// Whether a role of kind `from` may become one of kind `to` in the same epoch
+// (docs/internals/protocol.md, "Transitions").
 bool IsLegalInSameEpoch(RoleKind from, RoleKind to) {
   switch (to) {
     case RoleKind::kUnattached:

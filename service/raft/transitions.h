@@ -1,7 +1,7 @@
 // Transitions: only this file changes the role, the epoch, the leader or the vote of a replica.
-// Each transition is checked against the legal graph (protocol.md 2.4). It stores the election
-// state, withdraws the replica from its fetch sessions, answers the callers whom the old role has
-// kept waiting, and writes one trace.
+// Each transition is checked against the legal graph (docs/internals/protocol.md, "Transitions").
+// It stores the election state, withdraws the replica from its fetch sessions, answers the callers
+// whom the old role has kept waiting, and writes one trace.
 //
 // Thread: the shard thread of the partition.
 

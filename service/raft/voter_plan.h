@@ -1,5 +1,5 @@
 // VoterPlan: the voters that the catalog wants a partition to have. PlanWait: why the leader does
-// not take the next step towards them (docs/voters.md).
+// not take the next step towards them (docs/internals/voters.md).
 //
 // The plan enters no rule of voting or commit. So an old or wrong plan can only lead to a sequence
 // of legal changes.

@@ -11,8 +11,9 @@
 namespace quorum::raft {
 
 // On a leader: the offset up to which a majority of the voters has synced the log becomes the new
-// watermark, but only if it is past the first record of the epoch (protocol.md 3.1). Acknowledges
-// the appends below it and answers the Fetches that wait for it. Does nothing in other roles.
+// watermark, but only if it is past the first record of the epoch (docs/internals/protocol.md,
+// "High watermark"). Acknowledges the appends below it and answers the Fetches that wait for it.
+// Does nothing in other roles.
 void UpdateWatermark(State& state, StepContext& context);
 
 // On a follower: the leader has named its watermark. If it is below one that this replica knows

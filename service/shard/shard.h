@@ -10,7 +10,8 @@
 //
 // Each round takes requests and calls from the mailbox, fires the timers that are due, and steps
 // the replicas that these concern. At its end, all their changes go to the disk in one write, and
-// their messages to the same node are gathered into few requests (architecture.md 4).
+// their messages to the same node are gathered into few requests (docs/internals/architecture.md,
+// "The shard").
 //
 // Thread: any thread may call Post. Only the shard's thread may call the other functions.
 

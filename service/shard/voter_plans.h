@@ -1,4 +1,5 @@
-// VoterPlans: leads the voters of each partition towards the plan of the catalog (docs/voters.md).
+// VoterPlans: leads the voters of each partition towards the plan of the catalog
+// (docs/internals/voters.md).
 //
 // On a leader it takes the steps that service/raft/plan_steps.h chooses. On a replica that is
 // assigned and not yet a voter, it finds out which voters can connect to this node. A replica that

@@ -1,4 +1,5 @@
-// ImageStore: builds, keeps and reads the images of a node's replicas (docs/snapshots.md).
+// ImageStore: builds, keeps and reads the images of a node's replicas
+// (docs/internals/snapshots.md).
 //
 // An image is *held* when all its bytes and its manifest are synced, and *partial* while its bytes
 // come in. The shard decides which images stay. The store never deletes a sound one by itself.

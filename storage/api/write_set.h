@@ -161,7 +161,7 @@ struct WriteSet {
   std::vector<Write> writes;
   // True if a write changes an epoch, a vote or the leader, or creates or deletes a replica. The
   // set then counts as durable only after the acked floor was raised to it and synced
-  // (docs/reliability.md 7.2).
+  // (docs/internals/architecture.md, "The acked floor").
   bool exact_floor = false;
 
   bool empty() const { return writes.empty(); }

@@ -5,7 +5,8 @@
 // sent votes or acknowledgements that rested on the lost writes. If it went on, it could vote a
 // second time in the same epoch. So each synced write has a number, and this file holds the number
 // of the newest write whose effects have left the node. If the newest write of the database has a
-// lower number, the directory must not be used again (docs/reliability.md 7.2).
+// lower number, the directory must not be used again (docs/internals/architecture.md, "The acked
+// floor").
 //
 // Layout: two slots of 4096 bytes. They are written in turn, and the valid slot with the higher
 // number counts. A slot holds magic (4 bytes), version (4), directory id (16), number (8) and the

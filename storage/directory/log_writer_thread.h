@@ -63,7 +63,8 @@ class LogWriterThread : public LogWriter {
     // of its own.
     SyncWatchdog* watchdog = nullptr;
     // A floor that is behind the database is raised after this time at the latest. It must be
-    // durable within 50 ms (docs/reliability.md 7.2); the difference is for the sync of the raise.
+    // durable within 50 ms (docs/internals/architecture.md, "The acked floor"); the difference is
+    // for the sync of the raise.
     Duration floor_lag = std::chrono::milliseconds(40);
     // The floor is raised earlier if no set was queued for this time.
     Duration floor_idle = std::chrono::milliseconds(10);

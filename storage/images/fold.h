@@ -1,4 +1,4 @@
-// The fold: makes one image from an older image and the log above it (docs/snapshots.md).
+// The fold: makes one image from an older image and the log above it (docs/internals/snapshots.md).
 //
 // The result holds the last record of each key, unless that is a tombstone. Records without a key
 // are left out. All replicas must arrive at the same bytes, so these depend only on the records:

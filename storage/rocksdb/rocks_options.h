@@ -1,6 +1,6 @@
 // How the database is opened. The defaults of RocksDB 7.8 are wrong for a voter
-// (docs/reliability.md 7.7): they drop synced records after damage, do not sync writes, do not
-// notice a missing WAL, and resume by themselves after an error.
+// (docs/internals/architecture.md, "Strict storage"): they drop synced records after damage, do not
+// sync writes, do not notice a missing WAL, and resume by themselves after an error.
 //
 // Thread: pure functions.
 

@@ -5,8 +5,9 @@
 // same state. Only then does it open the database for writing, which moves the content of the WAL
 // into synced tables. Then it writes and syncs the new start of the directory, and raises the floor
 // to that write. From here on everything that was recovered is durable, including what an earlier
-// process had written but never synced (docs/protocol.md 9, trap 9). (The planted bug
-// RecoveredTailCountsAsSynced leaves that sync out; it is in the simulated disk, storage/memory.)
+// process had written but never synced (docs/internals/lessons.md, "Traps for implementers", trap
+// 9). (The planted bug RecoveredTailCountsAsSynced leaves that sync out; it is in the simulated
+// disk, storage/memory.)
 //
 // The disk reserve is released before the database is opened for writing, so that a store can open
 // on a full disk.

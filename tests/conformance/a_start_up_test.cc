@@ -1,5 +1,5 @@
-// Group A of the conformance list: start-up and persisted state (docs/protocol.md 2.5, with the
-// changes of 8.7).
+// Group A of the conformance list: start-up and persisted state (docs/internals/protocol.md, "Start
+// of a replica", with the changes of 8.7).
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,5 @@
-// Group B of the conformance list: standard votes (protocol.md 1.1, 2.3).
+// Group B of the conformance list: standard votes (docs/internals/protocol.md, "Vote", "Granting
+// votes").
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

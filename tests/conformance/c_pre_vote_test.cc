@@ -1,4 +1,5 @@
-// Group C of the conformance list: pre-vote (KIP-996; protocol.md 1.1, 2.3).
+// Group C of the conformance list: pre-vote (KIP-996; docs/internals/protocol.md, "Vote", "Granting
+// votes").
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

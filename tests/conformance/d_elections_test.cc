@@ -1,4 +1,5 @@
-// Group D of the conformance list: elections (protocol.md 2.4, 3.7).
+// Group D of the conformance list: elections (docs/internals/protocol.md, "Transitions",
+// "Elections").
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

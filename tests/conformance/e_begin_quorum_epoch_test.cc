@@ -1,4 +1,5 @@
-// Group E of the conformance list: BeginQuorumEpoch (protocol.md 1.2, 3.8).
+// Group E of the conformance list: BeginQuorumEpoch (docs/internals/protocol.md,
+// "BeginQuorumEpoch", "Announcing the leader").
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // Group F of the conformance list: EndQuorumEpoch, resignation, shutdown
-// (protocol.md 1.3, 2.6, 3.7).
+// (docs/internals/protocol.md, "EndQuorumEpoch", "Events in each role", "Elections").
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-// Group G of the conformance list: check-quorum (protocol.md 3.6).
+// Group G of the conformance list: check-quorum (docs/internals/protocol.md, "Check-quorum").
 
 #include <gtest/gtest.h>
 

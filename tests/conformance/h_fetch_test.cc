@@ -1,5 +1,6 @@
-// Group H of the conformance list: Fetch on the leader, and the long poll (docs/protocol.md 1.4,
-// 3.4). The transport handles the byte limit of C-083 and the negative waiting time of C-076.
+// Group H of the conformance list: Fetch on the leader, and the long poll
+// (docs/internals/protocol.md, "Fetch", "Long poll"). The transport handles the byte limit of C-083
+// and the negative waiting time of C-076.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,6 @@
-// Group I of the conformance list: the high watermark (docs/protocol.md 3.1). C-091 needs voter
-// changes. C-092 cannot occur here, because every entry has a directory id (8.7).
+// Group I of the conformance list: the high watermark (docs/internals/protocol.md, "High
+// watermark"). C-091 needs voter changes. C-092 cannot occur here, because every entry has a
+// directory id (8.7).
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

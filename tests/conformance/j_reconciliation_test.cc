@@ -1,5 +1,5 @@
 // Group J of the conformance list: finding and cutting the part in which two logs differ
-// (docs/protocol.md 3.3).
+// (docs/internals/protocol.md, "Reconciliation").
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

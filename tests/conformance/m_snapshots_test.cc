@@ -1,5 +1,6 @@
 // Groups M and T of the conformance list, as far as the core of one replica decides them: a log
-// that begins above 0, the installation of a snapshot, and the promised end (docs/snapshots.md).
+// that begins above 0, the installation of a snapshot, and the promised end
+// (docs/internals/snapshots.md).
 
 #include <algorithm>
 #include <cstddef>

@@ -1,6 +1,7 @@
 // Group N of the conformance list: how voter sets get into a log, and when they are in force
-// (docs/protocol.md 1.12, 3.2; docs/voters.md). The points of other groups that need a change of
-// the voters are here too.
+// (docs/internals/protocol.md, "Control records", "The first records of an epoch";
+// docs/internals/voters.md). The points of other groups that need a change of the voters are here
+// too.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

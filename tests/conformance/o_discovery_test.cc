@@ -1,6 +1,6 @@
 // Group O of the conformance list: finding the leader, back-off, and no busy loops
-// (docs/protocol.md 3.9). C-143, the error that a broken connection becomes, belongs to the
-// transport (peer_loopback_test.cc). Here each failure is one PeerFailed.
+// (docs/internals/protocol.md, "Finding the leader"). C-143, the error that a broken connection
+// becomes, belongs to the transport (peer_loopback_test.cc). Here each failure is one PeerFailed.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,6 @@
-// Group P of the conformance list: how a leader describes its replicas (docs/protocol.md 1.6). The
-// node makes the errors of C-145. Here a replica that does not lead describes nothing.
+// Group P of the conformance list: how a leader describes its replicas (docs/internals/protocol.md,
+// "DescribeQuorum"). The node makes the errors of C-145. Here a replica that does not lead
+// describes nothing.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

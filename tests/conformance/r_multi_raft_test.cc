@@ -1,5 +1,6 @@
-// Group R of the conformance list: many partitions in one message (docs/protocol.md 6 R, 8.1), with
-// a whole shard. Also C-030 and C-155, the cluster id in every RPC.
+// Group R of the conformance list: many partitions in one message (docs/internals/protocol.md,
+// "Batches and fetch sessions"), with a whole shard. Also C-030 and C-155, the cluster id in every
+// RPC.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // Group S of the conformance list: the voters notice at once that the process of their leader has
-// ended (docs/protocol.md 8.9).
+// ended (docs/internals/protocol.md, "A dead leader").
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

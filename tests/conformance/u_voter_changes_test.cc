@@ -1,5 +1,5 @@
 // Group U of the conformance list on one replica: the rules that make a change of the voters safe,
-// the hand-over, and replicas outside the voter set (docs/voters.md).
+// the hand-over, and replicas outside the voter set (docs/internals/voters.md).
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // World: the bounds of one exhaustive search, and the small values that describe its replicas.
-// docs/reliability.md 6.5 explains the worlds and what they leave out.
+// docs/internals/testing.md, "The explorer" explains the worlds and what they leave out.
 //
 // Thread: plain values.
 

@@ -1,5 +1,5 @@
 // BadCall: one call with bad input, and the answer that it must get. The bad_*_calls tests have
-// tables of them, and docs/bad-input.md documents the answers.
+// tables of them, and docs/reference.md lists the limits.
 //
 // Thread: the test's main thread.
 

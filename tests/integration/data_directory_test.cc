@@ -1,5 +1,5 @@
 // Starts quorumd with a directory, a port or a flag with which it cannot serve. It must end with
-// the right exit code and reason, and must not change the directory. docs/bad-input.md lists the
+// the right exit code and reason, and must not change the directory. docs/reference.md lists the
 // same cases.
 
 #include <gmock/gmock.h>

@@ -1,5 +1,5 @@
 // Stage: one real node that leads the catalog because a puppet has voted for it (puppet.h). Tests
-// then send it peer messages that no real node would send. docs/bad-input.md documents the answers.
+// then send it peer messages that no real node would send.
 //
 // Thread: the test's main thread.
 

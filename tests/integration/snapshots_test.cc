@@ -1,5 +1,5 @@
-// Logs that begin above zero, on real processes (docs/snapshots.md). Each test ends by reading the
-// replica that was away or damaged, without forwarding.
+// Logs that begin above zero, on real processes (docs/internals/snapshots.md). Each test ends by
+// reading the replica that was away or damaged, without forwarding.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -65,7 +65,8 @@ def partition_of(row, running):
 
 
 class TruthWatch:
-    """Watches the nodes with these ids, whose pages are at the ports of docs/operations.md."""
+    """Watches the nodes with these ids, whose pages are at the ports of
+    docs/operations/install.md."""
 
     def __init__(self, quorumctl, bootstrap, node_ids):
         self._status = [quorumctl, "status", "-o", "json", "--timeout=3s"]

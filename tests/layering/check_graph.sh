@@ -38,7 +38,7 @@ for target in "${targets[@]}"; do
   fi
 done
 if grep -vE -- "${expression}" "${graph}"; then
-  echo "${targets[*]} must not depend on the labels above (docs/architecture.md, section 2)."
+  echo "${targets[*]} must not depend on the labels above (docs/internals/architecture.md)."
   exit 1
 fi
 if [[ -n "${forbidden}" ]] && grep -xE -- "${forbidden}" "${graph}"; then

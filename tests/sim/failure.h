@@ -13,8 +13,8 @@ namespace quorum::sim {
 
 class Failure {
  public:
-  // `invariant` names the rule: a number of docs/protocol.md 5.3 (I1 to I29), or a word. `parts`
-  // say what was seen.
+  // `invariant` names the rule: a number of tests/conformance/CASES.md, "Invariants" (I1 to I29),
+  // or a word. `parts` say what was seen.
   template <typename... Parts>
   void Report(const char* invariant, const Parts&... parts) {
     if (abandoned_ != nullptr || (!only_.empty() && only_ != invariant)) return;

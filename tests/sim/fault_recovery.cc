@@ -1,6 +1,6 @@
 // A partition loses the majority of its voters permanently, and an operator recovers the cluster
-// (docs/voters.md, "A lost majority"). All other faults go on before, between and after these two
-// moments, and the lost disks may return.
+// (docs/internals/voters.md, "A lost majority"). All other faults go on before, between and after
+// these two moments, and the lost disks may return.
 
 #include <algorithm>
 #include <cstddef>

@@ -1,5 +1,5 @@
-// A simulated recovery from a lost majority (docs/voters.md): two of three founders are lost, the
-// cluster is recovered, the old voters return, and blank disks take their places.
+// A simulated recovery from a lost majority (docs/internals/voters.md): two of three founders are
+// lost, the cluster is recovered, the old voters return, and blank disks take their places.
 //
 // Ordinary seeds recover under all faults (fault_recovery.cc). But their oracles follow one
 // catalog, and here the old voters run a second one. So this script hides the nodes from the

@@ -1,5 +1,5 @@
-// The operator's steps of a recovery from a lost majority (docs/voters.md), on the disk of a node
-// whose process does not run.
+// The operator's steps of a recovery from a lost majority (docs/internals/voters.md), on the disk
+// of a node whose process does not run.
 //
 // Thread: the simulator's only one.
 

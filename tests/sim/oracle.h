@@ -1,4 +1,5 @@
-// Oracle: checks the safety invariants of docs/protocol.md 5.3 after every round of every shard.
+// Oracle: checks the safety invariants of tests/conformance/CASES.md, "Invariants" after every
+// round of every shard.
 //
 // It would be simple to ask the replicas how they voted, what their disks hold and what is
 // committed, and to compare their answers. But a replica with a bug is wrong about exactly these

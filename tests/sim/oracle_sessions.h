@@ -1,4 +1,4 @@
-// SessionOracle: checks fetch sessions (docs/architecture.md 4).
+// SessionOracle: checks fetch sessions (docs/internals/architecture.md, "The shard").
 //
 // One fetch session carries the fetches of many partitions from a follower node to a leader node.
 // To stay short, its messages name only the partitions that have changed. So a message also says

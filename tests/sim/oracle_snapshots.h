@@ -1,5 +1,6 @@
 // SnapshotOracle: checks what replicas keep in the place of a trimmed prefix, and the decisions
-// that lead there (docs/snapshots.md). It compares them with a LogModel of each partition:
+// that lead there (docs/internals/snapshots.md). It compares them with a LogModel of each
+// partition:
 //
 //   I19  The state at each point and start equals the naive replay, and is equal on all replicas.
 //   I20  Each start and each image of a replica was adopted by a committed record.

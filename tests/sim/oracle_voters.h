@@ -1,5 +1,5 @@
-// VoterOracle: checks each change of a voter set (docs/voters.md), in the round in which its leader
-// appends it, and again when it reaches another log:
+// VoterOracle: checks each change of a voter set (docs/internals/voters.md), in the round in which
+// its leader appends it, and again when it reaches another log:
 //
 //   I12  A leader changes one voter at a time, and only after it has committed the set before and a
 //        record of its own epoch. It never removes itself.

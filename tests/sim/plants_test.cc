@@ -1,5 +1,6 @@
-// The simulator finds each planted bug of the layers that it runs (docs/reliability.md 6.4). The
-// seed that finds it must pass without the bug; otherwise it would have found something else.
+// The simulator finds each planted bug of the layers that it runs (docs/internals/testing.md,
+// "Planted bugs"). The seed that finds it must pass without the bug; otherwise it would have found
+// something else.
 
 #include "tests/sim/plants.h"
 

@@ -3,11 +3,11 @@
 // answer lost, and a link may be cut in one direction only. Each call ends exactly once, with an
 // answer or without one, unless the process of its caller ends before.
 //
-// Nodes also learn from broken connections (docs/protocol.md 8.9), so these are simulated, too.
-// When a process ends, its machine closes the connections at once, except if it lost power.
-// Sometimes a connection breaks although both processes live, and new connections may be refused
-// for a while, as a firewall does it. The caller learns both reasons, as it would from gRPC and
-// from its own attempt to connect.
+// Nodes also learn from broken connections (docs/internals/protocol.md, "A dead leader"), so these
+// are simulated, too. When a process ends, its machine closes the connections at once, except if it
+// lost power. Sometimes a connection breaks although both processes live, and new connections may
+// be refused for a while, as a firewall does it. The caller learns both reasons, as it would from
+// gRPC and from its own attempt to connect.
 //
 // Thread: the simulator's only one.
 

@@ -19,7 +19,8 @@ _COMMON = [
 _TRANSPORT = _COMMON + ["service/transport/entrance/"]
 _ROUTING = _TRANSPORT + ["service/transport/routing/"]
 
-# Layer -> prefixes of the includes of ours that it may see (docs/architecture.md, section 2).
+# Layer -> prefixes of the includes of ours that it may see (docs/internals/architecture.md,
+# "Layers").
 LAYERS = {
     "service/base/": ["service/base/"],
     "service/raft/": ["service/base/", "service/raft/"],

@@ -62,7 +62,7 @@ struct ControllerConfig {
   // An image of the catalog is read in pieces of this size. At least 1.
   size_t image_piece_bytes = 1 << 20;
 
-  // --- Plans (docs/voters.md). A duration of zero switches its automatism off.
+  // --- Plans (docs/internals/voters.md). A duration of zero switches its automatism off.
   // The failure domain of this node; at most kRackMax bytes.
   std::string rack;
   // `__metadata` gets more voters while it has fewer than this. At least 1.

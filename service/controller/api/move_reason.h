@@ -1,4 +1,4 @@
-// MoveReason: why the assignment of a partition was changed (docs/voters.md).
+// MoveReason: why the assignment of a partition was changed (docs/internals/voters.md).
 //
 // Thread: plain values.
 

@@ -1,5 +1,5 @@
-// Arrangement: the assignments that the controller changes by itself (docs/voters.md). In the order
-// of their urgency, it
+// Arrangement: the assignments that the controller changes by itself (docs/internals/voters.md). In
+// the order of their urgency, it
 //
 //   1. replaces replicas that are lost, on a draining node, or on a node that is silent too long;
 //   2. gives `__metadata` more voters while it has too few;

@@ -1,5 +1,5 @@
 // The two steps in the life of a plan: a partition gets a new assignment, and its voters reach it
-// (docs/voters.md).
+// (docs/internals/voters.md).
 //
 // Thread: pure functions.
 

@@ -1,4 +1,5 @@
-// DiskWatchdog: detects a disk that does not answer, without using the disk (reliability.md 7.6).
+// DiskWatchdog: detects a disk that does not answer, without using the disk
+// (docs/internals/architecture.md, "Strict storage").
 //
 // If a sync takes longer than the fetch timeout, the node hands over everything that it leads,
 // because no record can become durable here. It repeats this each time the same time has passed

@@ -149,7 +149,7 @@ void AddAppends(const NodeStats& stats, Page* page) {
   }
 }
 
-// Logs that begin above zero (docs/snapshots.md).
+// Logs that begin above zero (docs/internals/snapshots.md).
 void AddStarts(const NodeStats& stats, Page* page) {
   page->Counter("quorum_trims_total",
                 "Times that a replica has moved its start or adopted an image.");
@@ -190,7 +190,7 @@ void AddStarts(const NodeStats& stats, Page* page) {
   page->Row(uint64_t{kFormatLevelMax});
 }
 
-// Voters that change (docs/voters.md).
+// Voters that change (docs/internals/voters.md).
 void AddVoters(const NodeStats& stats, Page* page) {
   page->Counter("quorum_voter_changes_total",
                 "Voters that leaders of this node have added or removed.");

@@ -1,5 +1,5 @@
 // NodeHealth: judges the state of a node, for probes and for clients that choose a node
-// (docs/operations.md, health names).
+// (docs/operations/monitoring.md, "Probes").
 //
 // Liveness depends only on this process, never on other nodes. Otherwise a supervisor would restart
 // sound nodes because another one has failed.

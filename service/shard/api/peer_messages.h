@@ -1,7 +1,7 @@
 // The peer RPCs as the shard knows them. Each request is a batch with one entry per partition. All
 // its partitions are of one lane, and the fields that are the same for all of them are in one
-// envelope (protocol.md 8.1). The gRPC transport converts these structs to quorum.v1 messages and
-// back. The simulator passes them on as they are.
+// envelope (docs/internals/protocol.md, "Batches and fetch sessions"). The gRPC transport converts
+// these structs to quorum.v1 messages and back. The simulator passes them on as they are.
 //
 // Thread: plain values, moved between threads.
 

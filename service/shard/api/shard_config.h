@@ -27,8 +27,8 @@
 
 namespace quorum::shard {
 
-// The limits and times of logs that begin above 0 (docs/snapshots.md). Rates and memory are the
-// share of one shard.
+// The limits and times of logs that begin above 0 (docs/internals/snapshots.md). Rates and memory
+// are the share of one shard.
 struct SnapshotConfig {
   // Bytes a second for all downloads. At least 1.
   uint64_t rate = uint64_t{64} << 20;

@@ -1,5 +1,6 @@
-// FollowerSession: the follower's end of a fetch session (KIP-227; protocol.md 8.1). There is one
-// for each leader node and lane. leader_session.h explains why sessions exist.
+// FollowerSession: the follower's end of a fetch session (KIP-227; docs/internals/protocol.md,
+// "Batches and fetch sessions"). There is one for each leader node and lane. leader_session.h
+// explains why sessions exist.
 //
 // The session turns the Fetches of many partitions into few requests. A request names a partition
 // only if its position has changed. To leave out a partition is a claim: "same epoch, same durable

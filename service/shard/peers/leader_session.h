@@ -1,5 +1,5 @@
-// LeaderSession: the leader's end of a fetch session (KIP-227; protocol.md 8.1). There is one for
-// each follower node and lane.
+// LeaderSession: the leader's end of a fetch session (KIP-227; docs/internals/protocol.md, "Batches
+// and fetch sessions"). There is one for each follower node and lane.
 //
 // The problem: two nodes may share thousands of partitions. If each partition had its own Fetch,
 // even idle partitions would cost thousands of messages a second, only to show that both nodes are

@@ -1,6 +1,7 @@
 // PeerOutbox: gathers the Vote, BeginQuorumEpoch and EndQuorumEpoch requests of one round. All
 // partitions of a lane share one RPC for each destination and kind of request. So if a node fails
-// and thousands of partitions elect a new leader, they need few RPCs (architecture.md 4).
+// and thousands of partitions elect a new leader, they need few RPCs
+// (docs/internals/architecture.md, "The shard").
 //
 // None of these requests waits behind the records of a Fetch, because Fetches are separate RPCs.
 //

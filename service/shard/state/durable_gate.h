@@ -1,6 +1,6 @@
 // DurableGate: holds back messages and answers until the write that they rest on is synced
-// (architecture.md 3). If a vote left earlier, for example, a crash could make this node forget it,
-// and the node could vote twice.
+// (docs/internals/architecture.md, "The core"). If a vote left earlier, for example, a crash could
+// make this node forget it, and the node could vote twice.
 //
 // While a message to a peer waits, its replica may change its role or epoch. The message is dropped
 // then, because it speaks for the earlier role. An answer to a client reports a fact, so it is

@@ -1,5 +1,5 @@
 // AlterQuorum, AddVoter and RemoveVoter change the assignments of partitions in the catalog. The
-// leaders of the partitions then change their voters by themselves (docs/voters.md).
+// leaders of the partitions then change their voters by themselves (docs/internals/voters.md).
 //
 // Thread: any. `done` runs exactly once, perhaps before the function returns. Its response is valid
 // only if the status is OK.

@@ -1,5 +1,5 @@
-// ImageCursor: the position of one reader inside an image (docs/snapshots.md). It turns the bytes
-// of the image into pages, each of which becomes one message.
+// ImageCursor: the position of one reader inside an image (docs/internals/snapshots.md). It turns
+// the bytes of the image into pages, each of which becomes one message.
 //
 // An offset alone cannot continue a reader inside an image. A newer image lacks the keys that were
 // deleted since, and the reader would keep them. So the reader gets a token, which names the image

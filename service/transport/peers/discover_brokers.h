@@ -1,7 +1,7 @@
-// DiscoverBrokers: two nodes exchange the addresses that they know (protocol.md 8.3). A node that
-// cannot find the leader of the catalog, for example because all nodes have new addresses, sends
-// this request to the addresses that it knows. Both nodes learn from it. Addresses are only
-// hints, and never change an epoch, a vote or a voter set.
+// DiscoverBrokers: two nodes exchange the addresses that they know (docs/internals/protocol.md,
+// "Discovery"). A node that cannot find the leader of the catalog, for example because all nodes
+// have new addresses, sends this request to the addresses that it knows. Both nodes learn from it.
+// Addresses are only hints, and never change an epoch, a vote or a voter set.
 //
 // UpdateVoter is the same for one voter and its leader. KIP-853 writes the address into the log
 // instead, but then no leader can be elected after all addresses have changed (KIP-1347).

@@ -1,5 +1,6 @@
-// Voter sets and their history by offset: C-151 of the conformance list (docs/protocol.md 6). The
-// overlap function is compared with all majorities of all small sets.
+// Voter sets and their history by offset: C-151 of the conformance list
+// (tests/conformance/CASES.md, "Cases"). The overlap function is compared with all majorities of
+// all small sets.
 
 #include "service/base/voter_set.h"
 

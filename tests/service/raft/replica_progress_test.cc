@@ -1,4 +1,5 @@
-// ReplicaProgress: what a leader learns from a Fetch (protocol.md 1.6), C-089 and C-147.
+// ReplicaProgress: what a leader learns from a Fetch (docs/internals/protocol.md,
+// "DescribeQuorum"), C-089 and C-147.
 
 #include "service/raft/replica_progress.h"
 

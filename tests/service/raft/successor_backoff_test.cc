@@ -1,5 +1,6 @@
 // When each voter campaigns after the leader has gone: the delays of the successors that an
-// EndQuorumEpoch names (protocol.md 3.7; BUG-020), and the turns of the voters without one (8.9).
+// EndQuorumEpoch names (docs/internals/protocol.md, "Elections"; BUG-020), and the turns of the
+// voters without one ("A dead leader").
 
 #include <gtest/gtest.h>
 

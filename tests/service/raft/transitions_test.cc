@@ -1,4 +1,5 @@
-// The graph of legal transitions (protocol.md 2.4): each transition is tried from every role.
+// The graph of legal transitions (docs/internals/protocol.md, "Transitions"): each transition is
+// tried from every role.
 
 #include "service/raft/transitions.h"
 

@@ -1,6 +1,6 @@
-// The facts about RocksDB 7.8.3 that rocks_options.cc relies on (docs/reliability.md 7.7), each
-// shown with the real library: the behaviour of the default, and that of our options. If a new
-// version of the library changes one of them, this test fails first.
+// The facts about RocksDB 7.8.3 that rocks_options.cc relies on (docs/internals/architecture.md,
+// "Strict storage"), each shown with the real library: the behaviour of the default, and that of
+// our options. If a new version of the library changes one of them, this test fails first.
 
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>

@@ -81,7 +81,8 @@ func (PartitionState) EnumDescriptor() ([]byte, []int) {
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{0}
 }
 
-// The role of a replica in its partition at the moment (protocol.md 2.2).
+// The role of a replica in its partition at the moment (docs/internals/protocol.md, "The six
+// roles").
 type ReplicaRole int32
 
 const (

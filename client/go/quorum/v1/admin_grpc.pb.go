@@ -74,13 +74,14 @@ type AdminServiceClient interface {
 	// UNKNOWN_TOPIC_OR_PARTITION.
 	DescribeTopic(ctx context.Context, in *DescribeTopicRequest, opts ...grpc.CallOption) (*DescribeTopicResponse, error)
 	// Describes the quorums of partitions, observers included, as their leaders see them (KIP-595,
-	// KIP-836, KIP-853; protocol.md 8.5). Each partition has its own outcome.
+	// KIP-836, KIP-853; docs/internals/protocol.md, "DescribeQuorum"). Each partition has its own
+	// outcome.
 	DescribeQuorum(ctx context.Context, in *DescribeQuorumRequest, opts ...grpc.CallOption) (*DescribeQuorumResponse, error)
-	// Gives partitions other replicas (protocol.md 8.4). The call changes the assignment in the
-	// catalog. Each partition's leader then changes one voter at a time until the voters are those of
-	// the assignment. The answer comes once the assignment is committed; DescribeQuorum shows the
-	// progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE, NODE_UNFIT, PLAN_CHANGED,
-	// PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+	// Gives partitions other replicas (docs/internals/protocol.md, "Changes of voters"). The call
+	// changes the assignment in the catalog. Each partition's leader then changes one voter at a time
+	// until the voters are those of the assignment. The answer comes once the assignment is
+	// committed; DescribeQuorum shows the progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE,
+	// NODE_UNFIT, PLAN_CHANGED, PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterQuorum(ctx context.Context, in *AlterQuorumRequest, opts ...grpc.CallOption) (*AlterQuorumResponse, error)
 	// Adds one replica to the voters of each named partition (KIP-853). The call adds the replica to
 	// the assignment, as AlterQuorum does, and waits until a voter set with it is committed. The
@@ -104,10 +105,10 @@ type AdminServiceClient interface {
 	// Describes the cluster: its id, its controller and its nodes. The node that receives the call
 	// asks the controller. If the controller does not answer soon, it answers from its own knowledge.
 	DescribeCluster(ctx context.Context, in *DescribeClusterRequest, opts ...grpc.CallOption) (*DescribeClusterResponse, error)
-	// Raises the format level of the cluster (docs/snapshots.md). The level never falls, and programs
-	// that do not support it can no longer start. A new cluster has the highest level already; the
-	// call then succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a registered node does
-	// not support the level), REQUEST_TIMED_OUT.
+	// Raises the format level of the cluster (docs/internals/snapshots.md). The level never falls,
+	// and programs that do not support it can no longer start. A new cluster has the highest level
+	// already; the call then succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a registered
+	// node does not support the level), REQUEST_TIMED_OUT.
 	UpgradeCluster(ctx context.Context, in *UpgradeClusterRequest, opts ...grpc.CallOption) (*UpgradeClusterResponse, error)
 	// Makes a quarantined replica give up its log and load that of its leader, even if no majority of
 	// the voters holds the log meanwhile. The answer comes when the replica has given up its log;
@@ -316,13 +317,14 @@ type AdminServiceServer interface {
 	// UNKNOWN_TOPIC_OR_PARTITION.
 	DescribeTopic(context.Context, *DescribeTopicRequest) (*DescribeTopicResponse, error)
 	// Describes the quorums of partitions, observers included, as their leaders see them (KIP-595,
-	// KIP-836, KIP-853; protocol.md 8.5). Each partition has its own outcome.
+	// KIP-836, KIP-853; docs/internals/protocol.md, "DescribeQuorum"). Each partition has its own
+	// outcome.
 	DescribeQuorum(context.Context, *DescribeQuorumRequest) (*DescribeQuorumResponse, error)
-	// Gives partitions other replicas (protocol.md 8.4). The call changes the assignment in the
-	// catalog. Each partition's leader then changes one voter at a time until the voters are those of
-	// the assignment. The answer comes once the assignment is committed; DescribeQuorum shows the
-	// progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE, NODE_UNFIT, PLAN_CHANGED,
-	// PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+	// Gives partitions other replicas (docs/internals/protocol.md, "Changes of voters"). The call
+	// changes the assignment in the catalog. Each partition's leader then changes one voter at a time
+	// until the voters are those of the assignment. The answer comes once the assignment is
+	// committed; DescribeQuorum shows the progress. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE,
+	// NODE_UNFIT, PLAN_CHANGED, PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
 	AlterQuorum(context.Context, *AlterQuorumRequest) (*AlterQuorumResponse, error)
 	// Adds one replica to the voters of each named partition (KIP-853). The call adds the replica to
 	// the assignment, as AlterQuorum does, and waits until a voter set with it is committed. The
@@ -346,10 +348,10 @@ type AdminServiceServer interface {
 	// Describes the cluster: its id, its controller and its nodes. The node that receives the call
 	// asks the controller. If the controller does not answer soon, it answers from its own knowledge.
 	DescribeCluster(context.Context, *DescribeClusterRequest) (*DescribeClusterResponse, error)
-	// Raises the format level of the cluster (docs/snapshots.md). The level never falls, and programs
-	// that do not support it can no longer start. A new cluster has the highest level already; the
-	// call then succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a registered node does
-	// not support the level), REQUEST_TIMED_OUT.
+	// Raises the format level of the cluster (docs/internals/snapshots.md). The level never falls,
+	// and programs that do not support it can no longer start. A new cluster has the highest level
+	// already; the call then succeeds and changes nothing. Errors: FORMAT_LEVEL_TOO_LOW (a registered
+	// node does not support the level), REQUEST_TIMED_OUT.
 	UpgradeCluster(context.Context, *UpgradeClusterRequest) (*UpgradeClusterResponse, error)
 	// Makes a quarantined replica give up its log and load that of its leader, even if no majority of
 	// the voters holds the log meanwhile. The answer comes when the replica has given up its log;

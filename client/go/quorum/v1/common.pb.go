@@ -590,8 +590,8 @@ func (x *PastStart) GetWriteNumber() uint64 {
 	return 0
 }
 
-// The head of every request between nodes (protocol.md 8.1). It stands there once, so that the
-// entries need not repeat it.
+// The head of every request between nodes (docs/internals/protocol.md, "Batches and fetch
+// sessions"). It stands there once, so that the entries need not repeat it.
 //
 // A wrong envelope fails the whole call. If the cluster id is missing or is that of another
 // cluster, the call fails with FAILED_PRECONDITION and the reason INCONSISTENT_CLUSTER_ID. If the

@@ -1047,7 +1047,7 @@ func (x *RegisterBrokerRequest) GetRecovery() *RecoveryReport {
 	return nil
 }
 
-// The facts of recoveries from a lost majority that a node knows (docs/voters.md).
+// The facts of recoveries from a lost majority that a node knows (docs/internals/voters.md).
 type RecoveryReport struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1258,8 +1258,8 @@ type FetchRequest_Session struct {
 	// The highest `answer_number` of this session that the sender has received; 0 for none. A
 	// request that names an answer was sent after that answer. So the leader knows that the sender
 	// still followed it after that answer, which helps to prove that no other leader had replaced
-	// it (protocol.md 8.6). A number that the leader never sent fails with
-	// INVALID_FETCH_SESSION_EPOCH.
+	// it (docs/internals/protocol.md, "Read rounds"). A number that the leader never sent fails
+	// with INVALID_FETCH_SESSION_EPOCH.
 	NewestAnswerSeen uint64 `protobuf:"varint,3,opt,name=newest_answer_seen,json=newestAnswerSeen,proto3" json:"newest_answer_seen,omitempty"`
 	// The sender's lane count. Required in the request that opens the session. If the receiver has
 	// another number of lanes, the session fails with INCONSISTENT_LANE_COUNT.

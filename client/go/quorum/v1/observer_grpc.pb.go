@@ -35,30 +35,33 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type ObserverServiceClient interface {
 	// Copies records to a replica. The fetch offset of a replica acknowledges that it has everything
-	// below that offset on its disk (KIP-595; protocol.md 1.4). The answer comes as soon as one entry
-	// has news, and after `max_wait_ms` in any case. Entry errors: UNKNOWN_TOPIC_OR_PARTITION,
-	// INVALID_REQUEST, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER,
-	// BROKER_NOT_AVAILABLE, STORAGE_ERROR. Errors, divergence and snapshot answers never wait.
+	// below that offset on its disk (KIP-595; docs/internals/protocol.md, "Fetch"). The answer comes
+	// as soon as one entry has news, and after `max_wait_ms` in any case. Entry errors:
+	// UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
+	// NOT_LEADER_OR_FOLLOWER, BROKER_NOT_AVAILABLE, STORAGE_ERROR. Errors, divergence and snapshot
+	// answers never wait.
 	//
-	// With `session` (KIP-227; protocol.md 8.1), only the first request names every partition. A
-	// later request names only the partitions that have changed. A partition that it leaves out has
-	// the same epoch and durable offset as before, and its replica still follows the leader. A
-	// partition that an answer leaves out still has the same leader in the same epoch, and nothing
-	// new. Two requests may be outstanding: the later one takes over the entries of the earlier one,
-	// which is then answered.
+	// With `session` (KIP-227; docs/internals/protocol.md, "Batches and fetch sessions"), only the
+	// first request names every partition. A later request names only the partitions that have
+	// changed. A partition that it leaves out has the same epoch and durable offset as before, and
+	// its replica still follows the leader. A partition that an answer leaves out still has the same
+	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
+	// over the entries of the earlier one, which is then answered.
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
-	// Reads pieces of snapshots or images (KIP-630; docs/snapshots.md). Any replica that holds the
-	// bytes answers, because they are equal everywhere. A snapshot is a head followed by an image.
-	// The first 8 bytes of the head are its size, lowest byte first, these 8 included. Entry errors:
-	// UNKNOWN_TOPIC_OR_PARTITION, SNAPSHOT_NOT_FOUND (ask Fetch for the present snapshot),
+	// Reads pieces of snapshots or images (KIP-630; docs/internals/snapshots.md). Any replica that
+	// holds the bytes answers, because they are equal everywhere. A snapshot is a head followed by an
+	// image. The first 8 bytes of the head are its size, lowest byte first, these 8 included. Entry
+	// errors: UNKNOWN_TOPIC_OR_PARTITION, SNAPSHOT_NOT_FOUND (ask Fetch for the present snapshot),
 	// POSITION_OUT_OF_RANGE, THROTTLING_QUOTA_EXCEEDED (ask again later).
 	FetchSnapshot(ctx context.Context, in *FetchSnapshotRequest, opts ...grpc.CallOption) (*FetchSnapshotResponse, error)
 	// Returns the leaders of partitions and the addresses of nodes, as far as the responder knows
-	// them. An old answer costs the caller time, but never safety (protocol.md 8.3).
+	// them. An old answer costs the caller time, but never safety (docs/internals/protocol.md,
+	// "Discovery").
 	Metadata(ctx context.Context, in *MetadataRequest, opts ...grpc.CallOption) (*MetadataResponse, error)
-	// Exchanges addresses of nodes (protocol.md 8.3). The call never changes an epoch, a vote, a
-	// voter set or a high watermark. A server without this exchange answers UNIMPLEMENTED. With
-	// `dial_back`, the call fails with THROTTLED if the responder is making too many such tests.
+	// Exchanges addresses of nodes (docs/internals/protocol.md, "Discovery"). The call never changes
+	// an epoch, a vote, a voter set or a high watermark. A server without this exchange answers
+	// UNIMPLEMENTED. With `dial_back`, the call fails with THROTTLED if the responder is making too
+	// many such tests.
 	DiscoverBrokers(ctx context.Context, in *DiscoverBrokersRequest, opts ...grpc.CallOption) (*DiscoverBrokersResponse, error)
 	// Registers the sender in the catalog (KIP-631). Each start of a node calls this once, at the
 	// leader of `__metadata`. The answer comes after the registration is committed. Errors, in
@@ -126,30 +129,33 @@ func (c *observerServiceClient) RegisterBroker(ctx context.Context, in *Register
 // for forward compatibility
 type ObserverServiceServer interface {
 	// Copies records to a replica. The fetch offset of a replica acknowledges that it has everything
-	// below that offset on its disk (KIP-595; protocol.md 1.4). The answer comes as soon as one entry
-	// has news, and after `max_wait_ms` in any case. Entry errors: UNKNOWN_TOPIC_OR_PARTITION,
-	// INVALID_REQUEST, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER,
-	// BROKER_NOT_AVAILABLE, STORAGE_ERROR. Errors, divergence and snapshot answers never wait.
+	// below that offset on its disk (KIP-595; docs/internals/protocol.md, "Fetch"). The answer comes
+	// as soon as one entry has news, and after `max_wait_ms` in any case. Entry errors:
+	// UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
+	// NOT_LEADER_OR_FOLLOWER, BROKER_NOT_AVAILABLE, STORAGE_ERROR. Errors, divergence and snapshot
+	// answers never wait.
 	//
-	// With `session` (KIP-227; protocol.md 8.1), only the first request names every partition. A
-	// later request names only the partitions that have changed. A partition that it leaves out has
-	// the same epoch and durable offset as before, and its replica still follows the leader. A
-	// partition that an answer leaves out still has the same leader in the same epoch, and nothing
-	// new. Two requests may be outstanding: the later one takes over the entries of the earlier one,
-	// which is then answered.
+	// With `session` (KIP-227; docs/internals/protocol.md, "Batches and fetch sessions"), only the
+	// first request names every partition. A later request names only the partitions that have
+	// changed. A partition that it leaves out has the same epoch and durable offset as before, and
+	// its replica still follows the leader. A partition that an answer leaves out still has the same
+	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
+	// over the entries of the earlier one, which is then answered.
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
-	// Reads pieces of snapshots or images (KIP-630; docs/snapshots.md). Any replica that holds the
-	// bytes answers, because they are equal everywhere. A snapshot is a head followed by an image.
-	// The first 8 bytes of the head are its size, lowest byte first, these 8 included. Entry errors:
-	// UNKNOWN_TOPIC_OR_PARTITION, SNAPSHOT_NOT_FOUND (ask Fetch for the present snapshot),
+	// Reads pieces of snapshots or images (KIP-630; docs/internals/snapshots.md). Any replica that
+	// holds the bytes answers, because they are equal everywhere. A snapshot is a head followed by an
+	// image. The first 8 bytes of the head are its size, lowest byte first, these 8 included. Entry
+	// errors: UNKNOWN_TOPIC_OR_PARTITION, SNAPSHOT_NOT_FOUND (ask Fetch for the present snapshot),
 	// POSITION_OUT_OF_RANGE, THROTTLING_QUOTA_EXCEEDED (ask again later).
 	FetchSnapshot(context.Context, *FetchSnapshotRequest) (*FetchSnapshotResponse, error)
 	// Returns the leaders of partitions and the addresses of nodes, as far as the responder knows
-	// them. An old answer costs the caller time, but never safety (protocol.md 8.3).
+	// them. An old answer costs the caller time, but never safety (docs/internals/protocol.md,
+	// "Discovery").
 	Metadata(context.Context, *MetadataRequest) (*MetadataResponse, error)
-	// Exchanges addresses of nodes (protocol.md 8.3). The call never changes an epoch, a vote, a
-	// voter set or a high watermark. A server without this exchange answers UNIMPLEMENTED. With
-	// `dial_back`, the call fails with THROTTLED if the responder is making too many such tests.
+	// Exchanges addresses of nodes (docs/internals/protocol.md, "Discovery"). The call never changes
+	// an epoch, a vote, a voter set or a high watermark. A server without this exchange answers
+	// UNIMPLEMENTED. With `dial_back`, the call fails with THROTTLED if the responder is making too
+	// many such tests.
 	DiscoverBrokers(context.Context, *DiscoverBrokersRequest) (*DiscoverBrokersResponse, error)
 	// Registers the sender in the catalog (KIP-631). Each start of a node calls this once, at the
 	// leader of `__metadata`. The answer comes after the registration is committed. Errors, in

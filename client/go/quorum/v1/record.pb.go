@@ -397,8 +397,9 @@ func (x *Header) GetValue() []byte {
 	return nil
 }
 
-// A record that the protocol itself writes into a partition's log (protocol.md 1.12). Control
-// records are in separate batches, which take offsets like other batches.
+// A record that the protocol itself writes into a partition's log (docs/internals/protocol.md,
+// "Control records"). Control records are in separate batches, which take offsets like other
+// batches.
 type ControlRecord struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -606,8 +607,8 @@ type VotersRecord struct {
 
 	// The voters, at least one, sorted by node id and then directory id. No two share a node id.
 	Voters []*Voter `protobuf:"bytes,1,rep,name=voters,proto3" json:"voters,omitempty"`
-	// The version of the assignment that the leader has followed (docs/voters.md). Range [1, 2^62).
-	// Absent while the partition has its first assignment.
+	// The version of the assignment that the leader has followed (docs/internals/voters.md). Range
+	// [1, 2^62). Absent while the partition has its first assignment.
 	PlanVersion *int64 `protobuf:"varint,2,opt,name=plan_version,json=planVersion,proto3,oneof" json:"plan_version,omitempty"`
 }
 
@@ -786,9 +787,10 @@ func (x *ProducerBinding) GetProducerEpoch() int32 {
 	return 0
 }
 
-// The audit record of a recovery from a lost majority (docs/voters.md). The log before its batch is
-// the copy of one survivor, and acknowledged records above that copy are lost. The batch also has
-// the LeaderChange and the new voter set, and its timestamp is the time of the recovery.
+// The audit record of a recovery from a lost majority (docs/internals/voters.md). The log before
+// its batch is the copy of one survivor, and acknowledged records above that copy are lost. The
+// batch also has the LeaderChange and the new voter set, and its timestamp is the time of the
+// recovery.
 type RecoveryRecord struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -855,8 +857,8 @@ func (x *RecoveryRecord) GetPlanDigest() []byte {
 	return nil
 }
 
-// Names an image: the bytes that stand for the records below an offset (docs/snapshots.md). Equal
-// ids name equal bytes on every node.
+// Names an image: the bytes that stand for the records below an offset
+// (docs/internals/snapshots.md). Equal ids name equal bytes on every node.
 type ImageId struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -933,8 +935,8 @@ func (x *ImageId) GetDigest() []byte {
 	return nil
 }
 
-// The record by which a leader moves the start of a log (docs/snapshots.md). It is the only record
-// of its batch. The offset after it is a point, and a log can begin only at a point.
+// The record by which a leader moves the start of a log (docs/internals/snapshots.md). It is the
+// only record of its batch. The offset after it is a point, and a log can begin only at a point.
 type LogPoint struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

@@ -1,5 +1,5 @@
-// The schemas of snapshots and images (docs/snapshots.md). The server encodes them by hand, and
-// tests compare the bytes with those of the generated classes.
+// The schemas of snapshots and images (docs/internals/snapshots.md). The server encodes them by
+// hand, and tests compare the bytes with those of the generated classes.
 //
 // A snapshot, as FetchSnapshot serves it, has three parts: the size of the first two parts (8
 // bytes, little endian), a SnapshotHead, and the bytes of the image. Equal heads must have equal

@@ -714,10 +714,10 @@ func (x *StoredReplicaKey) GetDirectoryIdLow() uint64 {
 	return 0
 }
 
-// The election state of one partition's replica (KIP-595, KIP-853; protocol.md 2.1, 8.6). Column
-// family `quorum_state`, one value per partition. It stays when the replica is deleted. If it is
-// missing although the replica has a ReplicaLife or a log, the directory is damaged and the node
-// does not start.
+// The election state of one partition's replica (KIP-595, KIP-853; docs/internals/protocol.md,
+// "Election state"). Column family `quorum_state`, one value per partition. It stays when the
+// replica is deleted. If it is missing although the replica has a ReplicaLife or a log, the
+// directory is damaged and the node does not start.
 type QuorumState struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
