@@ -113,7 +113,9 @@ std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
       table.ToString(),
       "Acknowledged records at or above LOST FROM may be lost, and other records ",
       "may have their offsets.\nThe log is kept up to KEPT END, but its records from LOST FROM on ",
-      "may never have been acknowledged.\nRestart all readers at or below LOST FROM.\n");
+      "may never have been acknowledged.\n",
+      "Readers that send last_epoch are told of a loss, as those of this release do.\n",
+      "A reader with a bare offset above LOST FROM is not told, and must read the log again.\n");
   if (plan.partitions.front().partition == kMetadataPartition) {
     absl::StrAppend(&text, "1:0 is the catalog: topics that it has lost return as recovered-ID.\n");
   }
