@@ -103,7 +103,7 @@ void CensusTaker::Take(MonoTime now) {
   shard.ForEach([&](PartitionId id, const raft::Replica& replica) {
     CountProgress(id, replica, &census);
     CountVoters(id, replica, &walk);
-    if (replica.is_voter() && !replica.quarantine().has_value()) {
+    if (replica.is_voter() && !replica.quarantine().has_value() && !IsOutsider(id, replica)) {
       census.lag = std::max(census.lag, replica.Lag(now));
     }
     census.largest_fold = std::max(census.largest_fold, shard.FoldBytes(id));
@@ -134,10 +134,13 @@ void CensusTaker::SetGauges(const Census& census) {
 
 // True if the replica joins or leaves its partition, so that the partition does not rely on it. The
 // log alone cannot tell that: a voter is blank too when it is refilled, or when it was down while
-// its partition was created. A node relies on its own replica of the catalog in any case.
+// its partition was created. And a replica that returns to a partition reads the old voter sets
+// that name it, until it has reached the end that it promised when it left. A node relies on its
+// own replica of the catalog in any case.
 bool CensusTaker::IsOutsider(PartitionId id, const raft::Replica& replica) const {
-  if (replica.is_voter() || id == kMetadataPartition) return false;
-  if (replica.election().promised_end.has_value() && parts_.observer.WasRefilled(id)) return false;
+  if (id == kMetadataPartition) return false;
+  const bool promised = replica.election().promised_end.has_value();
+  if (promised ? parts_.observer.WasRefilled(id) : replica.is_voter()) return false;
   const raft::VoterPlan* plan = parts_.shard.FindPlan(id);
   return plan == nullptr || plan->version > Offset(0);
 }
@@ -157,8 +160,8 @@ void CensusTaker::CountProgress(PartitionId id, const raft::Replica& replica,
   const bool refilling = member && replica.election().promised_end.has_value();
   if (loading) ++census->loading_members;
   if (refilling) ++census->refilling;
-  const raft::VoterPlan* plan =
-      replica.is_voter() || refilling ? nullptr : parts_.shard.FindPlan(id);
+  const bool votes = replica.is_voter() && (member || quarantined);
+  const raft::VoterPlan* plan = votes || refilling ? nullptr : parts_.shard.FindPlan(id);
   if (plan != nullptr && plan->Assigns(self_)) ++census->joining;
   if (!behind && !loading && !refilling && id != kMetadataPartition) ++census->in_step;
 }
