@@ -168,8 +168,8 @@ class ReadsTest : public testing::Test {
   }
 
   PartWorld world_;
-  Reads reads_{world_.context, world_.replicas, world_.log.cache(), world_.follower_sessions,
-               world_.rooms, &world_.writer};
+  Reads reads_{world_.context,           world_.replicas, world_.log.cache(),
+               world_.follower_sessions, world_.rooms,    &world_.writer};
   std::vector<ReadResult> results_;
 };
 
