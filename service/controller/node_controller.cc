@@ -3,12 +3,16 @@
 #include <algorithm>
 #include <functional>
 #include <memory>
+#include <set>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "service/base/mailbox.h"
-#include "service/controller/controller_state.h"
+#include "service/controller/leader/handing_over.h"
+#include "service/controller/leader/leader.h"
+#include "service/controller/local/local_plans.h"
+#include "service/controller/local/recoveries.h"
 
 namespace quorum::controller {
 namespace {
@@ -17,41 +21,92 @@ constexpr size_t kRoundTasksMax = 4'096;
 
 }  // namespace
 
-bool PostTo(ControllerState& state, PartitionId partition, shard::ShardCall call) {
-  return state.seams.shards.ForPartition(partition).Post(std::move(call));
-}
-
-void PostOwn(Mailbox<Task>* mailbox, Task task) { mailbox->PostOwn(std::move(task)); }
-
-struct NodeController::Impl {
+// The parts are declared in the order in which they may use one another. The two interfaces carry
+// the few calls that go the other way.
+struct NodeController::Impl : CatalogListener, OwnController {
   Impl(const ControllerConfig& config, const ControllerSeams& seams,
        const std::function<void()>& wake)
-      : mailbox(config.mailbox_max, wake),
-        registrations(config.mailbox_max, wake),
-        state(config, seams, &mailbox, &views) {}
+      : loop(config, seams, wake), registrations(config.mailbox_max, wake) {}
 
   // Adds the change in the next round. Calls `done` at once when the mailbox is full.
   void Post(ChangeRequest request, MonoTime deadline, ControllerDone done);
+  MonoTime RunOnce();
 
-  Mailbox<Task> mailbox;
+  void OnRecord(const CatalogRecord& record) override {
+    plans.NotePlans(record);
+    if (const auto* topic = std::get_if<Topic>(&record)) settings.NoteSettings(topic->id);
+  }
+  void OnReplaced(const std::set<TopicId>& topics) override {
+    for (const TopicId id : topics) settings.NoteSettings(id);
+    plans.OnReplaced();
+  }
+  void OnChanged() override { replicas.OnChanged(); }
+  void OnRewound() override {
+    registration.OnRewound();
+    settings.OnRewound();
+    recoveries.OnRewound();
+  }
+  void OnLeadEnded() override { leader.OnLeadEnded(); }
+
+  void Register(BrokerRegistration request, ControllerDone done) override {
+    const MonoTime deadline = request.deadline;
+    leader.AddChange(Change{std::move(request), deadline, std::move(done)});
+  }
+  void NoteFinished(const std::vector<FinishedPlan>& finished) override {
+    leader.NoteFinished(finished);
+  }
+  void ResetPlan(PartitionId id) { plans.ResetPlan(id); }
+
+  ControllerLoop loop;
   // Registrations have a mailbox of their own. A node does not serve before it has registered, so
   // it must not wait behind the changes of clients.
   Mailbox<Task> registrations;
-  CatalogViews views;
-  ControllerState state;
   std::vector<Task> tasks;
+  CatalogFollower follower{loop, *this};
+  const CatalogUser user{loop, follower};
+  SelfRegistration registration{user, *this};
+  NodeReplicas replicas{user, registration, [this](PartitionId id) { ResetPlan(id); }};
+  ShardSettings settings{user, replicas};
+  LeaderReturn leader_return{user, registration, replicas};
+  LocalPlans plans{user, registration, replicas, leader_return, *this};
+  RecoveryReports recoveries{user, registration, replicas};
+  HandingOver handing_over{user};
+  CatalogLeader leader{user, replicas, settings};
 };
 
 void NodeController::Impl::Post(ChangeRequest request, MonoTime deadline, ControllerDone done) {
   const bool registers = std::holds_alternative<BrokerRegistration>(request);
   Change change{std::move(request), deadline, done};
-  Task add = [change = std::move(change)](ControllerState& owner) mutable {
-    AddChange(owner, std::move(change));
-  };
-  if ((registers ? registrations : mailbox).Post(std::move(add))) return;
+  Task add = [this, added = std::move(change)]() mutable { leader.AddChange(std::move(added)); };
+  if ((registers ? registrations : loop.mailbox).Post(std::move(add))) return;
   ControllerResult result;
   result.error = ControllerError::kThrottled;
   done(std::move(result));
+}
+
+MonoTime NodeController::Impl::RunOnce() {
+  loop.now = loop.seams.clock.Now();
+  tasks.clear();
+  registrations.Drain(kRoundTasksMax, &tasks);
+  loop.mailbox.Drain(kRoundTasksMax, &tasks);
+  for (Task& task : tasks) task();
+  replicas.OpenMetadataReplica();
+  follower.Follow();
+  const MonoTime report_at = follower.ReportAlive();
+  handing_over.HandOver();
+  settings.RenewView();
+  settings.TellShards();
+  const bool shards_know_level = settings.told_level() >= follower.catalog().format_level();
+  registration.RegisterSelf();
+  replicas.ActOnCatalog(shards_know_level);
+  recoveries.ReportRecoveries();
+  plans.FollowPlans(shards_know_level);
+  const MonoTime return_at = leader_return.ReturnLeaders();
+  leader.Run();
+  if (loop.mailbox.size() > 0 || registrations.size() > 0) return loop.now;
+  // Registration, and calls that a full mailbox has refused, are tried again after `retry`.
+  return std::min({loop.now + loop.config.retry, report_at, return_at, follower.NextRead(),
+                   settings.NextRenewal(), handing_over.NextTry(), leader.NextDeadline()});
 }
 
 NodeController::NodeController(const ControllerConfig& config, const ControllerSeams& seams,
@@ -61,53 +116,14 @@ NodeController::NodeController(const ControllerConfig& config, const ControllerS
 NodeController::~NodeController() = default;
 
 void NodeController::Open(const LocalReplicas& replicas) {
-  ControllerState& state = impl_->state;
-  state.now = state.seams.clock.Now();
-  state.stored_position = replicas.catalog_position;
-  state.noted_position = replicas.catalog_position;
-  state.tombstones = replicas.tombstones;
-  state.recovery.applied = replicas.recoveries;
-  state.stored_level = replicas.format_level;
-  state.founding_level = replicas.founding_level;
-  for (const PartitionId& id : replicas.open) state.leader_return.wishes[id] = {};
-  for (const PartitionId& id : replicas.open) state.local[id] = LocalLife::kOpen;
-  state.to_introduce.insert(replicas.open.begin(), replicas.open.end());
+  impl_->loop.now = impl_->loop.seams.clock.Now();
+  impl_->replicas.Open(replicas.open, replicas.tombstones, replicas.catalog_position);
+  impl_->recoveries.Open(replicas.recoveries);
+  impl_->leader.Open(replicas.format_level, replicas.founding_level);
+  for (const PartitionId& id : replicas.open) impl_->leader_return.NoteOpened(id);
 }
 
-MonoTime NodeController::RunOnce() {
-  ControllerState& state = impl_->state;
-  state.now = state.seams.clock.Now();
-  impl_->tasks.clear();
-  impl_->registrations.Drain(kRoundTasksMax, &impl_->tasks);
-  impl_->mailbox.Drain(kRoundTasksMax, &impl_->tasks);
-  for (Task& task : impl_->tasks) task(state);
-  OpenMetadataReplica(state);
-  Follow(state);
-  const MonoTime report_at = ReportAlive(state);
-  HandOver(state);
-  RenewView(state);
-  TellShards(state);
-  RegisterSelf(state);
-  ActOnCatalog(state);
-  ReportRecoveries(state);
-  FollowPlans(state);
-  const MonoTime return_at = ReturnLeaders(state);
-  RunPlanning(state);
-  RunChanges(state);
-  WatchLive(state);
-  WatchCreations(state);
-  if (impl_->mailbox.size() > 0 || impl_->registrations.size() > 0) return state.now;
-  // Registration, and calls that a full mailbox has refused, are tried again after `retry`.
-  MonoTime next = std::min(NextChangeDeadline(state), state.now + state.config.retry);
-  next = std::min(next, return_at);
-  if (state.renew_at > state.now) next = std::min(next, state.renew_at);
-  if (!state.reading && !state.failed) next = std::min(next, std::max(state.read_at, state.now));
-  next = std::min(next, report_at);
-  if (state.failed && !state.handing_over) next = std::min(next, state.hand_over_at);
-  if (state.leads) next = std::min(next, std::max(state.check_creations_at, state.now));
-  if (state.leads && !state.looking) next = std::min(next, std::max(state.look_at, state.now));
-  return next;
-}
+MonoTime NodeController::RunOnce() { return impl_->RunOnce(); }
 
 void NodeController::CreateTopic(TopicCreation creation, ControllerDone done) {
   const MonoTime deadline = creation.deadline;
@@ -154,30 +170,30 @@ void NodeController::RemoveNode(RemovalRequest request, ControllerDone done) {
 
 void NodeController::TakeReport(PlanReport report) {
   // If the mailbox is full, nothing is lost, because the sender repeats its report.
-  (void)impl_->mailbox.Post([report = std::move(report)](ControllerState& owner) {
-    NoteAlive(owner, report.from);
-    NoteFinished(owner, report.finished);
-    for (const FinishedPlan& plan : report.finished) Readmit(owner, report.from, plan);
-    if (report.wanted_lead.has_value()) GrantLead(owner, *report.wanted_lead, report.from);
+  (void)impl_->loop.mailbox.Post([impl = impl_.get(), taken = std::move(report)] {
+    impl->leader.NoteAlive(taken.from);
+    impl->leader.NoteFinished(taken.finished);
+    for (const FinishedPlan& plan : taken.finished) impl->plans.Readmit(taken.from, plan);
+    if (taken.wanted_lead.has_value())
+      impl->leader_return.GrantLead(*taken.wanted_lead, taken.from);
   });
 }
 
 void NodeController::Introduce(std::vector<ReplicaKey> peers) {
   // If the mailbox is full, nothing is lost, because the search for the cluster repeats its
   // results.
-  (void)impl_->mailbox.Post([peers = std::move(peers)](ControllerState& owner) mutable {
-    owner.source.introduced = std::move(peers);
-  });
+  (void)impl_->loop.mailbox.Post(
+      [impl = impl_.get(), nodes = std::move(peers)] { impl->follower.Introduce(nodes); });
 }
 
-const CatalogView& NodeController::view() const { return impl_->views; }
+const CatalogView& NodeController::view() const { return impl_->loop.views; }
 
-const Catalog& NodeController::catalog() const { return impl_->state.catalog; }
+const Catalog& NodeController::catalog() const { return impl_->follower.catalog(); }
 
-bool NodeController::leads() const { return impl_->state.leads; }
+bool NodeController::leads() const { return impl_->follower.leads(); }
 
-bool NodeController::caught_up() const { return impl_->state.caught_up; }
+bool NodeController::caught_up() const { return impl_->follower.caught_up(); }
 
-bool NodeController::registered() const { return IsRegistered(impl_->state); }
+bool NodeController::registered() const { return impl_->follower.IsRegistered(); }
 
 }  // namespace quorum::controller

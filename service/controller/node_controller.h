@@ -10,6 +10,13 @@
 //     // Sleep until `next`, or until `wake` was called.
 //   }
 //
+// Its parts lie in folders, and each folder uses only those before it:
+//
+//   catalog/   the catalog as a value, and the rules for its changes
+//   follower/  reads the committed catalog, and tells a listener what has changed
+//   local/     brings this node in line with the catalog
+//   leader/    changes the catalog while this node leads `__metadata`
+//
 // Thread: the interfaces from any thread; Open and RunOnce from the controller's thread only. It
 // must outlive every completion of the calls that it made.
 
@@ -32,7 +39,6 @@
 
 namespace quorum::controller {
 
-struct ControllerState;
 class Catalog;
 
 // The replicas on the disk when the process starts.

@@ -56,7 +56,7 @@ LAYERS = {
 # Inside a layer, a folder may use only the folders before it. The layer's own folder comes last.
 FOLDERS = {
     "service/shard/": ["api", "state", "peers", "calls", "snapshots", ""],
-    "service/controller/": ["api", "catalog", ""],
+    "service/controller/": ["api", "catalog", "follower", "local", "leader", ""],
     "service/server/": ["process", "health", "node", "cli", ""],
 }
 

@@ -1,5 +1,5 @@
 // A node creates the replicas of a large topic in steps, so that their elections do not all run at
-// the same time (service/controller/replicas.cc).
+// the same time (service/controller/local/replicas.cc).
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,51 @@
+// Decides the first change of a new catalog (judgement.h): its format level and its founding
+// number.
+//
+// `quorumd format` writes the level into the directory of each founder, but only as a wish. The
+// directory has that level when the catalog has committed it. So a founder that is formatted late,
+// by a newer program than the others, writes nothing that they cannot read.
+
+#include <algorithm>
+#include <cstdint>
+
+#include "service/base/format_level.h"
+#include "service/base/founding_number.h"
+#include "service/base/prng.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/judgement.h"
+
+namespace quorum::controller {
+namespace {
+
+uint32_t LevelAtBirth(const Facts& facts) {
+  return std::min(facts.founding_level, facts.config.format_level_max);
+}
+
+// The nonce of a start is random. The directory ids alone would not do, because an operator may
+// found the cluster again with the same commands.
+uint32_t DrawFoundingNumber(const Facts& facts) {
+  const DirectoryId& directory = facts.config.self.directory;
+  Prng prng(facts.starts.own().present.nonce ^ Prng(directory.high ^ directory.low).Next());
+  return kFoundingNumberMin +
+         static_cast<uint32_t>(prng.Below(kFoundingNumberEnd - kFoundingNumberMin));
+}
+
+}  // namespace
+
+bool AwaitsBirth(const Facts& facts) {
+  return facts.catalog.CountLiveRecords() == 0 && LevelAtBirth(facts) > 0 && !MustSkipIds(facts);
+}
+
+Judgement Judge(const Facts& facts, const ClusterBirth&) {
+  if (!AwaitsBirth(facts)) return Judgement();
+  const uint32_t level = LevelAtBirth(facts);
+  if (!LevelAllows(level, Feature::kFoundingNumber)) return RaiseLevel(facts, level, NextIds());
+  const FoundingMark mark{DrawFoundingNumber(facts)};
+  const int64_t base = IdBaseOf(mark.number);
+  const TopicId first_topic(static_cast<uint64_t>(base) + NextIds().topic.value());
+  Judgement judgement = RaiseLevel(facts, level, NextIds{first_topic, base});
+  judgement.records.push_back(EncodeCatalogRecord(mark));
+  return judgement;
+}
+
+}  // namespace quorum::controller

@@ -1,0 +1,226 @@
+// Decides about registrations, the format level and producer ids (judgement.h).
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "service/base/control_record.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/judgement.h"
+#include "service/shard/api/peer_messages.h"
+
+namespace quorum::controller {
+
+namespace {
+
+Broker MakeBroker(const BrokerRegistration& registration) {
+  Broker broker;
+  broker.key = registration.key;
+  broker.incarnation = registration.incarnation;
+  for (const NodeEndpoint& endpoint : registration.endpoints) {
+    broker.endpoints.push_back(ListenerEndpoint{endpoint.listener, endpoint.address});
+  }
+  broker.software_version = registration.software_version;
+  broker.rack = registration.rack;
+  return broker;
+}
+
+// The fault of a registration; empty if it is complete and within the limits.
+std::string FindFault(const BrokerRegistration& registration) {
+  if (registration.wants_node_id) {
+    return registration.key.directory.IsZero() ? "a request for a node id must name a directory"
+                                               : "";
+  }
+  if (registration.endpoints.empty() || registration.key.id < NodeId(1) ||
+      registration.key.directory.IsZero() || registration.incarnation < Incarnation(1)) {
+    return "a registration must name a node, a directory, an incarnation and an endpoint";
+  }
+  if (registration.incarnation >= shard::kIncarnationLimit) {
+    return "the incarnation is out of range";
+  }
+  if (registration.endpoints.size() > kEndpointsMax) {
+    return absl::StrCat("at most ", kEndpointsMax, " endpoints");
+  }
+  for (const NodeEndpoint& endpoint : registration.endpoints) {
+    if (endpoint.listener.size() > kEndpointTextMax || endpoint.address.size() > kEndpointTextMax) {
+      return absl::StrCat("a listener or an address is longer than ", kEndpointTextMax, " bytes");
+    }
+  }
+  if (registration.software_version.size() > kSoftwareVersionMax) {
+    return absl::StrCat("the software version is longer than ", kSoftwareVersionMax, " bytes");
+  }
+  if (registration.rack.size() > kRackMax) {
+    return absl::StrCat("the rack is longer than ", kRackMax, " bytes");
+  }
+  return "";
+}
+
+Judgement RefuseStart(const Facts& facts, const BrokerRegistration& registration,
+                      StartVerdict verdict) {
+  if (verdict == StartVerdict::kSuperseded) {
+    return Refuse(ControllerError::kFencedIncarnation,
+                  "a newer process of this data directory has registered");
+  }
+  if (verdict == StartVerdict::kUncertain) {
+    return Refuse(
+        ControllerError::kDuplicateRegistration,
+        "the cluster knows earlier starts of this data directory that this process does not name");
+  }
+  Judgement judgement = Refuse(ControllerError::kFencedIncarnation, kForgetfulDirectory);
+  judgement.result.directory_refused = true;
+  if (const auto directory = RecordVerdict(facts, registration, false)) {
+    judgement.records.push_back(EncodeCatalogRecord(*directory));
+  }
+  return judgement;
+}
+
+// The nodes that are not known to support `level`. A voter of `__metadata` counts even if it has
+// never registered, because the catalog may need its vote.
+std::set<NodeId> FindBlocking(const Facts& facts, uint32_t level) {
+  std::set<NodeId> blocking;
+  for (const Voter& voter : facts.nodes.metadata_voters) {
+    if (facts.catalog.FindBroker(voter.key.id) == nullptr) blocking.insert(voter.key.id);
+  }
+  for (const auto& [id, broker] : facts.catalog.brokers()) {
+    if (broker.format_level < level) blocking.insert(id);
+  }
+  return blocking;
+}
+
+Judgement RefuseUpgrade(uint32_t level, const std::set<NodeId>& blocking) {
+  const std::string nodes = absl::StrJoin(
+      blocking, ", ", [](std::string* out, NodeId id) { absl::StrAppend(out, id.value()); });
+  Judgement judgement = Refuse(
+      ControllerError::kUpgradeBlocked,
+      absl::StrCat("these nodes have not registered with a program that supports format level ",
+                   level, ": ", nodes,
+                   "; start them with this version, or name those that are lost with --without"));
+  judgement.result.blocking_nodes.assign(blocking.begin(), blocking.end());
+  return judgement;
+}
+
+Judgement JudgeHigherLevel(const Facts& facts, const ClusterUpgrade& upgrade, uint32_t level) {
+  const std::set<NodeId> behind = FindBlocking(facts, level);
+  std::set<NodeId> blocking = behind;
+  for (const NodeId id : upgrade.without) {
+    if (facts.nodes.live.count(id) > 0) {
+      return RefuseField(
+          "without_node_ids",
+          absl::StrCat("node ", id.value(), " is alive; only lost nodes can be left out"));
+    }
+    if (behind.count(id) == 0 && facts.catalog.FindBroker(id) == nullptr) {
+      return RefuseField("without_node_ids", absl::StrCat("the cluster has no node ", id.value()));
+    }
+    blocking.erase(id);
+  }
+  if (!blocking.empty()) return RefuseUpgrade(level, blocking);
+  return RaiseLevel(facts, level,
+                    NextIds{facts.catalog.next_topic_id(), facts.catalog.next_producer_id()});
+}
+
+}  // namespace
+
+Judgement RaiseLevel(const Facts& facts, uint32_t level, const NextIds& next) {
+  Judgement judgement;
+  // The level comes first, so that an older program ends before it meets a record of a new kind.
+  judgement.records.push_back(EncodeCatalogRecord(ClusterLevel{level}));
+  // A program without producers wrote 0 as the next producer id. If its record were the newest one,
+  // a fold would forget the ids that are in use.
+  judgement.records.push_back(EncodeCatalogRecord(next));
+  // Only the voter set names a founder that has never registered, and that set may change from now
+  // on. Without a record, the id of the founder could be generated for another node.
+  for (const Voter& voter : facts.nodes.metadata_voters) {
+    const ReplicaKey& key = voter.key;
+    if (facts.catalog.FindDirectory(key.directory) != nullptr) continue;
+    judgement.records.push_back(EncodeCatalogRecord(Directory{key.directory, key.id, {}, {}}));
+  }
+  return judgement;
+}
+
+std::optional<Judgement> RefuseFeature(const Facts& facts, Feature feature, const char* what) {
+  if (facts.catalog.Allows(feature)) return std::nullopt;
+  return Refuse(
+      ControllerError::kLevelTooLow,
+      absl::StrCat(what, " need format level ", LevelOf(feature), ", and the cluster has level ",
+                   facts.catalog.format_level(),
+                   "; start all nodes with this version, then run 'quorumctl cluster upgrade'"));
+}
+
+std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported) {
+  return absl::StrCat("the cluster has format level ", cluster.level,
+                      ", and this program supports only level ", supported,
+                      "; start a newer version");
+}
+
+Judgement Judge(const Facts& facts, const BrokerRegistration& registration) {
+  if (!registration.recovery.empty()) return JudgeRecoveryReport(facts, registration);
+  std::string fault = FindFault(registration);
+  if (!fault.empty()) return Refuse(ControllerError::kInvalidRequest, std::move(fault));
+  if (registration.lane_count != facts.config.lane_count) {
+    return Refuse(
+        ControllerError::kInconsistentLaneCount,
+        absl::StrCat("the cluster has ", facts.config.lane_count,
+                     " lanes, the directory was formatted with ", registration.lane_count));
+  }
+  const ClusterLevel cluster{facts.catalog.format_level()};
+  if (registration.format_level < cluster.level) {
+    return Refuse(ControllerError::kUnsupportedLevel,
+                  ExplainUnsupportedLevel(cluster, registration.format_level));
+  }
+  if (auto refusal = RefuseRetired(facts, registration.key.directory)) return *std::move(refusal);
+  if (registration.wants_node_id) return GiveNodeId(facts, registration.key.directory);
+  if (auto refusal = RefuseForeign(facts, registration.key)) return *std::move(refusal);
+  const StartVerdict verdict = JudgeStart(facts, registration);
+  if (verdict != StartVerdict::kAccepted) return RefuseStart(facts, registration, verdict);
+  Broker broker = MakeBroker(registration);
+  broker.format_level = std::min(registration.format_level, facts.config.format_level_max);
+  const Broker* known = facts.catalog.FindBroker(registration.key.id);
+  Judgement judgement = JudgeSuccession(facts, registration.key);
+  if (judgement.result.error != ControllerError::kNone) return judgement;
+  if (const auto directory = RecordVerdict(facts, registration, true)) {
+    judgement.records.push_back(EncodeCatalogRecord(*directory));
+  }
+  if (known == nullptr || !(*known == broker)) {
+    judgement.records.push_back(EncodeCatalogRecord(broker));
+  }
+  return judgement;
+}
+
+Judgement Judge(const Facts& facts, const ClusterUpgrade& upgrade) {
+  const uint32_t present = facts.catalog.format_level();
+  const uint32_t highest = facts.config.format_level_max;
+  const uint32_t level = upgrade.level.value_or(highest);
+  if (level < present || level > highest) {
+    return RefuseField(
+        "format_level",
+        absl::StrCat("must be in [", present, ", ", highest,
+                     "]: the level never falls, and needs a program that supports it"));
+  }
+  Judgement judgement = level == present ? Judgement() : JudgeHigherLevel(facts, upgrade, level);
+  judgement.result.previous_format_level = present;
+  judgement.result.format_level = judgement.records.empty() ? present : level;
+  return judgement;
+}
+
+// No two blocks share an id, even if different controllers gave them out. Each block starts at the
+// first unused id of the committed catalog, and is committed and read back before the caller gets
+// it.
+Judgement Judge(const Facts& facts, const ProducerIdAllocation& allocation) {
+  if (allocation.count < 1 || allocation.count > kProducerIdsMax) {
+    return RefuseField("count", absl::StrCat("must be in [1, ", kProducerIdsMax, "]"));
+  }
+  Judgement judgement;
+  judgement.first_producer_id = facts.catalog.next_producer_id();
+  if (judgement.first_producer_id > kNamedProducerIds - int64_t{allocation.count}) {
+    return Refuse(ControllerError::kThrottled, "all producer ids are used up");
+  }
+  judgement.records.push_back(EncodeCatalogRecord(NextIds{
+      facts.catalog.next_topic_id(), judgement.first_producer_id + int64_t{allocation.count}}));
+  return judgement;
+}
+
+}  // namespace quorum::controller

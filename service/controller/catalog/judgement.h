@@ -1,0 +1,165 @@
+// Decides whether a change of the catalog is allowed, and which records make it. The catalog must
+// hold all earlier changes, and the list of live nodes must be fresh (leader/leader.h).
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "service/base/format_level.h"
+#include "service/base/record_codec.h"
+#include "service/base/voter_set.h"
+#include "service/controller/api/controller_config.h"
+#include "service/controller/catalog/catalog.h"
+#include "service/controller/catalog/catalog_views.h"
+
+namespace quorum::controller {
+
+// Replaces deletion records of level 0 by tombstones, so that a fold can remove them.
+struct DeletionSweep {};
+
+// The first change of a new catalog (birth.cc).
+struct ClusterBirth {};
+
+// The next step that a recovered catalog needs (recovery_changes.cc).
+struct CatalogRepair {};
+
+// The controller's own changes: new assignments, and the end of moves that were reported as done.
+struct Rearrangement {};
+struct Settlement {};
+
+using ChangeRequest =
+    std::variant<TopicCreation, TopicRemoval, BrokerRegistration, ProducerIdAllocation,
+                 TopicAlteration, ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration,
+                 DrainRequest, RemovalRequest, Rearrangement, Settlement, ClusterBirth>;
+
+// The nodes that the controller has heard.
+struct HeardNodes {
+  // How long a registered directory had been silent when `live` was made. The silence counts from
+  // the start of this leadership at the earliest, because a new controller has heard nobody yet.
+  Duration SilenceOf(const ReplicaKey& key) const {
+    const auto heard = heard_at.find(key);
+    return heard == heard_at.end() ? Duration::zero() : live_at - heard->second;
+  }
+
+  std::set<NodeId> live;
+  // The nodes whose replica of the catalog is weak (soundness.h). New replicas avoid them.
+  std::set<NodeId> weak;
+  // The voters of `__metadata` when `live` was made.
+  VoterSet metadata_voters;
+  // When `live` was made, and when each registered directory had been heard last by then. A
+  // directory counts as heard when this leadership first finds it in the catalog.
+  MonoTime live_at;
+  std::map<ReplicaKey, MonoTime> heard_at;
+};
+
+// Everything that a decision may depend on.
+struct Facts {
+  const Catalog& catalog;
+  const ControllerConfig& config;
+  const KnownStarts& starts;
+  const HeardNodes& nodes;
+  // False while this leadership is so young that a live node may not have been heard yet.
+  bool knows_who_is_alive = false;
+  int64_t wall_time_ms = 0;
+  Epoch lead_epoch;
+  // The level at which this node begins a new catalog, and the level of its directory.
+  uint32_t founding_level = 0;
+  uint32_t stored_level = 0;
+};
+
+// The decision about a change: the records to write, or a refusal. The refusal of a start may have
+// a record too.
+struct Judgement {
+  ControllerResult result;
+  std::vector<RecordFields> records;
+  TopicId topic;
+  int64_t first_producer_id = 0;
+};
+
+inline Judgement Refuse(ControllerError error, std::string message = "") {
+  Judgement judgement;
+  judgement.result.error = error;
+  judgement.result.message = std::move(message);
+  return judgement;
+}
+
+inline Judgement RefuseField(std::string field, std::string why) {
+  Judgement judgement = Refuse(ControllerError::kInvalidRequest, std::move(why));
+  judgement.result.field = std::move(field);
+  return judgement;
+}
+
+// --- birth.cc ---
+// True while a new catalog must make no other change than a ClusterBirth.
+bool AwaitsBirth(const Facts& facts);
+Judgement Judge(const Facts& facts, const ClusterBirth& birth);
+
+// --- topic_changes.cc ---
+Judgement Judge(const Facts& facts, const TopicCreation& creation);
+Judgement Judge(const Facts& facts, const TopicAlteration& alteration);
+Judgement Judge(const Facts& facts, const TopicRemoval& removal);
+Judgement Judge(const Facts& facts, const DeletionSweep& sweep);
+
+// --- directories.cc ---
+// The refusal of a retired directory; absent for any other.
+std::optional<Judgement> RefuseRetired(const Facts& facts, const DirectoryId& id);
+// The refusal of a directory id that belongs to another node id; absent for any other.
+std::optional<Judgement> RefuseForeign(const Facts& facts, const ReplicaKey& key);
+// Decides whether the directory of `key` may have its node id. If it replaces another directory,
+// the records retire that one.
+Judgement JudgeSuccession(const Facts& facts, const ReplicaKey& key);
+// Answers a directory that asks for a node id.
+Judgement GiveNodeId(const Facts& facts, const DirectoryId& id);
+
+// --- plan_changes.cc, node_changes.cc ---
+// The refusal for a cluster whose format level allows no change of voters.
+std::optional<Judgement> RefuseVoterChanges(const Facts& facts);
+Judgement Judge(const Facts& facts, const QuorumAlteration& alteration);
+Judgement Judge(const Facts& facts, const DrainRequest& request);
+Judgement Judge(const Facts& facts, const RemovalRequest& request);
+
+// --- recovery_changes.cc ---
+// True while a recovered catalog must make no other change than a CatalogRepair.
+bool MustSkipIds(const Facts& facts);
+// True if a CatalogRepair would give plans a new version.
+bool HasOldPlans(const Catalog& catalog);
+Judgement Judge(const Facts& facts, const CatalogRepair& repair);
+Judgement JudgeRecoveryReport(const Facts& facts, const BrokerRegistration& registration);
+
+// --- starts.cc ---
+enum class StartVerdict {
+  kAccepted,
+  // A later start of the same directory has registered.
+  kSuperseded,
+  // The directory has forgotten something.
+  kRefused,
+  // It is not known whether the directory has forgotten something.
+  kUncertain,
+};
+StartVerdict JudgeStart(const Facts& facts, const BrokerRegistration& registration);
+// The new record of the directory. Absent if the catalog holds that verdict already.
+std::optional<Directory> RecordVerdict(const Facts& facts, const BrokerRegistration& registration,
+                                       bool accepted);
+
+// --- cluster_changes.cc ---
+// The refusal for a cluster whose format level does not allow the feature; absent if it does.
+// `what` names the feature for the caller, in the plural.
+std::optional<Judgement> RefuseFeature(const Facts& facts, Feature feature, const char* what);
+Judgement Judge(const Facts& facts, const BrokerRegistration& registration);
+Judgement Judge(const Facts& facts, const ClusterUpgrade& upgrade);
+Judgement Judge(const Facts& facts, const ProducerIdAllocation& allocation);
+// The records that give the cluster the format level `level`, and `next` as its next ids.
+Judgement RaiseLevel(const Facts& facts, uint32_t level, const NextIds& next);
+// Tells the operator of a node why it must end.
+std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported);
+
+}  // namespace quorum::controller

@@ -1,0 +1,220 @@
+// Decides about the creation, change and deletion of topics (judgement.h).
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
+#include "service/controller/api/topic_config.h"
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/judgement.h"
+#include "service/controller/catalog/placement.h"
+#include "service/controller/catalog/topic_name.h"
+
+namespace quorum::controller {
+
+namespace {
+
+constexpr uint32_t kReplicasDefault = 3;
+// The most tombstones in one batch of a sweep. Their size is far below the limit of a batch.
+constexpr size_t kSweptAtOnceMax = 5'000;
+
+std::vector<ReplicaKey> LiveReplicas(const Facts& facts) {
+  std::vector<ReplicaKey> live;
+  for (const auto& [id, broker] : facts.catalog.brokers()) {
+    const bool fit = facts.catalog.FindDrain(id) == nullptr && !facts.catalog.IsLost(broker.key);
+    if (fit && facts.nodes.live.count(id) > 0) live.push_back(broker.key);
+  }
+  return live;
+}
+
+// The node that gets the third default replica while only two nodes are alive. Those two are a
+// majority, so the topic works at once, and it is whole when the node is back.
+std::optional<ReplicaKey> FindAbsentTaker(const Facts& facts) {
+  std::vector<ReplicaKey> known;
+  for (const auto& [id, broker] : facts.catalog.brokers()) known.push_back(broker.key);
+  // A founder may never have registered.
+  for (const Voter& voter : facts.nodes.metadata_voters) known.push_back(voter.key);
+  std::optional<ReplicaKey> best;
+  for (const ReplicaKey& key : known) {
+    if (facts.nodes.live.count(key.id) > 0 || facts.catalog.IsLost(key)) continue;
+    if (facts.catalog.FindDrain(key.id) != nullptr) continue;
+    if (!best.has_value() || facts.nodes.SilenceOf(key) < facts.nodes.SilenceOf(*best)) best = key;
+  }
+  return best;
+}
+
+std::optional<Judgement> RefuseSettings(const Facts& facts) {
+  return RefuseFeature(facts, Feature::kTopicSettings, "topic settings and restores");
+}
+
+// The refusal for a call that names no topic of a user; absent if it names one.
+template <typename Request>
+std::optional<Judgement> RefuseTarget(const Facts& facts, const Request& request,
+                                      const char* verb) {
+  if (IsInternalTopicName(request.name)) return Refuse(ControllerError::kInternalTopic);
+  const Topic* topic = facts.catalog.FindTopic(request.name);
+  if (topic == nullptr) return Refuse(ControllerError::kUnknownTopic);
+  if (request.id.value_or(topic->id) == topic->id) return std::nullopt;
+  return Refuse(ControllerError::kUnknownTopic,
+                absl::StrCat("the topic ", topic->name, " has the id ", topic->id.value(), ", not ",
+                             request.id->value(), ", so it was not ", verb));
+}
+
+// Programs of level 0 skip all tombstones, so they need a record that names the topic.
+std::vector<RecordFields> EncodeDeletion(const Catalog& catalog, const Topic& topic) {
+  std::vector<RecordFields> records = {EncodeCatalogRecord(
+      TopicDeletion{topic.id, catalog.Allows(Feature::kTopicTombstones) ? "" : topic.name})};
+  for (uint32_t index = 0; index < topic.partition_count; ++index) {
+    records.push_back(EncodePartitionTombstone(PartitionId{topic.id, index}));
+  }
+  return records;
+}
+
+std::optional<OffsetAndEpoch> OriginOf(const TopicCreation& creation, size_t index) {
+  return index < creation.origins.size() ? creation.origins[index] : std::nullopt;
+}
+
+std::optional<Judgement> RefuseNumbers(const Facts& facts, const TopicCreation& creation) {
+  if (creation.partitions < 1 || creation.partitions > facts.config.partitions_max) {
+    return RefuseField("partitions",
+                       absl::StrCat("must be in [1, ", facts.config.partitions_max, "]"));
+  }
+  if (creation.replicas == 0u) return RefuseField("replicas", "must be at least 1");
+  if (!creation.origins.empty() && creation.origins.size() != creation.partitions) {
+    return RefuseField("origins", "must be empty, or have one entry for each partition");
+  }
+  for (const std::optional<OffsetAndEpoch>& origin : creation.origins) {
+    if (origin.has_value() && !IsLegalOrigin(*origin)) {
+      return RefuseField("origins", "each offset and epoch must be in [1, 2^61]");
+    }
+  }
+  return std::nullopt;
+}
+
+// The name belongs to `existing`. That is a success if the same replacement has made it.
+Judgement JudgeTakenName(const Facts& facts, const TopicCreation& creation,
+                         const CleanupPolicy& policy, const Topic& existing) {
+  const auto view = MakeTopicView(facts.catalog, existing);
+  bool repeated = creation.replaces.has_value() && creation.replaces == existing.replaces &&
+                  creation.partitions == existing.partition_count && policy == existing.policy &&
+                  creation.replicas.value_or(existing.replica_count) == existing.replica_count;
+  for (size_t index = 0; repeated && index < view->partitions.size(); ++index) {
+    repeated = view->partitions[index].origin == OriginOf(creation, index);
+  }
+  Judgement judgement = repeated ? Judgement() : Refuse(ControllerError::kTopicAlreadyExists);
+  judgement.result.topic = view;
+  return judgement;
+}
+
+Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
+                     const CleanupPolicy& policy) {
+  const std::vector<ReplicaKey> live = LiveReplicas(facts);
+  const auto live_count = static_cast<uint32_t>(live.size());
+  const uint32_t replicas = creation.replicas.value_or(std::min(kReplicasDefault, live_count));
+  const bool lacks_one = !creation.replicas.has_value() && replicas + 1 == kReplicasDefault;
+  const std::optional<ReplicaKey> absent = lacks_one ? FindAbsentTaker(facts) : std::nullopt;
+  if (replicas > live_count || replicas == 0) {
+    Judgement judgement = Refuse(
+        ControllerError::kNotEnoughNodes,
+        absl::StrCat(replicas, " replicas need as many live nodes; ", live_count, " are alive",
+                     facts.catalog.drains().empty() ? "" : " and not draining"));
+    judgement.result.live_nodes = live_count;
+    return judgement;
+  }
+  Judgement judgement;
+  if (creation.replaces.has_value()) {
+    judgement.records = EncodeDeletion(facts.catalog, *facts.catalog.FindTopic(*creation.replaces));
+  }
+  judgement.topic = facts.catalog.next_topic_id();
+  judgement.records.push_back(EncodeCatalogRecord(
+      Topic{judgement.topic, creation.name, creation.partitions,
+            absent.has_value() ? kReplicasDefault : replicas, policy, creation.replaces}));
+  const auto assignments = Place(live, creation.partitions, replicas, CountLoad(facts.catalog),
+                                 ListRacks(facts.catalog), facts.nodes.weak);
+  for (uint32_t index = 0; index < creation.partitions; ++index) {
+    PartitionPlan plan;
+    plan.id = PartitionId{judgement.topic, index};
+    plan.assignment = assignments[index];
+    if (absent.has_value()) plan.assignment.push_back(*absent);
+    plan.origin = OriginOf(creation, index);
+    judgement.records.push_back(EncodeCatalogRecord(plan));
+  }
+  judgement.records.push_back(EncodeCatalogRecord(
+      NextIds{TopicId(judgement.topic.value() + 1), facts.catalog.next_producer_id()}));
+  return judgement;
+}
+
+}  // namespace
+
+Judgement Judge(const Facts& facts, const TopicCreation& creation) {
+  const std::string fault = FindTopicNameFault(creation.name);
+  if (!fault.empty()) return RefuseField("name", fault);
+  const auto policy = ParseTopicConfig(creation.config, {}, facts.config.segment_bytes_min);
+  if (!policy.ok()) return RefuseField("config", std::string(policy.status().message()));
+  const Topic* existing = facts.catalog.FindTopic(creation.name);
+  if (existing != nullptr && creation.replaces != existing->id) {
+    return JudgeTakenName(facts, creation, *policy, *existing);
+  }
+  if (auto refusal = RefuseNumbers(facts, creation)) return *std::move(refusal);
+  if (existing == nullptr && creation.replaces.has_value()) {
+    return Refuse(ControllerError::kUnknownTopic,
+                  absl::StrCat("there is no topic ", creation.name, " to replace"));
+  }
+  const bool plain = *policy == CleanupPolicy() && creation.origins.empty() && existing == nullptr;
+  if (!plain) {
+    if (auto refusal = RefuseSettings(facts)) return *std::move(refusal);
+  }
+  return PlaceTopic(facts, creation, *policy);
+}
+
+Judgement Judge(const Facts& facts, const TopicAlteration& alteration) {
+  if (auto refusal = RefuseTarget(facts, alteration, "changed")) return *std::move(refusal);
+  if (alteration.config.empty()) return RefuseField("config", "must name a setting");
+  Topic topic = *facts.catalog.FindTopic(alteration.name);
+  const auto policy =
+      ParseTopicConfig(alteration.config, topic.policy, facts.config.segment_bytes_min);
+  if (!policy.ok()) return RefuseField("config", std::string(policy.status().message()));
+  // Other logs may hold records without a key, and a folded log has lost its history.
+  constexpr auto kCompact = CleanupPolicy::Kind::kCompact;
+  if ((policy->kind == kCompact) != (topic.policy.kind == kCompact)) {
+    return RefuseField(
+        "config", absl::StrCat("cleanup.policy cannot change from ", PolicyName(topic.policy.kind),
+                               " to ", PolicyName(policy->kind), "; create a new topic instead"));
+  }
+  Judgement judgement;
+  if (*policy != topic.policy) {
+    if (auto refusal = RefuseSettings(facts)) return *std::move(refusal);
+    topic.policy = *policy;
+    judgement.records.push_back(EncodeCatalogRecord(topic));
+  }
+  judgement.topic = topic.id;
+  judgement.result.topic = MakeTopicView(facts.catalog, topic);
+  return judgement;
+}
+
+Judgement Judge(const Facts& facts, const TopicRemoval& removal) {
+  if (auto refusal = RefuseTarget(facts, removal, "deleted")) return *std::move(refusal);
+  const Topic& topic = *facts.catalog.FindTopic(removal.name);
+  Judgement judgement;
+  judgement.topic = topic.id;
+  judgement.result.deleted = topic.id;
+  judgement.records = EncodeDeletion(facts.catalog, topic);
+  return judgement;
+}
+
+Judgement Judge(const Facts& facts, const DeletionSweep&) {
+  Judgement judgement;
+  for (const TopicId id : facts.catalog.kept_deletions()) {
+    if (judgement.records.size() == kSweptAtOnceMax) break;
+    judgement.records.push_back(EncodeCatalogRecord(TopicDeletion{id, ""}));
+  }
+  return judgement;
+}
+
+}  // namespace quorum::controller

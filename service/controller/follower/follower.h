@@ -1,0 +1,147 @@
+// Follows the catalog: reads this node's own replica of `__metadata` and applies the committed
+// records in order.
+//
+// Two states follow from the reading. `caught_up` allows this node to create and delete replicas.
+// `leads` makes it the controller; it is set only after the node has read everything up to its own
+// high watermark, because it would otherwise decide changes with an old catalog.
+//
+// If a record cannot be decoded, the node stops acting on the catalog, because its catalog would
+// differ from that of its peers. From then on it also hands over its leadership (handing_over.h).
+//
+// Thread: the controller's thread.
+
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "service/controller/follower/following_elsewhere.h"
+#include "service/controller/follower/loading.h"
+#include "service/controller/follower/loop.h"
+
+namespace quorum::controller {
+
+// Counts the dead records of the log above the last loaded image: tombstones, and records whose key
+// has a newer one. A start of the process replays them for nothing.
+struct DeadRecords {
+  uint64_t total = 0;
+  // The values of `total` at the newest offer of a fold, and at the end of the adopted image.
+  uint64_t offered = 0;
+  uint64_t folded = 0;
+  // The offset after the newest record, and when it was read.
+  Offset data_end;
+  MonoTime changed_at;
+};
+
+// Hears the news of a CatalogFollower, in the middle of its work. So it must not call the follower.
+class CatalogListener {
+ public:
+  virtual ~CatalogListener() = default;
+  // A record of the log was applied.
+  virtual void OnRecord(const CatalogRecord& record) = 0;
+  // Another catalog has taken the place of the old one. `topics` are those of both.
+  virtual void OnReplaced(const std::set<TopicId>& topics) = 0;
+  // Follows the records of a read, and each replacement.
+  virtual void OnChanged() = 0;
+  // A recovery has given up records that were read, so the catalog is read again.
+  virtual void OnRewound() = 0;
+  virtual void OnLeadEnded() = 0;
+};
+
+class CatalogFollower {
+ public:
+  CatalogFollower(ControllerLoop& loop, CatalogListener& listener)
+      : loop_(loop), config_(loop.config), listener_(listener), source_(loop) {}
+
+  // Begins the next read if that is due.
+  void Follow();
+  MonoTime NextRead() const { return reading_ || failed_ ? kNever : std::max(read_at_, loop_.now); }
+  void ReadNow() { read_at_ = loop_.now; }
+  // Tells the controller that this node is alive, if that is due. Returns the time of the next
+  // report, or kNever.
+  MonoTime ReportAlive();
+  // See NodeController::Introduce.
+  void Introduce(const std::vector<ReplicaKey>& nodes) { source_.set_introduced(nodes); }
+  // Only after a failure, when no read tells the leader any more.
+  void NoteHint(const shard::LeaderHint& hint) { hint_ = hint; }
+
+  const Catalog& catalog() const { return catalog_; }
+  const std::optional<CatalogLoad>& load() const { return load_; }
+  const DeadRecords& dead() const { return dead_; }
+  const shard::LeaderHint& hint() const { return hint_; }
+  // Whether the catalog, as far as it was read, contains exactly this process.
+  bool IsRegistered() const;
+  // The catalog was read up to a high watermark that a leader has named since this process started.
+  // False again from the beginning of a load.
+  bool caught_up() const { return caught_up_; }
+  // A record could not be decoded, so this node no longer acts on the catalog.
+  bool failed() const { return failed_; }
+  // This node leads `__metadata` in lead_epoch(), and has read everything that was committed
+  // before.
+  bool leads() const { return leads_; }
+  Epoch lead_epoch() const { return lead_epoch_; }
+
+ private:
+  absl::Status ApplyRecords(const RecordBatch& batch, std::set<TopicId>* changed);
+  bool ApplyBatch(const RecordBatch& batch, std::set<TopicId>* changed);
+  void Publish(const std::set<TopicId>& changed);
+  void TakeHint(const shard::ReadResult& result);
+  void OnRead(const shard::ReadResult& result);
+  void StopLeading();
+  void StopFollowing(const absl::Status& why);
+  void ReplaceCatalog(Catalog complete);
+  void ShowMetadataReplicas();
+  void LearnStarts();
+  void TakeRead(const shard::ReadResult& result);
+  bool FitsGeneration(Epoch epoch);
+  void Abandon();
+  void FinishLoad();
+  void TakePiece(shard::SnapshotError error, const std::string& bytes);
+  void BeginLoad(const ImageId& image, const std::optional<ReplicaKey>& from);
+  void ContinueLoad();
+  void FollowElsewhere();
+  void OnFetched(const ReplicaKey& asked, const shard::FetchAnswerEntry* entry);
+  void OnHead(const ReplicaKey& from, const LogStart* start);
+
+  ControllerLoop& loop_;
+  const ControllerConfig& config_;
+  CatalogListener& listener_;
+  CatalogSource source_;
+  Catalog catalog_;
+  std::optional<CatalogLoad> load_;
+  bool reading_ = false;
+  MonoTime read_at_;
+  // An epoch of `__metadata` of the generation from which the catalog was read.
+  Epoch read_in_;
+  shard::LeaderHint hint_;
+  std::optional<Offset> seen_high_watermark_;
+  std::optional<Epoch> seen_epoch_;
+  DeadRecords dead_;
+  // Directories whose records were read and not yet passed on to `seams.starts` and `seams.link`.
+  std::set<DirectoryId> unlearned_;
+  // The time of the next report. Absent while the node reads its own replica.
+  std::optional<MonoTime> report_at_;
+  bool caught_up_ = false;
+  bool failed_ = false;
+  bool leads_ = false;
+  Epoch lead_epoch_;
+};
+
+// The base of each part that acts on the catalog. It only holds short names for the shared objects.
+class CatalogUser {
+ public:
+  CatalogUser(ControllerLoop& loop, CatalogFollower& follower)
+      : loop_(loop), config_(loop.config), follower_(follower), catalog_(follower.catalog()) {}
+
+ protected:
+  ControllerLoop& loop_;
+  const ControllerConfig& config_;
+  CatalogFollower& follower_;
+  const Catalog& catalog_;
+};
+
+}  // namespace quorum::controller

@@ -1,0 +1,81 @@
+// Follows the catalog through another node, while this node's own replica of `__metadata` cannot be
+// read because it is quarantined or far behind, or its disk fails. Otherwise this node would never
+// learn that a partition was deleted. It would keep the data, and campaign for partitions that no
+// other node has.
+//
+// This node sends an anonymous Fetch, as any reader does, to the voters of `__metadata` and the
+// other known nodes in turn, until one of them names the leader. An anonymous Fetch acknowledges
+// nothing, so the quarantined replica does not count in the quorum. Only records below the high
+// watermark of the answer are applied. The leader cannot tell who sends such a Fetch, so this node
+// also sends it empty reports. Otherwise the node would count as dead, and could be replaced.
+//
+// If the leader's log begins too late, this node fetches the head of its snapshot. The head says
+// whether any record of the catalog was missed, and which image stands for it (loading.h).
+//
+// Thread: the controller's thread.
+
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/base/log_start.h"
+#include "service/controller/follower/loop.h"
+
+namespace quorum::controller {
+
+class CatalogSource {
+ public:
+  // Each of these runs in a later round. A pointer is null if the answer is missing or malformed,
+  // and such a piece has the error kThrottled.
+  using FetchDone = std::function<void(const ReplicaKey& asked, const shard::FetchAnswerEntry*)>;
+  using PieceDone = std::function<void(const shard::SnapshotPiece&)>;
+  using HeadDone = std::function<void(const LogStart*)>;
+
+  explicit CatalogSource(ControllerLoop& loop) : loop_(loop), config_(loop.config) {}
+
+  // Asks the next node for the next records. False if there is none to ask.
+  bool Fetch(const Catalog& catalog, const FetchDone& done);
+  // The records in the answer. Absent if it only helps to find the leader.
+  std::optional<shard::ReadResult> TakeFetched(const shard::FetchAnswerEntry& entry);
+  // Fetches the head of the snapshot of `start`, whose first bytes are `head`.
+  void FetchHead(const ReplicaKey& from, OffsetAndEpoch start, const std::string& head,
+                 const HeadDone& done);
+  void FetchPiece(const ReplicaKey& from, const shard::SnapshotEntry& entry, const PieceDone& done);
+
+  bool has_peers() const { return !peers_.empty(); }
+  void set_peers(const std::vector<ReplicaKey>& peers) { peers_ = peers; }
+  void set_introduced(const std::vector<ReplicaKey>& nodes) { introduced_ = nodes; }
+  void set_cursor(OffsetAndEpoch cursor) { cursor_ = cursor; }
+
+ private:
+  // Passes the result to `done` in a later round.
+  void Send(shard::LaneRequest request, const std::function<void(const shard::PeerResult&)>& done);
+  void FitAnswerBytes(MonoTime asked_at, const std::optional<shard::LaneResponse>& response);
+  std::optional<ReplicaKey> NextRespondent(const Catalog& catalog);
+  std::vector<RecordBatch> Committed(const shard::FetchAnswerEntry& entry) const;
+  shard::Envelope EnvelopeTo(const ReplicaKey& respondent) const;
+  shard::LaneRequest MakeQuestion(const ReplicaKey& respondent) const;
+
+  ControllerLoop& loop_;
+  const ControllerConfig& config_;
+  // Voters of `__metadata`, as this node's replica knows them.
+  std::vector<ReplicaKey> peers_;
+  // Nodes that the search for the cluster has found last.
+  std::vector<ReplicaKey> introduced_;
+  // The leader and the epoch in the newest answer.
+  std::optional<ReplicaKey> leader_;
+  Epoch epoch_;
+  // Counts the questions, so that the nodes are asked in turn.
+  size_t next_ = 0;
+  // The end of the last batch that was read from any replica, or the start of another node's log.
+  // The next Fetch begins there. The catalog may be further, because an image names no epoch.
+  OffsetAndEpoch cursor_;
+  // How many bytes the next question asks for. It follows what the line carries in time.
+  size_t answer_bytes_ = 4 << 10;
+};
+
+}  // namespace quorum::controller

@@ -1,0 +1,64 @@
+// Builds a new catalog from an image of `__metadata`, when the records that this node needs next
+// were folded away (docs/internals/snapshots.md).
+//
+// An image has no tombstones, so it cannot be applied to the old catalog: deleted topics would
+// stay. And a part of an image is no catalog that ever existed: it lacks live topics, and this node
+// would delete their data. So the image is read into a second catalog, which replaces the first one
+// when the digest has proved it complete. Replicas are created and deleted again only after the log
+// above the image was read too.
+//
+// Thread: the controller's thread.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "service/base/digest.h"
+#include "service/base/record_codec.h"
+#include "service/base/record_image.h"
+#include "service/controller/api/controller_config.h"
+#include "service/controller/catalog/catalog.h"
+
+namespace quorum::controller {
+
+// Decodes a record of the log or of an image. FAILED_PRECONDITION: it raises the format level above
+// that of this node. Other errors: see DecodeCatalogRecord.
+absl::StatusOr<std::optional<CatalogRecord>> ReadRecord(const ControllerConfig& config,
+                                                        const DecodedRecord& record);
+
+class CatalogLoad {
+ public:
+  CatalogLoad(const ImageId& id, const std::optional<ReplicaKey>& holder)
+      : image(id), from(holder), parser_(id.end) {}
+
+  // Takes the bytes at position().
+  void Take(const ControllerConfig& config, const std::string& bytes);
+  // A read has brought no bytes. Returns true if so many have in a row that the load is given up.
+  bool NoteFailure();
+  // Each of these two once, after the last byte. The error is that of the first unusable record.
+  bool MatchesDigest() { return hash_.Finish() == image.digest; }
+  absl::StatusOr<Catalog> Finish();
+
+  uint64_t position() const { return position_; }
+  // Only for a planted bug.
+  const Catalog& partial() const { return catalog_; }
+
+  const ImageId image;
+  // Absent for this node's own replica.
+  const std::optional<ReplicaKey> from;
+
+ private:
+  absl::Status Apply(const ControllerConfig& config, const std::string& bytes);
+
+  uint64_t position_ = 0;
+  int failures_ = 0;
+  RecordImageParser parser_;
+  Sha256 hash_;
+  Catalog catalog_;
+  absl::Status fault_;
+};
+
+}  // namespace quorum::controller

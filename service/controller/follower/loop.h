@@ -1,0 +1,72 @@
+// ControllerLoop: the settings, the seams and the time of the present round, which all parts of a
+// node's controller share. Answers come on other threads. The loop carries each one into a later
+// round, so no part needs a lock. Later and the results of Here may be called from any thread.
+//
+// Thread: the controller's thread.
+
+#pragma once
+
+#include <functional>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "service/base/mailbox.h"
+#include "service/controller/api/controller_config.h"
+#include "service/controller/catalog/catalog_views.h"
+#include "service/shard/api/client_calls.h"
+
+namespace quorum::controller {
+
+using Task = std::function<void()>;
+
+struct ControllerLoop {
+  ControllerLoop(const ControllerConfig& own_config, const ControllerSeams& own_seams,
+                 const std::function<void()>& wake)
+      : config(own_config), seams(own_seams), mailbox(own_config.mailbox_max, wake) {}
+
+  // Runs `task` in the next round.
+  void Later(Task task) { mailbox.PostOwn(std::move(task)); }
+
+  // Returns a completion that passes its arguments to `then` in the next round.
+  template <typename Then>
+  auto Here(Then then) {
+    return [this, then](auto... answer) {
+      this->Later([then, kept = std::make_tuple(std::move(answer)...)] { std::apply(then, kept); });
+    };
+  }
+
+  // These three return false if the mailbox of the partition's shard is full.
+  bool Post(PartitionId partition, shard::ShardCall call) {
+    return seams.shards.ForPartition(partition).Post(std::move(call));
+  }
+  // Asks the shard, and continues here with `then`.
+  template <typename Call, typename Then>
+  bool Ask(Call call, Then then) {
+    const PartitionId partition = call.partition;
+    call.done = Here(std::move(then));
+    return Post(partition, std::move(call));
+  }
+  template <typename Then>
+  bool Describe(PartitionId partition, Then then) {
+    return Ask(shard::DescribeCall{partition, nullptr}, std::move(then));
+  }
+  // `then` runs only if the replica answers and knows its voters.
+  void AskForVoters(PartitionId partition,
+                    const std::function<void(const std::vector<ReplicaKey>&)>& then) {
+    const auto done = [here = Here(then)](const shard::PartitionDescription& found) {
+      std::vector<ReplicaKey> voters;
+      for (const Voter& voter : found.voters) voters.push_back(voter.key);
+      if (!voters.empty()) here(std::move(voters));
+    };
+    (void)Post(partition, shard::DescribeCall{partition, done});
+  }
+
+  const ControllerConfig config;
+  const ControllerSeams seams;
+  Mailbox<Task> mailbox;
+  CatalogViews views;
+  MonoTime now;
+};
+
+}  // namespace quorum::controller

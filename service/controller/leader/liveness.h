@@ -1,0 +1,37 @@
+// Finds the nodes that are alive. Every node fetches `__metadata`, so its leader knows when each
+// node was heard of last. A node whose replica cannot fetch sends reports instead
+// (following_elsewhere.h). The list is made again for each change of the catalog, and at intervals
+// for the view.
+//
+// Thread: the controller's thread.
+
+#pragma once
+
+#include <map>
+
+#include "service/controller/catalog/judgement.h"
+#include "service/controller/follower/follower.h"
+
+namespace quorum::controller {
+
+class Liveness : CatalogUser {
+ public:
+  explicit Liveness(const CatalogUser& user) : CatalogUser(user) {}
+
+  // Finds the live nodes in a description of `__metadata`. False if the description is not from the
+  // current leadership of this node.
+  bool CountLive(const shard::PartitionDescription& metadata);
+  // A report of `from` has arrived, so that node is alive.
+  void NoteAlive(const ReplicaKey& from);
+  void OnLeadEnded();
+  const HeardNodes& nodes() const { return nodes_; }
+
+ private:
+  bool IsOfThisLeadership(const shard::PartitionDescription& metadata) const;
+
+  HeardNodes nodes_;
+  // When the last PlanReport of each registered directory has arrived in this leadership.
+  std::map<ReplicaKey, MonoTime> reported_at_;
+};
+
+}  // namespace quorum::controller

@@ -1,0 +1,196 @@
+#include "service/controller/leader/planning.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <iterator>
+
+#include "service/controller/catalog/catalog_records.h"
+#include "service/controller/catalog/plans.h"
+
+namespace quorum::controller {
+namespace {
+
+// The most records in one batch. Their size is far below the limit of a batch.
+constexpr size_t kSettledAtOnceMax = 5'000;
+// A move may be stuck for a reason that the controller does not see, such as an address that the
+// voters cannot reach. So no move counts against the limits for more than so many `move_patience`.
+constexpr int kPatiencesMax = 12;
+
+// The plan if it is still the one that was reported as done; else null.
+const PartitionPlan* FindFinished(const Catalog& catalog, PartitionId id, Offset version) {
+  const PartitionPlan* plan = catalog.FindPlan(id);
+  return plan != nullptr && plan->moving() && plan->version == version ? plan : nullptr;
+}
+
+}  // namespace
+
+bool Planning::HasLasted(MonoTime since, Duration limit) const {
+  return limit > Duration::zero() && loop_.now - since >= limit;
+}
+
+// True if an assigned replica is silent or lost, or if the replicas have no live majority.
+bool Planning::LacksNodes(const PartitionPlan& plan) const {
+  const auto is_live = [this](const ReplicaKey& key) {
+    return nodes_.live.count(key.id) > 0 && !catalog_.IsLost(key);
+  };
+  if (!std::all_of(plan.assignment.begin(), plan.assignment.end(), is_live)) return true;
+  const auto live_leaving =
+      static_cast<size_t>(std::count_if(plan.leaving.begin(), plan.leaving.end(), is_live));
+  return plan.assignment.size() + live_leaving <= plan.leaving.size() - live_leaving;
+}
+
+// The age alone says little, because a long log takes long to copy.
+bool Planning::IsStalled(PartitionId id) const {
+  const auto move = term_.moves.find(id);
+  const Duration patience = config_.move_patience;
+  if (move == term_.moves.end() || !HasLasted(move->second.since, patience)) {
+    return false;
+  }
+  const PartitionPlan* plan = catalog_.FindPlan(id);
+  return plan == nullptr || LacksNodes(*plan) ||
+         HasLasted(move->second.since, kPatiencesMax * patience);
+}
+
+Survey Planning::TakeSurvey() const {
+  Survey survey;
+  survey.live = nodes_.live;
+  survey.weak = nodes_.weak;
+  survey.metadata_voters = nodes_.metadata_voters;
+  for (const auto& [id, node] : term_.nodes) {
+    if (node.live && HasLasted(node.since, config_.balance_after)) {
+      survey.steady.insert(id);
+    }
+    if (!node.live && HasLasted(node.since, config_.move_after)) {
+      survey.overdue.insert(id);
+    }
+  }
+  for (const PartitionId& id : catalog_.moving()) {
+    if (!IsStalled(id)) ++survey.moves;
+  }
+  return survey;
+}
+
+// Nodes that were silent together probably had the same fault, and they return one after the other.
+// The last one would be overdue at once. So the time that it has shared with a returning node does
+// not count. The clock does not begin again, because a node that often fails for a moment would
+// then prevent all moves.
+void Planning::DiscountSharedSilence() {
+  MonoTime shared_since = loop_.now;
+  for (const auto& [id, node] : term_.nodes) {
+    const bool returns = !node.live && nodes_.live.count(id) > 0;
+    if (returns && term_.silent.count(id) > 0) shared_since = std::min(shared_since, node.since);
+  }
+  for (auto& [id, node] : term_.nodes) {
+    if (!node.live) node.since += loop_.now - std::max(shared_since, node.since);
+  }
+}
+
+void Planning::NoteMoves() {
+  std::map<PartitionId, Move> moves;
+  for (const PartitionId& id : catalog_.moving()) {
+    const PartitionPlan* plan = catalog_.FindPlan(id);
+    if (plan == nullptr) continue;
+    const auto known = term_.moves.find(id);
+    const bool same = known != term_.moves.end() && known->second.version == plan->version;
+    moves.emplace(id, same ? known->second : Move{plan->version, loop_.now});
+  }
+  term_.moves = std::move(moves);
+}
+
+// `running` stays true until the change has ended in any way.
+void Planning::Submit(ChangeRequest request, bool Term::*running) {
+  term_.*running = true;
+  add_change_(std::move(request),
+              loop_.Here([this, running](const ControllerResult&) { term_.*running = false; }));
+}
+
+void Planning::SettleIfDue() {
+  if (term_.settling || term_.finished.empty() || loop_.now < term_.settle_at) return;
+  for (auto done = term_.finished.begin(); done != term_.finished.end();) {
+    const bool open = FindFinished(catalog_, done->first, done->second) != nullptr;
+    done = open ? std::next(done) : term_.finished.erase(done);
+  }
+  if (term_.finished.empty()) return;
+  term_.settle_at = loop_.now + config_.retry;
+  Submit(Settlement(), &Term::settling);
+}
+
+void Planning::RearrangeIfDue() {
+  if (term_.rearranging || loop_.now < term_.look_at || !KnowsWhoIsAlive()) return;
+  term_.look_at = loop_.now + config_.retry;
+  NoteMoves();
+  std::pair<Offset, Survey> facts(catalog_.position(), TakeSurvey());
+  if (term_.idle_at == facts) return;
+  Arrangement arrangement = Arrange(catalog_, facts.second, config_);
+  loop_.views.SetHolds(std::move(arrangement.holds));
+  term_.silent = std::move(arrangement.silent);
+  if (arrangement.plans.empty()) {
+    term_.idle_at = std::move(facts);
+  } else {
+    Submit(Rearrangement(), &Term::rearranging);
+  }
+}
+
+void Planning::NotePresence() {
+  if (!term_.began.has_value()) term_.began = loop_.now;
+  DiscountSharedSilence();
+  std::map<NodeId, Presence> nodes;
+  const auto note = [&](NodeId id) {
+    const bool live = nodes_.live.count(id) > 0;
+    const auto known = term_.nodes.find(id);
+    const bool same = known != term_.nodes.end() && known->second.live == live;
+    nodes.emplace(id, same ? known->second : Presence{live, loop_.now});
+  };
+  for (const auto& [id, broker] : catalog_.brokers()) note(id);
+  // A founder may never have registered.
+  for (const Voter& voter : nodes_.metadata_voters) note(voter.key.id);
+  term_.nodes = std::move(nodes);
+}
+
+bool Planning::KnowsWhoIsAlive() const {
+  if (!term_.began.has_value()) return false;
+  return loop_.now - *term_.began >= config_.fetch_timeout * 3 / 2 ||
+         std::all_of(term_.nodes.begin(), term_.nodes.end(),
+                     [](const auto& entry) { return entry.second.live; });
+}
+
+void Planning::NoteFinished(const std::vector<FinishedPlan>& finished) {
+  if (!follower_.leads()) return;
+  for (const FinishedPlan& plan : finished) {
+    if (FindFinished(catalog_, plan.partition, plan.version) == nullptr) continue;
+    term_.finished[plan.partition] = plan.version;
+  }
+}
+
+void Planning::OnLeadEnded() {
+  term_ = Term();
+  loop_.views.SetHolds({});
+}
+
+void Planning::RunPlanning() {
+  if (!follower_.leads() || !catalog_.Allows(Feature::kVoterChanges)) return;
+  SettleIfDue();
+  RearrangeIfDue();
+}
+
+// Other changes may have come first, so the decision is made again.
+Judgement Planning::JudgeRearrangement() const {
+  Judgement judgement;
+  const Arrangement arrangement = Arrange(catalog_, TakeSurvey(), config_);
+  for (const PartitionPlan& plan : arrangement.plans) {
+    judgement.records.push_back(EncodeCatalogRecord(plan));
+  }
+  return judgement;
+}
+
+Judgement Planning::JudgeSettlement() const {
+  Judgement judgement;
+  for (const auto& [id, version] : term_.finished) {
+    if (judgement.records.size() == kSettledAtOnceMax) break;
+    const PartitionPlan* plan = FindFinished(catalog_, id, version);
+    if (plan != nullptr) judgement.records.push_back(EncodeCatalogRecord(Settle(*plan)));
+  }
+  return judgement;
+}
+
+}  // namespace quorum::controller

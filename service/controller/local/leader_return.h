@@ -1,0 +1,65 @@
+// Brings leaderships back to their preferred leader, after its start and after a move.
+//
+// The preferred leader asks, because only it knows whether all its replicas have caught up. A node
+// that took leaderships earlier would serve its clients while its disk is busy with old records.
+// It asks for one partition at a time, because each hand-over delays the appends of its partition.
+//
+// A wish ends when this node was seen to lead. So an idle node does nothing, and a leader that an
+// operator chooses later stays.
+//
+// Thread: the controller's thread.
+
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "service/controller/local/replica_poll.h"
+#include "service/controller/local/replicas.h"
+
+namespace quorum::controller {
+
+class LeaderReturn : CatalogUser {
+ public:
+  LeaderReturn(const CatalogUser& user, const SelfRegistration& registration,
+               const NodeReplicas& replicas)
+      : CatalogUser(user), registration_(registration), replicas_(replicas) {}
+
+  // The replica was on the disk at the start.
+  void NoteOpened(PartitionId id) { wishes_[id] = Wish(); }
+  // This node will ask for the leadership if it is the preferred leader of the partition.
+  void WishToLead(PartitionId id);
+  // A move has given this node a new replica. No leadership returns before that one has caught up.
+  void AwaitCopy(PartitionId id);
+  // Returns the time of the next request, or kNever.
+  MonoTime ReturnLeaders();
+  // Hands over to `asker` if this node leads the partition and `asker` is its preferred leader.
+  void GrantLead(PartitionId id, const ReplicaKey& asker);
+
+ private:
+  struct Wish {
+    MonoTime due;
+    int requests = 0;
+  };
+
+  bool IsPreferred(PartitionId id, const ReplicaKey& key) const;
+  void OnChecked(const shard::PartitionDescription& found);
+  void BeginCheck();
+  void Request(PartitionId id, const shard::PartitionDescription& found);
+  void AskNext();
+
+  const SelfRegistration& registration_;
+  const NodeReplicas& replicas_;
+  // Partitions that this node may be the preferred leader of, and was not seen to lead.
+  std::map<PartitionId, Wish> wishes_;
+  PartitionId cursor_;
+  // Since then this node checks whether its replicas have caught up. Each new replica sets it
+  // again. Absent without wishes.
+  std::optional<MonoTime> began_;
+  // The replicas that were not seen caught up yet.
+  ReplicaPoll behind_;
+  // The time of the next request. Absent while some replica is behind.
+  std::optional<MonoTime> request_at_;
+};
+
+}  // namespace quorum::controller

@@ -1,0 +1,74 @@
+// Connects the plans in the catalog with the replicas of this node (docs/internals/voters.md).
+//
+// Each replica is told its plan, and the leader among them follows it without further help. Two
+// events end a move, and this node looks for both. Its replica leads and has reached the plan: the
+// controller of the cluster must hear that. Or its replica has read its own committed removal: the
+// data can go. Only replicas of moving partitions and replicas that are no longer assigned are
+// asked, so an idle node asks none.
+//
+// Thread: the controller's thread.
+
+#pragma once
+
+#include <map>
+#include <set>
+#include <vector>
+
+#include "service/controller/local/leader_return.h"
+
+namespace quorum::controller {
+
+class LocalPlans : CatalogUser {
+ public:
+  LocalPlans(const CatalogUser& user, const SelfRegistration& registration, NodeReplicas& replicas,
+             LeaderReturn& leader_return, OwnController& controller)
+      : CatalogUser(user),
+        registration_(registration),
+        replicas_(replicas),
+        leader_return_(leader_return),
+        controller_(controller) {}
+
+  // The record was applied, and may have changed the plans of local replicas.
+  void NotePlans(const CatalogRecord& record);
+  void OnReplaced() { all_untold_ = true; }
+  // `from` has reported a plan as finished. If that plan has removed it, the local replica listens
+  // to it again.
+  void Readmit(const ReplicaKey& from, const FinishedPlan& finished);
+  // The replica was created or deleted, so it knows no plan.
+  void ResetPlan(PartitionId id);
+  void FollowPlans(bool shards_know_level);
+
+ private:
+  // The facts that tell two PlanCalls for one replica apart.
+  struct ToldPlan {
+    Offset version;
+    bool moving = false;
+    std::vector<ReplicaKey> unfit;
+
+    friend bool operator==(const ToldPlan& a, const ToldPlan& b) {
+      return a.version == b.version && a.moving == b.moving && a.unfit == b.unfit;
+    }
+  };
+
+  bool MustGo(const PartitionPlan& plan) const;
+  bool TellPlan(PartitionId id);
+  void IntroduceIfStranded(const PartitionPlan& plan, bool hears_leader);
+  void OnPlanDescribed(const shard::PartitionDescription& found);
+  void SendFinished();
+
+  const SelfRegistration& registration_;
+  NodeReplicas& replicas_;
+  LeaderReturn& leader_return_;
+  OwnController& controller_;
+  // Replicas whose plan may have changed. With `all_untold_`, that holds for every replica.
+  std::set<PartitionId> untold_;
+  bool all_untold_ = true;
+  std::map<PartitionId, ToldPlan> told_;
+  // Removed replicas that hear no leader: since when, or when they last introduced themselves.
+  std::map<PartitionId, MonoTime> stranded_since_;
+  // Replicas that move, or that are no longer assigned.
+  ReplicaPoll watched_;
+  std::vector<FinishedPlan> finished_;
+};
+
+}  // namespace quorum::controller

@@ -1,0 +1,65 @@
+// Tells the shards of this node the format level, the settings of topics, and how long they may
+// rely on these settings.
+//
+// A user who has lengthened a retention expects that the records stay. But the leader of a
+// partition may be cut off from the catalog, and still know the short retention. So each node gets
+// the high watermark of `__metadata` by a read round, once in each renewal period. When it has read
+// that far and has told its replicas, retention may run until two periods after the question. A
+// change that the answer lacks was acknowledged after the question, so it is in force two periods
+// later.
+//
+// Thread: the controller's thread.
+
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "service/controller/local/replicas.h"
+
+namespace quorum::controller {
+
+class ShardSettings : CatalogUser {
+ public:
+  ShardSettings(const CatalogUser& user, const NodeReplicas& replicas)
+      : CatalogUser(user), replicas_(replicas) {}
+
+  // The settings of the topic may have changed.
+  void NoteSettings(TopicId topic);
+  void OnRewound() { confirmed_ = Confirmation(); }
+  void TellShards();
+  // Proves from time to time that the catalog is current.
+  void RenewView();
+  MonoTime NextRenewal() const { return renew_at_ > loop_.now ? renew_at_ : kNever; }
+  // The format level that every shard has got.
+  uint32_t told_level() const { return told_.format_level; }
+
+ private:
+  // A catalog that reaches `position` may decide about retention until `until`.
+  struct Confirmation {
+    Offset position;
+    MonoTime until = MonoTime::min();
+  };
+
+  bool TellPolicy(PartitionId id);
+  bool IsWorthFolding() const;
+  void TellMetadataPolicy();
+  void TellView();
+  void OnConfirmed(MonoTime asked_at, std::optional<Offset> position);
+
+  const NodeReplicas& replicas_;
+  // Replicas that do not know the present settings of their topic.
+  std::set<PartitionId> untold_;
+  // The last PolicyCall::fold_below for `__metadata`; absent before its first PolicyCall.
+  std::optional<Offset> fold_below_;
+  // The view that every shard has got, and that of each. The map is never iterated.
+  shard::CatalogViewCall told_;
+  std::map<const shard::ShardApi*, shard::CatalogViewCall> told_by_shard_;
+  Confirmation confirmed_;
+  bool renewing_ = false;
+  MonoTime renew_at_;
+};
+
+}  // namespace quorum::controller
