@@ -31,6 +31,7 @@ build_commit() {
     git -C "${QUORUM_ROOT}" -c safe.directory="*" archive "$1" | tar -x
     # That commit's own script knows the packages that it needs. Bazel's server must not keep the
     # lock, so it does not get the descriptor.
+    export QUORUM_COMMIT="${1:0:7}"
     ./dev build //service/server:quorumd //client/quorumctl 9>&- >&2 ||
       die "the build of $1 failed (above)"
     install -D -t programs bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl
