@@ -140,6 +140,20 @@ bool MayHoldMore(const InspectedReplica& other, const InspectedReplica& base, Of
          IsLeftBehind(other, base) || base.end < other.end || !Holds(base, other.committed);
 }
 
+// The offset from which acknowledged records may be lost. The survivors know the log as committed
+// up to `committed`. But an earlier recovery may have cut it further below, without the replica
+// that knows most. If no survivor holds the records of that recovery, only its followers can tell.
+Offset LostFrom(const Copies& copies, const InspectedReplica& newest, Offset committed) {
+  std::optional<Offset> shared;
+  for (const Copy& copy : copies) {
+    const InspectedReplica& replica = *copy.replica;
+    if (!AwaitsBase(replica, newest)) continue;
+    const bool follows = replica.condition == Condition::kSound;
+    shared = std::max(shared.value_or(Offset(0)), follows ? replica.committed.offset : Offset(0));
+  }
+  return std::min(committed, shared.value_or(committed));
+}
+
 // The greatest log is usually the base. But its last epoch may have committed nothing, and a later
 // leader may have committed the older records of a smaller log (Raft paper, figure 8).
 absl::StatusOr<PlannedRecovery> PlanPartition(const Copies& copies,
@@ -158,10 +172,14 @@ absl::StatusOr<PlannedRecovery> PlanPartition(const Copies& copies,
     return absl::FailedPreconditionError(
         Text("partition ", newest.partition, " has no epochs left; restore it from a backup"));
   }
-  PlannedRecovery planned{newest.partition, *epoch,
-                          base.key,         base.replica->end,
-                          committed.offset, base.replica->newest_time_ms,
-                          newest.voters,    {}};
+  PlannedRecovery planned{newest.partition,
+                          *epoch,
+                          base.key,
+                          base.replica->end,
+                          LostFrom(copies, newest, committed.offset),
+                          base.replica->newest_time_ms,
+                          newest.voters,
+                          {}};
   for (const Copy& copy : copies) {
     if (copy.key == base.key || copy.replica->condition == Condition::kDeleted) continue;
     const bool superseded = MayHoldMore(*copy.replica, *base.replica, committed.offset);

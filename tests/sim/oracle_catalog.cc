@@ -241,7 +241,9 @@ void CatalogOracle::OnBroker(const controller::Broker& broker) {
 
 void CatalogOracle::OnDirectory(Offset offset, const controller::Directory& directory) {
   const ReplicaKey key{directory.node, directory.id};
-  if (!directory.has_registered() && !directory.retired.has_value() && !HasNamed(key)) {
+  // An upgrade also names the voters of the catalog, which may not have registered yet.
+  const bool votes = oracle_.partitions().at(kMetadataPartition).CommittedVoters().Contains(key);
+  if (!directory.has_registered() && !directory.retired.has_value() && !HasNamed(key) && !votes) {
     statistics_.Add(Counter::kNodeIds);
     const auto has_id = [&](const ReplicaKey& other) { return other.id == key.id; };
     if (std::any_of(named_.begin(), named_.end(), has_id)) {

@@ -160,6 +160,18 @@ TEST(RecoveryPlan, C211_BaseLostAfterApply_AFollowerIsTheBaseOfTheNextGeneration
   EXPECT_EQ(GenerationOf(planned.epoch), 2);
 }
 
+// The first recovery has kept five records, and its base has acknowledged others above them.
+TEST(RecoveryPlan, C211_BaseLostAfterApply_TheLossBeginsBelowTheCommitsOfAnOverlookedReplica) {
+  Inspection follower = Node(1, End(1, 5), {1, 2, 3});
+  follower.replicas.front().epoch = Epoch(kEpochsPerGeneration);
+  follower.replicas.front().leader = Key(4);
+  Inspection overlooked = Node(2, End(1, 9), {1, 2, 3});
+  overlooked.replicas.front().committed = End(1, 9);
+  const PlannedRecovery planned = Planned({follower, overlooked}, {3, 4});
+  EXPECT_EQ(planned.base, Key(2));
+  EXPECT_EQ(planned.committed, Offset(5));
+}
+
 // Without a new plan, the observer would supersede both voters.
 TEST(RecoveryPlan, C211_DiskReturnsAfterAnObserverHasApplied_ANewPlanKeepsTheGreatestLog) {
   const Inspection first = Node(1, End(1, 9), {1, 2, 3});
