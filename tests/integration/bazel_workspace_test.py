@@ -19,6 +19,7 @@ WORKSPACE = os.path.join(generated_stubs.ROOT, "client", "examples", "bazel")
 # The first build compiles the client again, because its files have other paths here. Later builds
 # find it in the cache of this repository's own builds.
 BUILD_FLAGS = ["--disk_cache=~/.cache/quorum-bazel", "--symlink_prefix=/", "--noshow_progress"]
+# The client is one library. Released programs name it by these labels, which are aliases.
 PUBLIC = [f"@quorum//client:{name}"
           for name in ("admin", "bootstrap", "consumer", "keyed_table", "producer", "quorum_client",
                        "read", "upload")]
@@ -44,7 +45,7 @@ class VisibilityTest(unittest.TestCase):
         libraries = f"visible(//:append, kind(cc_library, {targets}))"
         done = bazel("query", "--noshow_progress", libraries)
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertEqual(sorted(done.stdout.split()), PUBLIC)
+        self.assertEqual(done.stdout.split(), ["@quorum//client:client"])
 
 
 class ProgramTest(unittest.TestCase):
