@@ -165,8 +165,8 @@ class RecoveryTest(unittest.TestCase):
         for client in clients:
             client.await_progress()
             client.pause()
-        # These clients must lose no record, not even that of an election (see recover.md). So the
-        # node that stops must not lead their partitions.
+        # These clients must lose no record, not even that of an election. So the node that stops
+        # must not lead their partitions (docs/operations/recover.md).
         for topic in CLIENT_TOPICS:
             self.run_line(f"until quorumctl elect {topic}:0 --to=2; do sleep 0.2; done")
             self.await_same_ends(topic)
