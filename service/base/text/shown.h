@@ -1,0 +1,28 @@
+// Prints bytes that came from a user, so that they cannot control a terminal or break a line.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "absl/strings/string_view.h"
+
+namespace quorum::text {
+
+// For data, such as a record's value. UTF-8 text stays as it is. Backslashes, control characters
+// and bytes that are not UTF-8 become \\, \n, \r, \t or \xNN.
+std::string Escaped(absl::string_view bytes);
+
+inline constexpr size_t kShownBytesMax = 256;
+
+// For a message. It is like Escaped, but also writes invisible characters as \uNNNN, because they
+// are often the mistake. It ends with "..." after kShownBytesMax bytes, and adds no quotes.
+std::string Shown(absl::string_view bytes);
+
+// Whether the bytes are well-formed UTF-8, as protobuf demands of a string.
+bool IsUtf8(absl::string_view bytes);
+
+// Whether the bytes are UTF-8 without control characters and invisible characters, such as a byte
+// order mark or a no-break space. A plain blank is printable.
+bool IsPrintableUtf8(absl::string_view bytes);
+
+}  // namespace quorum::text
