@@ -53,6 +53,7 @@ Result<bool> KeyedTable::Poll(Duration time_max) {
     TailSpec spec{partition_, state().next_offset};
     spec.topic_id = state().topic_id;
     spec.last_epoch = state().last_epoch;
+    spec.last_used = shown_.last_used;
     spec.tell_replayed = false;
     spec.stale_ok = options_.stale_ok;
     // If the log ends with a record of the system, WaitFor learns that only from a heartbeat.
@@ -191,6 +192,7 @@ bool KeyedTable::Apply(TailRecord* record) {
   if (loading()) return true;
   shown_.state.next_offset = record->offset + 1;
   shown_.state.last_epoch = record->leader_epoch;
+  shown_.last_used.reset();
   if (options_.on_change) options_.on_change(key, Find(key));
   return true;
 }
@@ -199,9 +201,13 @@ bool KeyedTable::Reach(Offset offset, std::optional<Epoch> epoch) {
   if (in_snapshot_) return false;
   TableState& filled = (loading() ? *aside_ : shown_).state;
   Offset& next = filled.next_offset;
-  if (offset >= next) filled.last_epoch = epoch;
   const bool further = offset > next;
-  next = std::max(next, offset);
+  if (further && !loading() && !shown_.last_used.has_value()) {
+    shown_.last_used = TailPosition{next, filled.last_epoch};
+  }
+  // The position goes back if a recovery has given up records that changed no row.
+  next = offset;
+  filled.last_epoch = epoch;
   // The snapshot of a replica that lags can be older than the rows. Its log then closes the gap.
   if (loading() && next >= state().next_offset) Swap();
   return further;

@@ -107,6 +107,8 @@ class KeyedTable {
     TableState state;
     // The memory of the rows.
     size_t bytes = 0;
+    // The rows have not changed since this position. Empty: it is that of `state`.
+    std::optional<TailPosition> last_used = {};
   };
 
   // Applies one event. After an error, the next Poll opens another stream.

@@ -1,7 +1,7 @@
 // How the position `next_` moves. Normally it only grows, to the offset after a delivered record or
 // to the next offset that the server names. The server's value can be higher, because the log also
-// holds records that are not delivered, such as those of the system. Only a Reset may move it back:
-// it stays at 0 until the snapshot is complete.
+// holds records that are not delivered, such as those of the system. StepBack undoes that. A Reset
+// moves it back too: it stays at 0 until the snapshot is complete.
 
 #include "client/tail_cursor.h"
 
@@ -29,6 +29,7 @@ TailCursor::TailCursor(TailSpec spec)
   if (const Offset* offset = std::get_if<Offset>(&spec_.start)) {
     next_ = *offset;
     last_epoch_ = spec_.last_epoch;
+    delivered_ = spec_.last_used.value_or(TailPosition{*offset, last_epoch_});
   }
 }
 
@@ -106,6 +107,15 @@ void TailCursor::StreamEnded() {
       !end_.has_value() || !stream_high_watermark_.has_value() || *stream_high_watermark_ >= *end_;
 }
 
+bool TailCursor::StepBack() {
+  if (snapshot_end_.has_value() || !delivered_.has_value() || delivered_->offset >= *next_) {
+    return false;
+  }
+  next_ = delivered_->offset;
+  last_epoch_ = delivered_->epoch;
+  return true;
+}
+
 void TailCursor::NoteReplayEnd(Offset end) {
   if (!replay_end_.has_value()) replay_end_ = end;
 }
@@ -143,12 +153,14 @@ void TailCursor::TakeBatch(v1::RecordBatch* batch, TailRecords* out) {
     if (done_) return;
     out->records.push_back(std::move(record));
     if (records_left_.has_value() && --*records_left_ <= 0) done_ = true;
+    delivered_.reset();
     AdvanceTo(offset + 1, ValidEpoch(batch->leader_epoch()));
   }
 }
 
 std::optional<TailEvent> TailCursor::AcceptSnapshotEnd() {
   if (!snapshot_end_.has_value()) return std::nullopt;
+  delivered_.reset();
   AdvanceTo(*std::exchange(snapshot_end_, std::nullopt), last_epoch_);
   return TailSnapshotEnd{*next_, topic_id_, last_epoch_};
 }
@@ -201,6 +213,7 @@ std::optional<TailEvent> TailCursor::AcceptReset(const v1::TailResponse::Reset& 
       event.last_epoch = message_epoch_;
       next_ = *start;
       last_epoch_ = message_epoch_;
+      delivered_ = TailPosition{*start, message_epoch_};
       snapshot_end_.reset();
       return event;
     }
@@ -223,6 +236,9 @@ void TailCursor::AdvanceTo(Offset offset, std::optional<Epoch> epoch) {
   const bool moves = !next_.has_value() || offset > *next_;
   if (moves || (offset == *next_ && epoch.has_value())) last_epoch_ = epoch;
   next_ = next_.has_value() ? std::max(*next_, offset) : offset;
+  if (!delivered_.has_value() || delivered_->offset == *next_) {
+    delivered_ = TailPosition{*next_, last_epoch_};
+  }
   if (end_.has_value() && *next_ >= *end_) done_ = true;
 }
 

@@ -15,6 +15,7 @@
 //   5. A snapshot is continued only by its resume token, never by an offset.
 //   6. All streams read the same topic id.
 //   7. A new stream names the epoch of the position, so its node can tell if records were lost.
+//   8. A recovery that gives up only records of the system does not end the tail.
 //
 // Thread: a plain value of one tail.
 
@@ -47,6 +48,11 @@ class TailCursor {
   // The stream has ended without an error. If done() is false after this call, a node has ended its
   // stream too early: open the next one.
   void StreamEnded();
+
+  // A node has answered RECORDS_LOST. Goes back to the last delivered record, because the lost ones
+  // may all lie behind it. False if the cursor is there already: the reader has then seen a lost
+  // record.
+  bool StepBack();
 
   // Sets the end of the replay: the high watermark when the tail began. Only the first call counts.
   void NoteReplayEnd(Offset end);
@@ -84,6 +90,8 @@ class TailCursor {
   std::optional<Offset> next_;
   // The epoch that belongs to `next_`; inside a snapshot, to its end.
   std::optional<Epoch> last_epoch_;
+  // The position behind the last delivered record or snapshot; before that, the first position.
+  std::optional<TailPosition> delivered_;
   // The `last_epoch` of the message that is being accepted.
   std::optional<Epoch> message_epoch_;
   std::optional<int64_t> records_left_;

@@ -113,6 +113,10 @@ void TailFlow::OnStreamOver() {
   if (status_.ok()) {
     error.code = google::rpc::UNAVAILABLE;
     error.message = "the stream ended too early";
+  } else if (error.reason == v1::ERROR_REASON_RECORDS_LOST && cursor_.StepBack()) {
+    error = ClientError(google::rpc::UNAVAILABLE,
+                        "a recovery has given up records; checking whether any was delivered");
+    Progressed();
   } else if (silent_) {
     error.code = google::rpc::UNAVAILABLE;
     error.message = "the node sent nothing, not even a heartbeat";

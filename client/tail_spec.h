@@ -32,6 +32,12 @@ struct TailFromTime {
 // time.
 using TailStart = std::variant<Offset, TailFromEarliest, TailFromLatest, TailFromTime>;
 
+// A place in a log: the next offset, and the epoch of the record before it.
+struct TailPosition {
+  Offset offset;
+  std::optional<Epoch> epoch = {};
+};
+
 struct TailSpec {
   PartitionName partition;
   // An offset is in the range [0, 2^62). If it is beyond the log's end, the tail waits until the
@@ -60,6 +66,10 @@ struct TailSpec {
   // True: the tail stays at a node that cannot vouch for being current, instead of going to another
   // one. TailProgress::stalled then says that committed records may be missing.
   bool stale_ok = false;
+  // The position behind the last record that the reader has used, if that is below the offset in
+  // `start`. If a recovery has given up only the records between the two, such as those of
+  // elections, the tail goes on from here instead of failing.
+  std::optional<TailPosition> last_used = {};
 };
 
 }  // namespace quorum::client

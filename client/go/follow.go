@@ -21,13 +21,16 @@ func Follow(
 	ctx context.Context, stub quorumv1.LogServiceClient, topic string, partition uint32,
 	offset int64, visit func(offset int64, record *quorumv1.Record) bool,
 ) error {
-	at := position{offset: offset}
+	at := position{offset: offset, visited: offset}
 	for {
 		more, err := tail(ctx, stub, topic, partition, &at, visit)
 		if !more {
 			return nil
 		}
-		if !Passing(err) || ctx.Err() != nil {
+		if Reason(err) == "RECORDS_LOST" && at.visited < at.offset {
+			// The lost records may all be the system's own, such as those of elections.
+			at.offset, at.lastEpoch = at.visited, at.visitedEpoch
+		} else if !Passing(err) || ctx.Err() != nil {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -39,6 +42,9 @@ type position struct {
 	topicID   *uint64
 	offset    int64
 	lastEpoch *int64
+	// The offset behind the last visited record, and the epoch of that record.
+	visited      int64
+	visitedEpoch *int64
 }
 
 // tail reads one stream until it breaks or visit returns false. It moves *at to the start of
@@ -73,9 +79,11 @@ func tail(
 		}
 		for _, batch := range message.GetRecords().GetBatches() {
 			for _, record := range batch.GetRecords() {
-				if !visit(batch.GetBaseOffset()+int64(record.GetOffsetDelta()), record) {
+				offset, epoch := batch.GetBaseOffset()+int64(record.GetOffsetDelta()), batch.GetLeaderEpoch()
+				if !visit(offset, record) {
 					return false, nil
 				}
+				at.visited, at.visitedEpoch = offset+1, &epoch
 			}
 		}
 		if records := message.GetRecords(); records != nil {

@@ -170,6 +170,25 @@ TEST_F(KeyedTableTest, Sync_NoticesARecoveredLogThatIsShorterThanTheTable) {
   EXPECT_EQ(node_.tail.requests()[0].last_epoch(), 2);
 }
 
+// The recovery takes so long that the table has to open a new tail.
+TEST_F(KeyedTableTest, RecoveryThatLosesOnlyElections_IsNoLoss) {
+  node_.tail.Then([](auto* context, const v1::TailRequest& request, TailWriter writer) {
+    Sends({kHello, "progress { topic_id: 17 next_offset: 305 } last_epoch: 7"})(context, request,
+                                                                                writer);
+    return ToStatus(FakeError{google::rpc::INTERNAL, "OTHER"});
+  });
+  node_.tail.Then(FailWith(FakeError{google::rpc::DATA_LOSS, "RECORDS_LOST"}));
+  node_.tail.Then(Sends({kHello, "progress { topic_id: 17 next_offset: 302 } last_epoch: 9"}));
+  KeyedTable table(client_, {"orders", 0}, {}, {17, Offset(300), {}, Epoch(2)});
+  ASSERT_FALSE(table.WaitFor(Offset(306), kLong).ok());
+  ASSERT_EQ(table.state().next_offset, Offset(305));
+
+  ASSERT_TRUE(table.WaitFor(Offset(302), Epoch(9), kLong).ok());
+  EXPECT_EQ(table.state().next_offset, Offset(302));
+  EXPECT_EQ(node_.tail.requests()[2].offset(), 300);
+  EXPECT_EQ(node_.tail.requests()[2].last_epoch(), 2);
+}
+
 TEST_F(KeyedTableTest, WaitFor_AnAppendBelowTheLostRecordsIsNotSatisfiedByThem) {
   node_.tail.Always(FailWith(FakeError{google::rpc::DATA_LOSS, "RECORDS_LOST"}));
   KeyedTable table(client_, {"orders", 0}, {}, {17, Offset(300), {}, Epoch(2)});

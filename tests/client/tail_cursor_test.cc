@@ -57,6 +57,52 @@ std::vector<int64_t> OffsetsIn(const std::optional<TailEvent>& event) {
   return offsets;
 }
 
+v1::TailResponse Election(int64_t next, int64_t epoch) {
+  v1::TailResponse message = Progress(next, next);
+  message.set_last_epoch(epoch);
+  return message;
+}
+
+TEST(TailCursorTest, StepBack_ReturnsToTheLastDeliveredRecordOnce) {
+  TailCursor cursor(SpecFrom(Offset(7)));
+  (void)cursor.Accept(Records(7, 8));
+  EXPECT_FALSE(cursor.StepBack());
+  (void)cursor.Accept(Election(10, 5));
+  (void)cursor.Accept(Election(11, 6));
+  ASSERT_TRUE(cursor.StepBack());
+  EXPECT_EQ(cursor.NextRequest().offset(), 9);
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 4);
+  EXPECT_FALSE(cursor.StepBack());
+  EXPECT_THAT(OffsetsIn(cursor.Accept(Records(10, 11))), ElementsAre(10, 11));
+}
+
+TEST(TailCursorTest, StepBack_NeverGoesBelowTheFirstPosition) {
+  TailCursor cursor(SpecFrom(TailFromLatest{}));
+  EXPECT_FALSE(cursor.StepBack());
+  (void)cursor.Accept(Election(10, 5));
+  EXPECT_FALSE(cursor.StepBack());
+  (void)cursor.Accept(Election(11, 6));
+  ASSERT_TRUE(cursor.StepBack());
+  EXPECT_EQ(cursor.NextRequest().offset(), 10);
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 5);
+}
+
+TEST(TailCursorTest, StepBack_TakesASnapshotForDeliveredUpToItsEnd) {
+  TailCursor cursor(SpecFrom(Offset(0)));
+  v1::TailResponse reset;
+  reset.mutable_reset()->mutable_snapshot()->set_end_offset(50);
+  reset.set_last_epoch(5);
+  (void)cursor.Accept(reset);
+  (void)cursor.Accept(Records(7, 8));
+  EXPECT_FALSE(cursor.StepBack());
+  (void)cursor.Accept(SnapshotEnd());
+  EXPECT_FALSE(cursor.StepBack());
+  (void)cursor.Accept(Election(51, 6));
+  ASSERT_TRUE(cursor.StepBack());
+  EXPECT_EQ(cursor.NextRequest().offset(), 50);
+  EXPECT_EQ(cursor.NextRequest().last_epoch(), 5);
+}
+
 TEST(TailCursorTest, NextRequest_NamesTheEpochOfItsOffset) {
   TailSpec spec = SpecFrom(Offset(7));
   spec.last_epoch = Epoch(3);

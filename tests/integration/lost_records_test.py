@@ -3,7 +3,8 @@
 usage: lost_records_test.py QUORUMD QUORUMCTL
 
 Node 1 stops, the other two commit more records and lose their disks, and node 1 is recovered. The
-partitions "owners" and "trimmed" lose records in this way, and "calm" loses none.
+partitions "owners" and "trimmed" lose records in this way, and "calm" loses only the record of an
+election.
 """
 
 import concurrent.futures
@@ -47,6 +48,14 @@ def run(*words):
 
 def ctl(line):
     return run(QUORUMCTL, f"--bootstrap={NODES}", *line.split())
+
+
+def succeeds(line):
+    try:
+        ctl(line)
+    except AssertionError:
+        return False
+    return True
 
 
 def call(method, request):
@@ -163,6 +172,8 @@ class LostRecordsTest(unittest.TestCase):
         await_key(cls.losers, LOST_KEYS[-1])
         cls.resting = table.Table(LOG, {"topic": "owners", "partition": 0}, lambda *_: None)
         cls.resting.wait_for(cls.lost["owners"]["offset"])
+        for node in (2, 3):
+            wait_until("an election", lambda node=node: succeeds(f"elect calm:0 --to={node}"))
         cls.calm = start_readers("calm")
         await_key(cls.calm, "first")
         CLUSTER.kill(2)

@@ -125,6 +125,12 @@ class ControllerTest(unittest.TestCase):
                 BUILDS[language].result()
                 scripted_log.check_reset(self, commands(language)[1])
 
+    def test_a_loss_is_reported_only_for_a_delivered_record(self):
+        for language in ("Go", "Java", "Node.js", "Python"):
+            with self.subTest(language):
+                BUILDS[language].result()
+                scripted_log.check_lost(self, commands(language)[1])
+
     def test_a_message_that_is_too_large_is_an_error(self):
         for language in ("Go", "Java", "Node.js", "Python"):
             with self.subTest(language):

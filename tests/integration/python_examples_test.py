@@ -43,6 +43,9 @@ class ControllerTest(unittest.TestCase):
     def test_records_that_are_gone_are_an_error(self):
         scripted_log.check_reset(self, CONTROLLER)
 
+    def test_a_loss_is_reported_only_for_a_delivered_record(self):
+        scripted_log.check_lost(self, CONTROLLER)
+
     def test_a_message_that_is_too_large_is_an_error(self):
         scripted_log.check_exhausted(self, CONTROLLER)
 

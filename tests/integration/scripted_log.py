@@ -74,24 +74,57 @@ def check_reset(case, words):
     case.assertEqual(named[-1], (17, 5))
 
 
+def refuse(context, code, reason):
+    from google.rpc import error_details_pb2, status_pb2
+
+    status = status_pb2.Status(code=code.value[0], message=reason)
+    status.details.add().Pack(error_details_pb2.RetryInfo())
+    status.details.add().Pack(error_details_pb2.ErrorInfo(domain="quorum.v1", reason=reason))
+    context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
+    context.abort(code, status.message)
+
+
+def check_lost(case, words):
+    """Runs a controller of client/examples. It reads a record and passes that of an election. After
+    RECORDS_LOST it must ask again behind its record, and end if that is lost too."""
+    from quorum.v1 import log_pb2
+
+    named = []
+
+    def append(_request, _context):
+        return log_pb2.AppendResponse(base_offset=9)
+
+    def tail(request, context):
+        named.append((request.offset, request.last_epoch))
+        if len(named) > 1:
+            refuse(context, grpc.StatusCode.DATA_LOSS, "RECORDS_LOST")
+        batch = {"base_offset": 1, "leader_epoch": 4, "records": [{"key": b"k", "value": b"v"}]}
+        yield log_pb2.TailResponse(progress={"topic_id": 17, "next_offset": 0})
+        yield log_pb2.TailResponse(records={"batches": [batch], "next_offset": 3}, last_epoch=5)
+        context.abort(grpc.StatusCode.UNAVAILABLE, "the node stops")
+
+    with serve(InitProducer=make_producer, Append=append, Tail=tail) as address:
+        done = subprocess.run(
+            [*words, address, "orders", "3"], check=False, stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=WAIT_SECONDS,
+        )
+    case.assertNotEqual(done.returncode, 0, done.stdout)
+    case.assertIn("RECORDS_LOST", done.stdout.decode())
+    case.assertEqual(named[1:], [(3, 5), (2, 4)])
+
+
 def check_exhausted(case, words):
     """Runs a controller of client/examples. Its first append meets a full disk and its first Tail
     is throttled, so both must be repeated. The second Tail brings a message above gRPC's limit,
     which has the same code, and must end the program."""
-    from google.rpc import error_details_pb2, status_pb2
     from quorum.v1 import log_pb2
 
     reasons = []
 
     def refuse_once(context, reason):
         reasons.append(reason)
-        if reasons.count(reason) > 1:
-            return
-        status = status_pb2.Status(code=8, message="not now")
-        status.details.add().Pack(error_details_pb2.RetryInfo())
-        status.details.add().Pack(error_details_pb2.ErrorInfo(domain="quorum.v1", reason=reason))
-        context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
-        context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, status.message)
+        if reasons.count(reason) == 1:
+            refuse(context, grpc.StatusCode.RESOURCE_EXHAUSTED, reason)
 
     def append(_request, context):
         refuse_once(context, "STORAGE_FULL")

@@ -70,6 +70,7 @@ export async function retry(log, method, request) {
  * lost majority gives up records that were yielded (RECORDS_LOST).
  */
 export async function* follow(log, topic, partition, offset = 0, topicId, lastEpoch) {
+  let yielded = [Number(offset), lastEpoch];
   for (;;) {
     const stream = log.tail({ topic, partition, offset, topicId, lastEpoch });
     try {
@@ -78,14 +79,18 @@ export async function* follow(log, topic, partition, offset = 0, topicId, lastEp
         if (reset) throw new Error(`the log no longer has offset ${offset}`);
         for (const batch of records?.batches ?? []) {
           for (const record of batch.records) {
-            yield [Number(batch.baseOffset) + (record.offsetDelta ?? 0), record];
+            const at = Number(batch.baseOffset) + (record.offsetDelta ?? 0);
+            yield [at, record];
+            yielded = [at + 1, batch.leaderEpoch];
           }
         }
         const next = records?.nextOffset ?? progress?.nextOffset;
         if (next !== undefined) [offset, lastEpoch] = [next, epoch];
       }
     } catch (error) {
-      await pause(error);
+      // The lost records may all be the system's own, such as those of elections.
+      if (reason(error) === 'RECORDS_LOST' && yielded[0] < offset) [offset, lastEpoch] = yielded;
+      else await pause(error);
     } finally {
       stream.cancel();
     }

@@ -64,6 +64,7 @@ def follow(log, topic, partition, offset=0, topic_id=None, last_epoch=None):
     LookupError if the log no longer has the next record, and with TOPIC_REPLACED if the topic is
     restored or created again. Fails with RECORDS_LOST if a recovery from a lost majority gives up
     records that it has yielded."""
+    yielded = offset, last_epoch
     while True:
         request = log_pb2.TailRequest(
             topic=topic, partition=partition, topic_id=topic_id,
@@ -77,10 +78,14 @@ def follow(log, topic, partition, offset=0, topic_id=None, last_epoch=None):
                 for batch in message.records.batches:
                     for record in batch.records:
                         yield batch.base_offset + record.offset_delta, record
+                        yielded = batch.base_offset + record.offset_delta + 1, batch.leader_epoch
                 for part in (message.records, message.progress):
                     if part.HasField("next_offset"):
                         offset, last_epoch = part.next_offset, message.last_epoch
         except grpc.RpcError as error:
-            if not passing(error):
+            if reason(error) == "RECORDS_LOST" and yielded[0] < offset:
+                # The lost records may all be the system's own, such as those of elections.
+                offset, last_epoch = yielded
+            elif not passing(error):
                 raise
         time.sleep(0.1)

@@ -100,6 +100,8 @@ final class QuorumLog {
       LogServiceBlockingStub log, String topic, int partition, long offset, Visitor visitor)
       throws InterruptedException {
     var request = TailRequest.newBuilder().setTopic(topic).setPartition(partition);
+    long visited = offset;
+    long visitedEpoch = 0;
     while (true) {
       request.setOffset(offset);
       // Cancelling this context ends the stream when the visitor returns false.
@@ -118,6 +120,8 @@ final class QuorumLog {
           for (RecordBatch batch : records.getBatchesList()) {
             for (Record record : batch.getRecordsList()) {
               if (!visitor.visit(batch.getBaseOffset() + record.getOffsetDelta(), record)) return;
+              visited = batch.getBaseOffset() + record.getOffsetDelta() + 1;
+              visitedEpoch = batch.getLeaderEpoch();
             }
           }
           if (records.hasNextOffset() || progress.hasNextOffset()) {
@@ -126,7 +130,13 @@ final class QuorumLog {
           }
         }
       } catch (StatusRuntimeException error) {
-        pause(error);
+        if (reason(error).equals("RECORDS_LOST") && visited < offset) {
+          // The lost records may all be the system's own, such as those of elections.
+          offset = visited;
+          request.setLastEpoch(visitedEpoch);
+        } else {
+          pause(error);
+        }
       } finally {
         context.detachAndCancel(before, null);
       }
