@@ -165,14 +165,15 @@ class RecoveryTest(unittest.TestCase):
         for client in clients:
             client.await_progress()
             client.pause()
-        # These clients must lose no record, not even that of an election. So the node that stops
-        # must not lead their partitions (docs/operations/recover.md).
         for topic in CLIENT_TOPICS:
-            self.run_line(f"until quorumctl elect {topic}:0 --to=2; do sleep 0.2; done")
             self.await_same_ends(topic)
         self.run_line("until quorumctl status -o json | grep 'ShortOfVoters\":0'; do :; done")
         self.run_line(f"kill -STOP ${{pid[1]}}; export QUORUM_BOOTSTRAP={','.join(ADDRESSES[1:])}")
         writer.await_progress()
+        # The frozen node's socket still takes one change of the catalog, as a request or as the
+        # answer to a fetch. That must not be the creation of the topic that is to be lost.
+        self.run_line("until quorumctl topic alter orders --config=cleanup.policy=delete; "
+                      "do :; done")
         self.run_line("until quorumctl topic describe newer; do quorumctl topic create newer "
                       "--replicas=1 || true; done")
         newer = self.topic_id("newer")
