@@ -1,7 +1,8 @@
 #!/bin/bash
 # ./dev test [--fast]: runs the tests of CI in stages. A stage also runs if an earlier one has
 # failed. At the end there is a table of the stages, and the last line is "N passed, N failed".
-# --fast leaves out the stages for lint and integration, and most seeds of the simulator.
+# --fast leaves out the stages for lint and integration, most seeds of the simulator, and the tests
+# with the tag "disk", which damage real files thousands of times.
 set -uo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -86,7 +87,9 @@ bazel_tests() {
 }
 
 unit() {
-  bazel_tests -sim,-integration //tests/... -//tests/tidy/... -//tests/layering/...
+  local tags=-sim,-integration
+  ! "${fast}" || tags+=,-disk
+  bazel_tests "${tags}" //tests/... -//tests/tidy/... -//tests/layering/...
 }
 
 integration() {
