@@ -1,0 +1,148 @@
+#include "service/base/text/line_reader.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <array>
+#include <optional>
+#include <sstream>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "service/base/text/byte_source.h"
+
+namespace quorum::text {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using namespace std::string_literals;
+
+// The texts of the lines, and then the failure if there is one.
+std::vector<std::string> LinesFrom(ByteSource& source, LineReader::Options options = {}) {
+  LineReader reader(source, options);
+  std::vector<std::string> lines;
+  while (const std::optional<Line> line = reader.Next()) {
+    lines.emplace_back(line->text);
+    EXPECT_EQ(line->number, static_cast<int64_t>(lines.size()));
+  }
+  EXPECT_TRUE(reader.ended());
+  if (!reader.status().ok()) lines.push_back(reader.status().ToString());
+  return lines;
+}
+
+std::vector<std::string> LinesIn(absl::string_view bytes, LineReader::Options options = {}) {
+  StringSource source(bytes);
+  return LinesFrom(source, options);
+}
+
+std::string Widened(std::u16string_view text, size_t width, bool big_endian) {
+  std::string bytes;
+  for (const uint32_t unit : text) {
+    for (size_t i = 0; i < width; ++i) {
+      bytes += static_cast<char>(unit >> (8 * (big_endian ? width - 1 - i : i)));
+    }
+  }
+  return bytes;
+}
+
+TEST(LineReaderTest, Lines_DoNotDependOnThePieces) {
+  const std::string bytes = "\xEF\xBB\xBF one \r\n\n\r\nt\rw\0\xFF\nlast"s;
+  for (size_t piece = 1; piece <= bytes.size(); ++piece) {
+    StringSource source(bytes, piece);
+    EXPECT_THAT(LinesFrom(source), ElementsAre(" one ", "", "", "t\rw\0\xFF"s, "last")) << piece;
+  }
+  EXPECT_THAT(LinesIn(""), ElementsAre());
+  EXPECT_THAT(LinesIn("\n"), ElementsAre(""));
+}
+
+TEST(LineReaderTest, Line_TellsWhatWasRemoved) {
+  StringSource source("\xEF\xBB\xBFx\r\ny\r");
+  LineReader reader(source, {});
+  const Line first = reader.Next().value();
+  EXPECT_EQ(first.raw, "\xEF\xBB\xBFx\r");
+  EXPECT_TRUE(first.marked && first.crlf && first.terminated);
+  const Line last = reader.Next().value();
+  EXPECT_EQ(last.text, "y");
+  EXPECT_FALSE(last.marked || last.terminated);
+  EXPECT_THAT(LinesIn("x\ny\r"), ElementsAre("x", "y\r"));
+}
+
+TEST(LineReaderTest, LongLine_EndsTheInput) {
+  EXPECT_THAT(LinesIn("123\n1234\n1\n", {3}),
+              ElementsAre("123", "OUT_OF_RANGE: line 2 is longer than 3 bytes"));
+}
+
+TEST(LineReaderTest, EndlessLine_IsRefused) {
+  const auto zeros = DescriptorSource::Open("/dev/zero");
+  ASSERT_TRUE(zeros.ok());
+  EXPECT_THAT(LinesFrom(**zeros), ElementsAre(HasSubstr("line 1 is longer than 1048576 bytes")));
+}
+
+TEST(LineReaderTest, WideText_IsRefusedBeforeItsFirstLine) {
+  for (const size_t width : {size_t{2}, size_t{4}}) {
+    for (const bool big_endian : {false, true}) {
+      const std::string name = "-f UTF-" + std::to_string(8 * width) + (big_endian ? "BE" : "LE");
+      for (const std::u16string text :
+           {u"a=1\r\nb=2\r\n", u"a\n", u"no line feed", u"\u043A\u043B\u044E\u0447\n\u0434\n"}) {
+        for (const std::u16string mark : {u"", u"\uFEFF"}) {
+          EXPECT_THAT(LinesIn(Widened(mark + text, width, big_endian)),
+                      ElementsAre(HasSubstr(name)));
+        }
+      }
+    }
+  }
+  EXPECT_THAT(LinesIn(Widened(u"\uFEFF\u4E0A\u4E0A\n", 2, false)),
+              ElementsAre(HasSubstr("UTF-16")));
+  EXPECT_THAT(LinesIn("a\0\n\0"s, {100, /*binary=*/true}), ElementsAre("a\0"s, "\0"s));
+}
+
+TEST(LineReaderTest, BinaryLines_AreNotTakenForWideText) {
+  for (const std::string& line : {"\xFF\xFE"s, "\xFF\xFE raw"s, "\xFE\xFF\x01"s, "\xFF\xFE\0"s,
+                                  "a\0b"s, "a\0b\0"s, "\0"s, "\0\0\0"s, "\0\1\2\3"s, "caf\xE9"s}) {
+    EXPECT_THAT(LinesIn(line + "\n"), ElementsAre(line));
+    EXPECT_THAT(LinesIn(line + "\nnext\n"), ElementsAre(line, "next"));
+  }
+}
+
+TEST(LineReaderTest, FailedRead_IsNoEnd) {
+  const auto folder = DescriptorSource::Open("/");
+  ASSERT_TRUE(folder.ok());
+  EXPECT_THAT(LinesFrom(**folder), ElementsAre("UNAVAILABLE: Is a directory"));
+  DescriptorSource closed(-1);
+  EXPECT_THAT(LinesFrom(closed), ElementsAre("UNAVAILABLE: Bad file descriptor"));
+  EXPECT_EQ(DescriptorSource::Open("/no/such/file").status().message(),
+            "No such file or directory");
+}
+
+TEST(LineReaderTest, Pipe_PausesAndWakesWithoutLosingAPartOfALine) {
+  std::array<int, 2> ends = {};
+  ASSERT_EQ(pipe(ends.data()), 0);
+  DescriptorSource source(ends[0]);
+  LineReader reader(source, {});
+  ASSERT_EQ(write(ends[1], "one\ntw", 6), 6);
+  EXPECT_EQ(reader.Next().value().text, "one");
+  EXPECT_FALSE(reader.Next(absl::ZeroDuration()).has_value());
+  source.Wake();
+  EXPECT_FALSE(reader.Next().has_value());
+  EXPECT_FALSE(reader.ended());
+  ASSERT_EQ(write(ends[1], "o\n", 2), 2);
+  close(ends[1]);
+  EXPECT_EQ(reader.Next().value().text, "two");
+  EXPECT_FALSE(reader.Next().has_value());
+  EXPECT_TRUE(reader.ended() && reader.status().ok());
+  close(ends[0]);
+}
+
+TEST(LineReaderTest, Stream_IsReadToItsEnd) {
+  const std::string long_line(3 * ByteSource::kPieceBytesMax, 'x');
+  std::istringstream stream(long_line + "\nend");
+  StreamSource source(stream);
+  EXPECT_THAT(LinesFrom(source), ElementsAre(long_line, "end"));
+}
+
+}  // namespace
+}  // namespace quorum::text
