@@ -3242,7 +3242,8 @@ type ListOffsetsResponse_Partition struct {
 	// the whole bound.
 	AsOf *durationpb.Duration `protobuf:"bytes,8,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	// With `timestamp_ms`: the offset of the first batch that was appended at or after that time.
-	// At least `earliest_offset`; `latest_offset` if there is no such batch.
+	// `latest_offset` if there is no such batch. 0 if a snapshot may stand for records of that
+	// time, so that a reader from there gets the snapshot. Otherwise at least `earliest_offset`.
 	TimestampOffset *int64 `protobuf:"varint,9,opt,name=timestamp_offset,json=timestampOffset,proto3,oneof" json:"timestamp_offset,omitempty"`
 }
 
