@@ -135,6 +135,10 @@ void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* writ
   }
 }
 
+void LogWriterThread::SetErasure(const ErasureRule& rule) {
+  if (options_.on_erasure_rule) options_.on_erasure_rule(rule);
+}
+
 void LogWriterThread::TellDeleted(const WriteSet& set) const {
   if (!options_.on_deleted) return;
   for (const Write& write : set.writes) {
@@ -143,7 +147,11 @@ void LogWriterThread::TellDeleted(const WriteSet& set) const {
     } else if (const auto* replace = std::get_if<ReplaceLog>(&write)) {
       options_.on_deleted({replace->partition});
     } else if (const auto* forget = std::get_if<ForgetReplica>(&write)) {
-      options_.on_deleted({forget->partition});
+      options_.on_deleted(
+          {forget->partition, kOffsetLimit, std::nullopt, Deletion::Kind::kTombstone});
+    } else if (const auto* put = std::get_if<PutManifest>(&write)) {
+      if (put->manifest.has_value()) continue;
+      options_.on_deleted({put->partition, kOffsetLimit, std::nullopt, Deletion::Kind::kImage});
     } else if (const auto* trim = std::get_if<TrimLog>(&write)) {
       const Offset start = trim->start.point().offset;
       if (start > trim->from) options_.on_deleted({trim->partition, start, trim->bytes});

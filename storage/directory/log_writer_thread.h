@@ -20,7 +20,7 @@
 //   4. after a failed write or sync no completion runs and no write starts, because the process
 //      ends.
 //
-// Thread: Submit, counts: any. Everything else happens on the writer's own thread.
+// Thread: Submit, SetErasure, counts: any. Everything else happens on the writer's own thread.
 
 #pragma once
 
@@ -47,12 +47,14 @@
 
 namespace quorum::storage {
 
-// A synced write has deleted the records of a partition below `end`, or its tombstone.
+// A synced write has deleted the records of a partition below `end`, its tombstone, or an image.
 struct Deletion {
   PartitionId partition;
   Offset end = kOffsetLimit;
   // About how many bytes of batches. Only a trim knows it.
   std::optional<uint64_t> bytes = std::nullopt;
+  enum class Kind { kRecords, kTombstone, kImage };
+  Kind kind = Kind::kRecords;
 };
 
 class LogWriterThread : public LogWriter {
@@ -72,8 +74,10 @@ class LogWriterThread : public LogWriter {
     // next group.
     size_t group_bytes_max = size_t{4} << 20;
     FatalHandler fatal = DieOf;
-    // Called for each partition whose records a synced write has deleted. May be empty.
+    // Called for each partition of which a synced write has deleted something. May be empty.
     std::function<void(const Deletion&)> on_deleted;
+    // Gets the rules of SetErasure, on the thread of its caller. May be empty.
+    std::function<void(const ErasureRule&)> on_erasure_rule;
   };
 
   struct Counts {
@@ -93,6 +97,7 @@ class LogWriterThread : public LogWriter {
   ~LogWriterThread() override;
 
   void Submit(WriteSet set, std::function<void()> on_durable) override;
+  void SetErasure(const ErasureRule& rule) override;
 
   Counts counts() const;
   const SyncWatchdog& watchdog() const { return *watchdog_; }

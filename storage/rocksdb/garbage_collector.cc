@@ -108,8 +108,8 @@ void GarbageCollector::Backlog::Add(const KeyRange& range) {
 }
 
 GarbageCollector::GarbageCollector(const Options& options, std::string path,
-                                   RocksDatabase* database)
-    : options_(options), path_(std::move(path)), database_(*database) {
+                                   RocksDatabase* database, const Clock* clock)
+    : options_(options), path_(std::move(path)), database_(*database), clock_(*clock) {
   thread_ = std::make_unique<WorkerThread>("collector", [this] { Run(); });
 }
 
@@ -124,6 +124,11 @@ GarbageCollector::~GarbageCollector() {
 
 void GarbageCollector::OnDeleted(const Deletion& deletion) {
   MutexLock lock(&mutex_);
+  if (const auto rule = erasure_waits_.find(deletion.partition); rule != erasure_waits_.end()) {
+    PlanErasure(rule->second);
+    if (deletion.kind == Deletion::Kind::kTombstone) erasure_waits_.erase(rule);
+  }
+  if (deletion.kind == Deletion::Kind::kImage) return;
   deleted_.credit += deletion.bytes.value_or(0);
   deleted_.forced = deleted_.forced || !deletion.bytes.has_value();
   if (!deletion.bytes.has_value()) ++logs_deleted_;
@@ -133,11 +138,50 @@ void GarbageCollector::OnDeleted(const Deletion& deletion) {
   deleted_.Add({PartitionKey(deletion.partition), OffsetKey(deletion.partition, deletion.end)});
 }
 
+void GarbageCollector::SetErasure(const ErasureRule& rule) {
+  MutexLock lock(&mutex_);
+  if (rule.wait.has_value()) {
+    erasure_waits_[rule.partition] = *rule.wait;
+  } else {
+    erasure_waits_.erase(rule.partition);
+  }
+  if (rule.erase_now) PlanErasure(Duration::zero());
+}
+
+void GarbageCollector::PlanErasure(Duration wait) {
+  const MonoTime at = clock_.Now() + std::max(wait, options_.delay);
+  if (at >= erase_at_) return;
+  erase_at_ = at;
+  // Otherwise the thread is about to run anyway, and a notification would restart its delay.
+  if (deleted_.ranges.empty()) changed_.NotifyAll();
+}
+
+void GarbageCollector::EraseIfDue() {
+  {
+    MutexLock lock(&mutex_);
+    if (clock_.Now() < erase_at_) return;
+    erase_at_ = kNever;
+  }
+  // Small images lie in their manifests.
+  if (!Flush() || !Compact(ColumnFamily::kSnapshots, nullptr, std::nullopt) ||
+      !Compact(ColumnFamily::kLog, nullptr, std::nullopt)) {
+    MutexLock lock(&mutex_);
+    PlanErasure(options_.period);
+    return;
+  }
+  // The compaction has counted every dead batch as garbage of its file.
+  for (const rocksdb::BlobMetaData& file : FilesOfLog(database_).blob_files) {
+    if (file.garbage_blob_count > 0)
+      erase_through_ = std::max(erase_through_, file.blob_file_number);
+  }
+}
+
 void GarbageCollector::Run() {
   Backlog backlog = FindBacklog();
   bool settled = true;
   while (!cancelled_) {
     Drop(&backlog);
+    EraseIfDue();
     for (const ColumnFamily family : kColumnFamilies) DropTombstones(family);
     MoveLiveBatches(settled);
     const bool soon = !settled || backlog.credit > 0;
@@ -148,7 +192,9 @@ void GarbageCollector::Run() {
 bool GarbageCollector::Wait(Duration time, Backlog* backlog) {
   MutexLock lock(&mutex_);
   while (!cancelled_ && deleted_.ranges.empty()) {
-    if (!changed_.WaitFor(&mutex_, time)) break;
+    const MonoTime now = clock_.Now();
+    const Duration wait = std::min(now + time, erase_at_) - now;
+    if (wait <= Duration::zero() || !changed_.WaitFor(&mutex_, wait)) break;
   }
   if (deleted_.ranges.empty()) return false;
   // The partitions of a topic are deleted one after the other. So are the logs that a returning
@@ -190,6 +236,14 @@ void GarbageCollector::Drop(Backlog* backlog) {
   if (!backlog->forced && backlog->credit < CostOf(ranges, files)) return;
   // The flush frees the WAL. A compaction of the log would skip it if only other families have new
   // tombstones.
+  Flush();
+  *backlog = Backlog();
+  for (const KeyRange& range : ranges) {
+    if (!Compact(ColumnFamily::kLog, &range, std::nullopt)) backlog->Add(range);
+  }
+}
+
+bool GarbageCollector::Flush() {
   std::vector<rocksdb::ColumnFamilyHandle*> families;
   for (const ColumnFamily family : kColumnFamilies) families.push_back(database_.handle(family));
   rocksdb::FlushOptions flush;
@@ -197,10 +251,7 @@ void GarbageCollector::Drop(Backlog* backlog) {
   flush.allow_write_stall = true;
   const rocksdb::Status status = database_.db()->Flush(flush, families);
   LOG_IF(WARNING, !status.ok()) << "rocksdb: " << status.ToString();
-  *backlog = Backlog();
-  for (const KeyRange& range : ranges) {
-    if (!Compact(ColumnFamily::kLog, &range, std::nullopt)) backlog->Add(range);
-  }
+  return status.ok();
 }
 
 void GarbageCollector::DropTombstones(ColumnFamily family) {
@@ -229,10 +280,12 @@ std::optional<double> GarbageCollector::NextCutoff(bool settled) const {
   }
   const rocksdb::ColumnFamilyMetaData log = FilesOfLog(database_);
   std::vector<BlobFileUse> files;
+  size_t to_erase = 0;
   for (const rocksdb::BlobMetaData& file : log.blob_files) {
     files.push_back({file.total_blob_bytes - file.garbage_blob_bytes, file.garbage_blob_bytes});
+    if (file.blob_file_number <= erase_through_) ++to_erase;
   }
-  const size_t worth = FilesToEmpty(files, log.size, settled);
+  const size_t worth = std::max(to_erase, FilesToEmpty(files, log.size, settled));
   DiskSpace space;
   if (worth == 0 || ReadDiskSpace(path_, &space).has_value()) return std::nullopt;
   // The old files stay until their last live batch has moved, and new records need room too.
@@ -243,6 +296,8 @@ std::optional<double> GarbageCollector::NextCutoff(bool settled) const {
   while (count < worth && moved < wanted && moved + files[count].live <= room) {
     moved += files[count++].live;
   }
+  LOG_IF(WARNING, count == 0 && to_erase > 0)
+      << "The disk lacks the room to erase deleted values, so max.compaction.lag.ms is not kept.";
   if (count == 0) return std::nullopt;
   // Half a file is added, because RocksDB rounds the number of files down.
   return std::min((static_cast<double>(count) + 0.5) / static_cast<double>(files.size()), 1.0);

@@ -11,11 +11,15 @@
 //   2. It compacts each column family that is full of tombstones, because they slow down a start.
 //   3. It moves the live batches out of the oldest blob files, if that frees enough (FilesToEmpty).
 //
+// A deletion in a partition with an ErasureRule also leads to an *erasure*, which ignores the cost.
+// It drops the WAL and all deleted keys, and step 3 then empties every blob file up to the newest
+// one with a dead batch. One erasure serves all partitions.
+//
 // The collector stores nothing for a restart, because the tables show which of them still have
 // tombstones. Automatic compactions never move batches (rocks_options.cc). Moving needs free space,
 // and this class can wait for that while an automatic compaction cannot.
 //
-// Thread: OnDeleted from any; construction and destruction by the owner.
+// Thread: OnDeleted and SetErasure from any; construction and destruction by the owner.
 
 #pragma once
 
@@ -33,6 +37,7 @@
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
+#include "storage/api/log_writer.h"
 #include "storage/directory/log_writer_thread.h"
 #include "storage/directory/worker_thread.h"
 #include "storage/layout/image.h"
@@ -74,12 +79,14 @@ class GarbageCollector {
     uint64_t urgent_bytes = uint64_t{48} << 20;
   };
 
-  // `database`, open for writing at `path`, outlives the collector.
-  GarbageCollector(const Options& options, std::string path, RocksDatabase* database);
+  // `database`, open for writing at `path`, and `clock` outlive the collector.
+  GarbageCollector(const Options& options, std::string path, RocksDatabase* database,
+                   const Clock* clock);
   // Interrupts a running compaction.
   ~GarbageCollector();
 
   void OnDeleted(const Deletion& deletion);
+  void SetErasure(const ErasureRule& rule);
 
  private:
   // Deletions that the collector has not handled yet.
@@ -101,6 +108,10 @@ class GarbageCollector {
   Backlog FindBacklog() const;
   // Drops the deleted records if the credit suffices. Ranges that have failed stay in `backlog`.
   void Drop(Backlog* backlog);
+  // Writes all memtables to tables, which frees the WAL. False if that has failed.
+  bool Flush();
+  void PlanErasure(Duration wait) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void EraseIfDue() ABSL_LOCKS_EXCLUDED(mutex_);
   void DropTombstones(ColumnFamily family);
   void MoveLiveBatches(bool settled);
   // The share of the blob files, counted from the oldest, that must be emptied next. Absent if
@@ -113,13 +124,19 @@ class GarbageCollector {
   const Options options_;
   const std::string path_;
   RocksDatabase& database_;
+  const Clock& clock_;
   std::atomic<bool> cancelled_{false};
+  // The blob files up to this number must go. Only the collector's thread uses it.
+  uint64_t erase_through_ = 0;
 
   Mutex mutex_;
   CondVar changed_;
   Backlog deleted_ ABSL_GUARDED_BY(mutex_);
   // Counts the deletions of whole logs.
   uint64_t logs_deleted_ ABSL_GUARDED_BY(mutex_) = 0;
+  // ErasureRule::wait of the partitions that have a rule.
+  std::map<PartitionId, Duration> erasure_waits_ ABSL_GUARDED_BY(mutex_);
+  MonoTime erase_at_ ABSL_GUARDED_BY(mutex_) = kNever;
 
   // Declared last, so that the thread ends before anything that it uses is destroyed.
   std::unique_ptr<WorkerThread> thread_;

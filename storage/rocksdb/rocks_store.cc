@@ -92,11 +92,14 @@ std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
   opened->directory_ = options.directory;
   opened->WatchDisk();
   opened->recovered_ = std::move(recovered.store);
-  opened->collector_ =
-      std::make_unique<GarbageCollector>(options.collector, path, opened->database_.get());
+  opened->collector_ = std::make_unique<GarbageCollector>(
+      options.collector, path, opened->database_.get(), options.writer.clock);
   LogWriterThread::Options writer = options.writer;
   writer.on_deleted = [collector = opened->collector_.get()](const Deletion& deletion) {
     collector->OnDeleted(deletion);
+  };
+  writer.on_erasure_rule = [collector = opened->collector_.get()](const ErasureRule& rule) {
+    collector->SetErasure(rule);
   };
   opened->recovered_.starts = std::make_shared<KnownStarts>(std::move(recovered.starts));
   opened->recovered_.starts->RaiseOwnWrite(recovered.synced_number);
