@@ -52,6 +52,9 @@ Settings:
   retention.ms     with delete: records may go when they are this old; default -1, no limit
   retention.bytes  with delete: records may go if so many newer bytes stay; default -1, no limit
   segment.bytes    the log is shortened in steps of about this size; default 67108864
+  max.compaction.lag.ms
+                   with compact: a deleted or overwritten value leaves the disks within this time;
+                   default -1, no deadline
 )";
 
 inline constexpr char kTopicDeleteHelp[] = R"(Delete a topic and all its records.

@@ -11,6 +11,9 @@
 
 namespace quorum {
 
+// 100 years. Sums of such times fit into 64 bits, also in nanoseconds.
+inline constexpr int64_t kPolicyMsMax = int64_t{100} * 365 * 24 * 3'600'000;
+
 struct CleanupPolicy {
   enum class Kind {
     // The log is kept whole.
@@ -30,10 +33,14 @@ struct CleanupPolicy {
   std::optional<uint64_t> retention_bytes = std::nullopt;
   // The leader makes a point after so many bytes. At least 1.
   uint64_t segment_bytes = uint64_t{64} << 20;
+  // Only for kCompact: a value leaves the disks at most this long after it was deleted or
+  // overwritten. Absent means no deadline. Range [1, kPolicyMsMax].
+  std::optional<int64_t> compaction_lag_ms = std::nullopt;
 
   friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
-    return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes) ==
-           std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes);
+    return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes,
+                    a.compaction_lag_ms) == std::tie(b.kind, b.retention_ms, b.retention_bytes,
+                                                     b.segment_bytes, b.compaction_lag_ms);
   }
   friend bool operator!=(const CleanupPolicy& a, const CleanupPolicy& b) { return !(a == b); }
 };

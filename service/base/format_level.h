@@ -22,6 +22,7 @@ inline constexpr uint32_t kLevelOfPoints = 1;
 inline constexpr uint32_t kLevelOfVoterChanges = kLevelOfPoints;
 // Level 2.
 inline constexpr uint32_t kLevelOfFoundingNumbers = 2;
+inline constexpr uint32_t kLevelOfCompactionLags = 2;
 // The highest level that this program supports.
 inline constexpr uint32_t kFormatLevelMax = 2;
 
@@ -43,6 +44,8 @@ enum class Feature {
   kRecoveries,
   // The number that tells the foundings of a cluster id apart (founding_number.h).
   kFoundingNumber,
+  // The topic setting max.compaction.lag.ms.
+  kCompactionLag,
 };
 
 // The lowest level at which the feature may be written.
@@ -59,6 +62,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfVoterChanges;
     case Feature::kFoundingNumber:
       return kLevelOfFoundingNumbers;
+    case Feature::kCompactionLag:
+      return kLevelOfCompactionLags;
   }
   return kFormatLevelMax;
 }

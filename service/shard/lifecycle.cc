@@ -79,7 +79,7 @@ void Router::OnBirth(BirthCall call) {
   HostedReplica& hosted =
       Open(call.partition, std::move(state),
            DerivedState(context_.config.producers, context_.config.snapshots.points_max));
-  hosted.policy = call.policy;
+  SetPolicy(hosted, call.policy, /*erase_now=*/false);
   if (call.origin.has_value()) log_.Replace(hosted, OriginStart(*call.origin));
   Start(hosted);
   Step(hosted, raft::DiscoveryPeers{std::move(call.discovery_peers)});

@@ -159,6 +159,7 @@ class Router {
 
   // --- upkeep.cc
   void OnPolicy(const PolicyCall& call);
+  void SetPolicy(HostedReplica& hosted, const CleanupPolicy& policy, bool erase_now);
   void OnPlan(PlanCall call);
   void OnDiscovery(DiscoveryCall call);
   void OnCatalogView(const CatalogViewCall& call);

@@ -2,11 +2,14 @@
 // (agenda.h).
 
 #include <algorithm>
+#include <cstdint>
 #include <iterator>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "service/shard/router.h"
+#include "service/shard/snapshots/lag_shares.h"
 
 namespace quorum::shard {
 
@@ -55,9 +58,19 @@ void Router::OnDiscovery(DiscoveryCall call) {
 void Router::OnPolicy(const PolicyCall& call) {
   HostedReplica* hosted = replicas_.Find(call.partition);
   if (hosted == nullptr) return;
-  hosted->policy = call.policy;
+  // A replica has no policy after a restart. So what it had deleted before is erased now, too.
+  const bool sooner = call.policy.compaction_lag_ms.value_or(INT64_MAX) <
+                      hosted->policy.compaction_lag_ms.value_or(INT64_MAX);
+  SetPolicy(*hosted, call.policy, sooner);
   hosted->fold_below = call.fold_below;
   PlanUpkeep(*hosted);
+}
+
+void Router::SetPolicy(HostedReplica& hosted, const CleanupPolicy& policy, bool erase_now) {
+  hosted.policy = policy;
+  storage::ErasureRule rule{hosted.id, std::nullopt, erase_now};
+  if (const auto shares = SharesOf(policy, context_.config.snapshots)) rule.wait = shares->erasure;
+  context_.seams.writer.SetErasure(rule);
 }
 
 void Router::OnCatalogView(const CatalogViewCall& call) {

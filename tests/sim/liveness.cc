@@ -113,6 +113,10 @@ std::string SimCluster::WhatStartMisses(PartitionId partition) const {
     return absl::StrCat("has not adopted the fold at ", now.offer->image.end.value());
   }
   const controller::Topic* topic = catalog_.catalog().FindTopic(partition.topic);
+  if (topic != nullptr && topic->policy.compaction_lag_ms.has_value() &&
+      (image.end < now.summary.data_end || image.kind == ImageKind::kRestored)) {
+    return absl::StrCat("has not folded the records from ", image.end.value(), " by time");
+  }
   const bool ages =
       topic != nullptr && topic->policy.retention_ms.has_value() && !ClocksWereWrong();
   if (!ages) return "";

@@ -182,6 +182,8 @@ struct SnapshotOptions {
   uint32_t old_level = 0;
   // How often a topic is created by a restore.
   uint64_t restore_ppm = 0;
+  // Whether most compacted topics get a max.compaction.lag.ms.
+  bool compaction_lags = false;
   // How often a fault follows an installation, a refill, or a piece of a download.
   uint64_t disturb_ppm = 0;
 };

@@ -84,7 +84,7 @@ void StartMovers::Alter(const controller::Topic& topic) {
     kind = prng_.Chance(600'000) ? Kind::kDelete : Kind::kSnapshot;
   }
   const controller::TopicAlteration change{
-      topic.name, topic.id, DrawTopicConfig(kind, world_.options, prng_), DrawDeadline(node)};
+      topic.name, topic.id, DrawTopicConfig(kind, world_, prng_), DrawDeadline(node)};
   node.controller()->AlterTopic(
       change, calls_.Expect<ControllerResult>(node, [this](const ControllerResult* result) {
         if (result == nullptr || result->error != ControllerError::kInvalidRequest) return;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
 #include "service/controller/api/topic_config.h"
 
 namespace quorum::sim {
@@ -14,15 +15,21 @@ using controller::ControllerError;
 using controller::ControllerResult;
 using Kind = CleanupPolicy::Kind;
 
-controller::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const SimOptions& options,
-                                        Prng& prng) {
+controller::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world, Prng& prng) {
+  const SimOptions& options = world.options;
+  const int64_t election_ms = options.raft.election_timeout / std::chrono::milliseconds(1);
   CleanupPolicy policy;
   policy.kind = kind;
   policy.segment_bytes = options.snapshots.segment_bytes * (2 + prng.Below(5)) / 4;
   if (kind == CleanupPolicy::Kind::kDelete) {
-    const int64_t election_ms = options.raft.election_timeout / std::chrono::milliseconds(1);
     if (prng.Chance(600'000)) policy.retention_ms = prng.Between(0, 15 * election_ms);
     if (prng.Chance(500'000)) policy.retention_bytes = prng.Below(6 * policy.segment_bytes);
+  }
+  if (kind == Kind::kCompact && options.snapshots.compaction_lags &&
+      world.catalog.catalog().Allows(Feature::kCompactionLag) && prng.Chance(800'000)) {
+    policy.compaction_lag_ms = prng.Between(2 * election_ms, 30 * election_ms);
+    // Only time makes such a topic fold.
+    if (prng.Chance(500'000)) policy.segment_bytes = CleanupPolicy().segment_bytes;
   }
   return controller::FormatTopicConfig(policy);
 }
@@ -197,7 +204,7 @@ void Topics::DrawCleanup(controller::TopicCreation* creation) {
   constexpr Kind kKinds[] = {Kind::kNone,    Kind::kDelete,   Kind::kDelete,
                              Kind::kDelete,  Kind::kCompact,  Kind::kCompact,
                              Kind::kCompact, Kind::kSnapshot, Kind::kSnapshot};
-  creation->config = DrawTopicConfig(kKinds[prng_.Below(std::size(kKinds))], world_.options, prng_);
+  creation->config = DrawTopicConfig(kKinds[prng_.Below(std::size(kKinds))], world_, prng_);
   if (!prng_.Chance(world_.options.snapshots.restore_ppm)) return;
   creation->origins.resize(creation->partitions);
   for (auto& origin : creation->origins) {

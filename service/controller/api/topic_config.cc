@@ -20,9 +20,11 @@ constexpr char kPolicy[] = "cleanup.policy";
 constexpr char kRetentionMs[] = "retention.ms";
 constexpr char kRetentionBytes[] = "retention.bytes";
 constexpr char kSegmentBytes[] = "segment.bytes";
+constexpr char kCompactionLagMs[] = "max.compaction.lag.ms";
+// Kafka's default, which means no deadline.
+constexpr char kKafkasNoLag[] = "9223372036854775807";
 
-// 100 years and 1 EiB. Sums of such values fit into 64 bits, also in nanoseconds.
-constexpr uint64_t kRetentionMsMax = uint64_t{100} * 365 * 24 * 3'600'000;
+// 1 EiB. Sums of such values fit into 64 bits.
 constexpr uint64_t kBytesMax = uint64_t{1} << 60;
 
 // The text of a client, short and printable.
@@ -51,20 +53,32 @@ absl::Status SetKind(const std::string& value, CleanupPolicy* policy) {
       absl::StrCat(kPolicy, " must be none, delete, compact or snapshot, not ", Quote(value)));
 }
 
+// The legal values of a limit, and the only policy that has it.
+struct LimitRule {
+  Kind kind;
+  uint64_t min;
+  uint64_t max;
+};
+constexpr LimitRule kRetentionMsRule{Kind::kDelete, 0, kPolicyMsMax};
+constexpr LimitRule kRetentionBytesRule{Kind::kDelete, 0, kBytesMax};
+constexpr LimitRule kCompactionLagRule{Kind::kCompact, 1, kPolicyMsMax};
+
 template <typename Number>
-absl::Status SetRetention(const TopicConfig::value_type& setting, Kind kind, uint64_t max,
-                          std::optional<Number>* limit) {
+absl::Status SetLimit(const TopicConfig::value_type& setting, Kind kind, const LimitRule& rule,
+                      std::optional<Number>* limit) {
   const auto& [name, value] = setting;
   limit->reset();
   if (value.empty() || value == "-1") return absl::OkStatus();
-  const std::optional<uint64_t> number = ParseNumber(value, 0, max);
+  const std::optional<uint64_t> number = ParseNumber(value, rule.min, rule.max);
   if (!number.has_value()) {
-    return absl::InvalidArgumentError(absl::StrCat(name, " must be a whole number in [0, ", max,
-                                                   "], or -1 for no limit, not ", Quote(value)));
+    return absl::InvalidArgumentError(absl::StrCat(name, " must be a whole number in [", rule.min,
+                                                   ", ", rule.max, "], or -1 for no limit, not ",
+                                                   Quote(value)));
   }
-  if (kind != Kind::kDelete) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(name, " needs cleanup.policy=delete, but the policy is ", PolicyName(kind)));
+  if (kind != rule.kind) {
+    return absl::InvalidArgumentError(absl::StrCat(name,
+                                                   " needs cleanup.policy=", PolicyName(rule.kind),
+                                                   ", but the policy is ", PolicyName(kind)));
   }
   *limit = static_cast<Number>(*number);
   return absl::OkStatus();
@@ -90,22 +104,25 @@ std::string FormatLimit(const std::optional<Number>& limit) {
 
 absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, CleanupPolicy base,
                                                uint64_t segment_bytes_min) {
-  // The map is sorted, so the policy is set before the retention that depends on it.
+  // The map is sorted, so the policy is set before the limits that depend on it.
   for (const auto& setting : config) {
     const auto& [name, value] = setting;
     absl::Status status;
     if (name == kPolicy) {
       status = SetKind(value, &base);
     } else if (name == kRetentionMs) {
-      status = SetRetention(setting, base.kind, kRetentionMsMax, &base.retention_ms);
+      status = SetLimit(setting, base.kind, kRetentionMsRule, &base.retention_ms);
     } else if (name == kRetentionBytes) {
-      status = SetRetention(setting, base.kind, kBytesMax, &base.retention_bytes);
+      status = SetLimit(setting, base.kind, kRetentionBytesRule, &base.retention_bytes);
+    } else if (name == kCompactionLagMs) {
+      status = SetLimit({name, value == kKafkasNoLag ? "" : value}, base.kind, kCompactionLagRule,
+                        &base.compaction_lag_ms);
     } else if (name == kSegmentBytes) {
       status = SetSegment(value, segment_bytes_min, &base);
     } else {
-      status = absl::InvalidArgumentError(
-          absl::StrCat("a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
-                       kRetentionMs, ", ", kRetentionBytes, " and ", kSegmentBytes));
+      status = absl::InvalidArgumentError(absl::StrCat(
+          "a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
+          kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, " and ", kSegmentBytes));
     }
     if (!status.ok()) return status;
   }
@@ -118,6 +135,9 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
   if (policy.kind == Kind::kDelete) {
     config[kRetentionMs] = FormatLimit(policy.retention_ms);
     config[kRetentionBytes] = FormatLimit(policy.retention_bytes);
+  }
+  if (policy.compaction_lag_ms.has_value()) {
+    config[kCompactionLagMs] = absl::StrCat(*policy.compaction_lag_ms);
   }
   return config;
 }

@@ -4,6 +4,7 @@
 //   retention.ms     only with delete; -1 (default) means no limit
 //   retention.bytes  the same
 //   segment.bytes    64 MiB by default
+//   max.compaction.lag.ms  only with compact; -1 (default) means no deadline
 //
 // Numbers are decimal and have no unit. An empty value stands for the default.
 //
@@ -31,6 +32,7 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
                                                uint64_t segment_bytes_min = kSegmentBytesMin);
 
 // The settings that apply to the policy, defaults included. Parsing them gives `policy` again.
+// max.compaction.lag.ms is named only if it is set, so that older clusters can restore the topic.
 TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
 
 // The value of cleanup.policy.

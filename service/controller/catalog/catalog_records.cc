@@ -107,6 +107,9 @@ void Fill(const CleanupPolicy& policy, wire::TopicSettings* message) {
   if (policy.retention_ms.has_value()) message->set_retention_ms(*policy.retention_ms);
   if (policy.retention_bytes.has_value()) message->set_retention_bytes(*policy.retention_bytes);
   message->set_segment_bytes(policy.segment_bytes);
+  if (policy.compaction_lag_ms.has_value()) {
+    message->set_compaction_lag_ms(*policy.compaction_lag_ms);
+  }
 }
 
 std::string Fill(const Topic& topic, wire::CatalogRecord* record) {
@@ -234,6 +237,12 @@ absl::StatusOr<CleanupPolicy> Read(const wire::TopicSettings& message) {
   if (message.has_retention_ms()) policy.retention_ms = message.retention_ms();
   if (message.has_retention_bytes()) policy.retention_bytes = message.retention_bytes();
   policy.segment_bytes = message.segment_bytes();
+  if (message.has_compaction_lag_ms()) {
+    if (message.compaction_lag_ms() < 1 || message.compaction_lag_ms() > kPolicyMsMax) {
+      return absl::DataLossError("it gives a topic a compaction lag that is out of range");
+    }
+    policy.compaction_lag_ms = message.compaction_lag_ms();
+  }
   for (const auto& [kind, stored] : kPolicies) {
     policy.kind = kind;
     if (stored == message.policy()) return policy;

@@ -49,7 +49,10 @@ std::optional<ReplicaKey> FindAbsentTaker(const Facts& facts) {
   return best;
 }
 
-std::optional<Judgement> RefuseSettings(const Facts& facts) {
+std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy& policy) {
+  if (policy.compaction_lag_ms.has_value()) {
+    return RefuseFeature(facts, Feature::kCompactionLag, "topics with max.compaction.lag.ms");
+  }
   return RefuseFeature(facts, Feature::kTopicSettings, "topic settings and restores");
 }
 
@@ -168,7 +171,7 @@ Judgement Judge(const Facts& facts, const TopicCreation& creation) {
   }
   const bool plain = *policy == CleanupPolicy() && creation.origins.empty() && existing == nullptr;
   if (!plain) {
-    if (auto refusal = RefuseSettings(facts)) return *std::move(refusal);
+    if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
   }
   return PlaceTopic(facts, creation, *policy);
 }
@@ -189,7 +192,7 @@ Judgement Judge(const Facts& facts, const TopicAlteration& alteration) {
   }
   Judgement judgement;
   if (*policy != topic.policy) {
-    if (auto refusal = RefuseSettings(facts)) return *std::move(refusal);
+    if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
     topic.policy = *policy;
     judgement.records.push_back(EncodeCatalogRecord(topic));
   }

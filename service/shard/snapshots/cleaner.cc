@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
+#include "service/shard/snapshots/lag_shares.h"
 
 namespace quorum::shard {
 
@@ -38,6 +39,16 @@ bool HoldsRecordsBelow(const HostedReplica& hosted, Offset data_end) {
   return data_end > image.end || image.kind != ImageKind::kEmpty;
 }
 
+// A time of the log before which no record above the image was appended; 0 if none is known.
+int64_t UnfoldedSinceMs(const HostedReplica& hosted) {
+  const Offset image_end = hosted.points().Newest()->adopted.image.end;
+  for (const PointState* point : hosted.points().Adoptable()) {
+    if (point->summary.data_end <= image_end) return point->summary.timestamp_ms;
+  }
+  const SharedPoint& start = hosted.points().start().state;
+  return start != nullptr && start->summary.data_end <= image_end ? start->summary.timestamp_ms : 0;
+}
+
 void StandBack(const HostedReplica& hosted, const ReplicaKey& successor, Steps& steps) {
   steps.Add({hosted.id, raft::ResignRequested{hosted.replica.election().epoch, successor, true}});
 }
@@ -63,7 +74,7 @@ void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
   if (!leads || kind != Kind::kDelete) agenda_.SetAlarm(hosted.id, Alarm::kClocksDisagree, "");
   if (!leads) {
     agenda_.SetAlarm(hosted.id, Alarm::kDigestsDiffer, "");
-    stuck_.erase(hosted.id);
+    Forget(hosted.id);
     return;
   }
   const Tally logs = TallyLogs(hosted);
@@ -97,9 +108,18 @@ void Cleaner::Look(const HostedReplica& hosted, Steps& steps) {
   }
 }
 
+void Cleaner::Forget(PartitionId partition) {
+  stuck_.erase(partition);
+  unfolded_.erase(partition);
+}
+
 bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& steps) {
   const PointState& newest = *hosted.points().Newest();
   if (newest.offer.has_value()) return ConcludeFold(hosted, dispute, steps);
+  if (IsFoldDueByTime(hosted)) {
+    OfferFold(hosted, steps);
+    return true;
+  }
   const ImageId& image = newest.adopted.image;
   if (DataEnd(hosted) <= image.end) return false;
   // A fold writes the image again. It waits for as many new bytes, so that it at most doubles the
@@ -113,11 +133,43 @@ bool Cleaner::Compact(const HostedReplica& hosted, std::string* dispute, Steps& 
   return true;
 }
 
+bool Cleaner::IsFoldDueByTime(const HostedReplica& hosted) {
+  const std::optional<LagShares> shares = SharesOf(hosted.policy, context_.config.snapshots);
+  if (!shares.has_value()) {
+    unfolded_.erase(hosted.id);
+    return false;
+  }
+  const ImageId& image = hosted.points().Newest()->adopted.image;
+  // A restored image has the deleted values that the log had at the time of the backup.
+  if (DataEnd(hosted) <= image.end && image.kind != ImageKind::kRestored) {
+    unfolded_[hosted.id] = Unfolded{image.end, std::nullopt};
+    return false;
+  }
+  Unfolded& unfolded = unfolded_.try_emplace(hosted.id, Unfolded{kOffsetLimit, {}}).first->second;
+  if (unfolded.image_end != image.end) {
+    // The records are older than this leadership or the setting, so only the log knows their age.
+    // A time in the future says nothing, and an early fold does no harm.
+    const int64_t now_ms = context_.seams.clock.WallTimeMs();
+    const int64_t since_ms = UnfoldedSinceMs(hosted);
+    if (now_ms < since_ms ||
+        milliseconds(now_ms - since_ms) >= duration_cast<milliseconds>(shares->fold)) {
+      return true;
+    }
+    unfolded = Unfolded{image.end, context_.now - milliseconds(now_ms - since_ms)};
+  }
+  // Each append leads to a look in its round.
+  if (!unfolded.since.has_value()) unfolded.since = context_.now;
+  const MonoTime due = *unfolded.since + shares->fold;
+  if (due <= context_.now) return true;
+  agenda_.LookAt(hosted.id, RoundUp(due, context_.config.raft.timer_grid));
+  return false;
+}
+
 void Cleaner::OfferFold(const HostedReplica& hosted, Steps& steps) {
+  const Offset end = hosted.replica.log().end() + 1;
   stuck_.erase(hosted.id);
-  points_.Offer(hosted,
-                ImageOffer{ImageId{ImageKind::kFold, hosted.replica.log().end() + 1}, kFoldVersion},
-                steps);
+  unfolded_[hosted.id] = Unfolded{end, context_.now};
+  points_.Offer(hosted, ImageOffer{ImageId{ImageKind::kFold, end}, kFoldVersion}, steps);
 }
 
 bool Cleaner::ConcludeFold(const HostedReplica& hosted, std::string* dispute, Steps& steps) {

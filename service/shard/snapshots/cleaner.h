@@ -35,14 +35,23 @@ class Cleaner {
 
   // Asks for at most one record, or for the end of a leadership whose copy is the wrong one.
   void Look(const HostedReplica& hosted, Steps& steps);
-  void Forget(PartitionId partition) { stuck_.erase(partition); }
+  void Forget(PartitionId partition);
 
  private:
+  // The records above the image that ends at `image_end`, as this leader has seen them.
+  struct Unfolded {
+    Offset image_end;
+    // None of them is older. Absent while there are none.
+    std::optional<MonoTime> since;
+  };
+
   // These return true if they have asked for a step. `dispute` gets the text of an alarm.
   bool Compact(const HostedReplica& hosted, std::string* dispute, Steps& steps);
   bool ConcludeFold(const HostedReplica& hosted, std::string* dispute, Steps& steps);
   bool Retain(const HostedReplica& hosted, Steps& steps);
 
+  // Whether max.compaction.lag.ms demands a fold now. If it will later, this asks for a look then.
+  bool IsFoldDueByTime(const HostedReplica& hosted);
   void OfferFold(const HostedReplica& hosted, Steps& steps);
   // The highest point below which the policy keeps no record; null if there is none.
   const PointState* FindExpired(const HostedReplica& hosted, const std::optional<AgreedTime>& time);
@@ -56,6 +65,7 @@ class Cleaner {
   Agenda& agenda_;
   // Since when the open fold of a partition has lacked the leader's image, or a majority.
   std::map<PartitionId, MonoTime> stuck_;
+  std::map<PartitionId, Unfolded> unfolded_;
 };
 
 }  // namespace quorum::shard

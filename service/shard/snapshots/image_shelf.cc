@@ -10,6 +10,7 @@
 
 #include "service/base/check.h"
 #include "service/base/generation.h"
+#include "service/shard/snapshots/lag_shares.h"
 
 namespace quorum::shard {
 
@@ -194,6 +195,7 @@ bool ImageShelf::PeerLacks(PartitionId partition, const ImageId& image,
 
 void ImageShelf::Sweep(const HostedReplica& hosted) {
   const Duration linger = context_.config.snapshots.linger;
+  const std::optional<LagShares> shares = SharesOf(hosted.policy, context_.config.snapshots);
   std::vector<ImageId> unused;
   // With the time of the last use.
   std::vector<std::pair<MonoTime, ImageId>> spare;
@@ -204,6 +206,11 @@ void ImageShelf::Sweep(const HostedReplica& hosted) {
       // A replica that has given up its log does not know yet which of its images is adopted.
       if (entry.held && hosted.replica.election().promised_end.has_value()) continue;
       until = std::max(until, entry.written_at + kLingersOfNewImage * linger);
+    } else if (shares.has_value()) {
+      // Otherwise a reader could keep the deleted values of an old image endlessly.
+      MonoTime& replaced_at = images_.at(hosted.id).at(image).replaced_at;
+      replaced_at = std::min(replaced_at, context_.now);
+      until = std::min(until, replaced_at + shares->grace);
     }
     if (until > context_.now) {
       agenda_.LookAt(hosted.id, until);

@@ -76,6 +76,8 @@ class ImageShelf {
     MonoTime read_at = MonoTime::min();
     // The epoch in which this process has folded it; 0 if it was downloaded, or found on the disk.
     Epoch folded_in = {};
+    // When a sweep has first found that the start has a newer image.
+    MonoTime replaced_at = kNever;
   };
   using Entries = std::map<ImageId, Entry>;
 

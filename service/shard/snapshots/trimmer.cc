@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/plant.h"
 #include "service/raft/claims.h"
+#include "service/shard/snapshots/lag_shares.h"
 
 namespace quorum::shard {
 
@@ -57,7 +59,9 @@ bool Trimmer::HoldsBack(const HostedReplica& hosted, const Adoption& adopted) {
   const uint64_t bytes = hosted.log.derived.BytesAbove(nullptr);
   const Hold& hold = holds_.try_emplace(hosted.id, Hold{context_.now, bytes}).first->second;
   if (bytes >= hold.bytes + std::max(adopted.image.size, hosted.policy.segment_bytes)) return false;
-  // An image that is being read has no limit in time, or a long download would never end.
+  const std::optional<LagShares> shares = SharesOf(hosted.policy, config);
+  if (shares.has_value() && hold.since + shares->grace <= context_.now) return false;
+  // An image that is being read has no other limit in time, or a long download would never end.
   const MonoTime read = shelf_.LastRead(hosted.id, adopted.image.end);
   const bool needed = read + config.linger / kReaderShare > context_.now ||
                       (std::max(hold.since, read) + config.patience > context_.now &&

@@ -4,7 +4,8 @@
 // A trim can be expensive for others. A follower that is one batch behind would have to load the
 // whole image. A reader that has just finished an image would find the log after it gone, and might
 // never catch up. So a replica gives the new image to new readers at once, but holds the trim back
-// for those others, until its log has grown by one image or segment.
+// for those others, until its log has grown by one image or segment, or the deadline of
+// deleted values comes near (lag_shares.h).
 //
 // Thread: the shard thread.
 

@@ -214,6 +214,37 @@ TEST(TopicConfigTest, Settings_SurviveTheirTextAndChangeOneByOne) {
   EXPECT_EQ(ParseTopicConfig({{"cleanup.policy", "none"}}, policy)->retention_bytes, std::nullopt);
 }
 
+TEST(TopicConfigTest, CompactionLag_NeedsCompactAndIsNamedOnlyIfSet) {
+  const std::string name = "max.compaction.lag.ms";
+  const CleanupPolicy plain{CleanupPolicy::Kind::kCompact};
+  const CleanupPolicy policy = *ParseTopicConfig({{"cleanup.policy", "compact"}, {name, "5"}});
+  EXPECT_EQ(policy.compaction_lag_ms, 5);
+  EXPECT_NE(policy, plain);
+  EXPECT_EQ(*ParseTopicConfig(FormatTopicConfig(policy)), policy);
+  EXPECT_EQ(FormatTopicConfig(plain).count(name), 0u);
+  for (const char* none : {"", "-1", "9223372036854775807"}) {
+    EXPECT_EQ(*ParseTopicConfig({{name, none}}, policy), plain) << none;
+  }
+  for (const char* bad : {"0", "-2", "7d", "3153600000001"}) {
+    EXPECT_THAT(std::string(ParseTopicConfig({{name, bad}}, plain).status().message()),
+                testing::HasSubstr(name + " must be a whole number in [1, 3153600000000]"));
+  }
+  EXPECT_EQ(ParseTopicConfig({{"cleanup.policy", "delete"}, {name, "5"}}).status().message(),
+            "max.compaction.lag.ms needs cleanup.policy=compact, but the policy is delete");
+}
+
+TEST(CatalogRecordsTest, CompactionLag_IsStoredAndChecked) {
+  Topic topic{TopicId(2), "a", 1, 1, {CleanupPolicy::Kind::kCompact}};
+  topic.policy.compaction_lag_ms = kPolicyMsMax;
+  const auto decoded = DecodeCatalogRecord(EncodeCatalogRecord(topic));
+  ASSERT_TRUE(decoded.ok() && decoded->has_value());
+  EXPECT_EQ(std::get<Topic>(**decoded).policy, topic.policy);
+  for (const int64_t bad : {int64_t{0}, kPolicyMsMax + 1}) {
+    topic.policy.compaction_lag_ms = bad;
+    EXPECT_FALSE(DecodeCatalogRecord(EncodeCatalogRecord(topic)).ok()) << bad;
+  }
+}
+
 TEST(TopicConfigTest, BadSetting_IsNamed) {
   const TopicConfig::value_type settings[] = {{"cleanup.policy", "compact,delete"},
                                               {"retention", "1"},

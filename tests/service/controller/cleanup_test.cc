@@ -218,6 +218,20 @@ TEST_F(UpgradeTest, C190_OldNode_BlocksUntilItIsLeftOutAndIsRefusedThen) {
   Renew({4});
 }
 
+TEST_F(UpgradeTest, CompactionLag_NeedsLevelTwo) {
+  Renew({1, 2, 3, 4});
+  ASSERT_EQ(Upgrade({1, {}}).format_level, 1u);
+  const TopicConfig config = {{"cleanup.policy", "compact"}, {"max.compaction.lag.ms", "9000"}};
+  Spread(Creation("table", {{"cleanup.policy", "compact"}}));
+  EXPECT_EQ(Create(Creation("new", config)).error, Error::kLevelTooLow);
+  EXPECT_EQ(Alter("table", config).error, Error::kLevelTooLow);
+  ASSERT_EQ(Upgrade().format_level, kFormatLevelMax);
+  EXPECT_EQ(Create(Creation("new", config)).error, Error::kNone);
+  EXPECT_EQ(Alter("table", config).error, Error::kNone);
+  Restart(4);
+  EXPECT_EQ(CatalogOf(observer()).FindTopic("table")->policy.compaction_lag_ms, 9000);
+}
+
 TEST_F(CleanupTest, BadSettings_AreRefused) {
   EXPECT_EQ(Create(Creation("a", {{"cleanup.policy", "x"}})).field, "config");
   Spread(Creation("table", {{"cleanup.policy", "compact"}}));
