@@ -45,15 +45,6 @@ Duration FirstElectionPatience(const raft::Replica& replica, const raft::Event& 
                   replica.state().config.fetch_timeout);
 }
 
-// Whether the step brings records for which a client may be waiting.
-bool BringsLiveRecords(const StepWanted& wanted, const HostedReplica& hosted) {
-  if (hosted.id == kMetadataPartition) return false;
-  if (wanted.draft.record_count > 0) return !wanted.draft.control;
-  const raft::State& state = hosted.replica.state();
-  return !wanted.fetched.empty() && !wanted.fetched.back().control() && state.was_in_step &&
-         !state.behind_since.has_value();
-}
-
 AppendResult Unsettled(AppendResult::Outcome outcome, const raft::ResponseHeader& header) {
   AppendResult result;
   result.outcome = outcome;
@@ -163,7 +154,6 @@ void Router::RunSteps() {
 
 void Router::Run(HostedReplica& hosted, StepWanted* wanted) {
   NoteNamedWatermark(*wanted, &hosted);
-  if (BringsLiveRecords(*wanted, hosted)) downloads_.NoteLiveRecords();
   const bool trims = std::holds_alternative<raft::StartMoved>(wanted->event);
   if (trims) log_.Trim(hosted, wanted->start);
   Step(hosted, wanted->event,

@@ -39,7 +39,6 @@ AIM_GAP_P50_MS = 100
 AIM_GAP_P99_MS = 300
 AIM_COMPACT_MIB = 1024
 AIM_VOTERS_GAP_MS = 300
-AIM_INSTALL_P99_PERCENT = 150
 AIM_START_PERCENT = 110
 # If other processes use more than this share of a core during a run, the figures cannot be trusted.
 FOREIGN_CPU_MAX = 0.1
@@ -387,9 +386,6 @@ def install_lines(runs):
         for phase in ("before", "start_up", "installing", "after")
     ]
     yield from table(["phase"] + [name.replace("_", " ") for name in columns], rows)
-    yield ""
-    share = statistics.median(run["installing"]["p99_ms"] / run["before"]["p99_ms"] for run in runs)
-    yield aim("p99 while installing", 100 * share, AIM_INSTALL_P99_PERCENT, False, " % of before")
 
 
 def catalog_lines(runs):

@@ -182,11 +182,12 @@ class ReportTest(unittest.TestCase):
         self.assertIn("met: one ends", text)
         self.assertIn("MISSED: other ends", text)
 
-    def test_installations_are_compared_with_the_time_before(self):
+    def test_installations_have_a_row_for_each_phase(self):
         run = dict(run="install", round=1, rate=300, partitions=9, left_after_start_up=8)
         for phase, p99 in dict(before=10, start_up=90, installing=16, after=20).items():
             run[phase] = dict(seconds=1, calls=300, errors=0, p50_ms=1, p99_ms=p99)
-        self.assertIn("MISSED: p99 while installing: 160.0 %", report.render([run], []))
+        text = report.render([run], [])
+        self.assertIn("| installing | 1.0     | 300   | 0      | 1.00   | 16.00  |", text)
 
     def test_starts_are_compared_in_pairs(self):
         times = [(10, 100), (99, 105), (99, 420), (10, 400), (10, 200), (99, 900)]

@@ -33,7 +33,7 @@ struct SnapshotConfig {
   // Bytes a second for all downloads. At least 1.
   uint64_t rate = uint64_t{64} << 20;
   // The first request of a download counts as so many more bytes, because a small snapshot costs
-  // syncs too. With half as many, the p99 of appends rose by half (docs/benchmarks.md).
+  // syncs too.
   uint64_t request_cost_min = 1 << 20;
   // The bytes of all pieces that are being loaded. Pieces for other replicas may take as much
   // again, and so may those for anonymous readers.

@@ -22,11 +22,6 @@ namespace {
 
 // At a low rate the pieces are smaller, so that a download is not silent for long.
 constexpr uint64_t kPiecesASecondMin = 4;
-// During kLiveFor after new records of clients, the cost of a download is multiplied by
-// kLiveCostFactor. With half of this factor, the p99 of their appends rose by 60 %
-// (docs/benchmarks.md).
-constexpr Duration kLiveFor = std::chrono::seconds(1);
-constexpr uint64_t kLiveCostFactor = 4;
 // No log has held more bytes. A forged count near 2^63 would soon pass the range that the disk
 // stores.
 constexpr uint64_t kLogBytesMax = uint64_t{3} << 61;
@@ -164,8 +159,7 @@ size_t Downloads::PieceBytesMax() const {
 
 uint64_t Downloads::FirstRequestCost() const {
   const SnapshotConfig& config = context_.config.snapshots;
-  const uint64_t factor = live_at_ > context_.now - kLiveFor ? kLiveCostFactor : 1;
-  return factor * std::min(config.request_cost_min, config.rate / kPiecesASecondMin);
+  return std::min(config.request_cost_min, config.rate / kPiecesASecondMin);
 }
 
 Duration Downloads::TimeFor(uint64_t bytes) const {

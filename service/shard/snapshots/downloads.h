@@ -48,9 +48,6 @@ class Downloads {
   void Look(const HostedReplica& hosted, Steps& steps);
   void Forget(PartitionId partition);
 
-  // A replica that is not behind has got new records.
-  void NoteLiveRecords() { live_at_ = context_.now; }
-
   // At the end of a round: asks for the pieces that the budgets allow.
   void SendRequests();
   MonoTime next_deadline() const { return waits_for_rate_ ? next_request_at_ : kNever; }
@@ -118,7 +115,6 @@ class Downloads {
   size_t bytes_out_ = 0;
   MonoTime next_request_at_ = MonoTime::min();
   bool waits_for_rate_ = false;
-  MonoTime live_at_ = MonoTime::min();
 };
 
 }  // namespace quorum::shard

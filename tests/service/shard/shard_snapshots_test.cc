@@ -80,23 +80,9 @@ TEST(ShardSnapshotsTest, RequestedPiecesFitIntoTheMemoryBudget) {
   EXPECT_EQ(ServeSnapshots(&shard), 2u) << "a failed request returns its share";
 }
 
-TEST(ShardSnapshotsTest, SmallSnapshotsOfAllPartitionsShareOneRate) {
+TEST(ShardSnapshotsTest, SmallSnapshotsOfAllPartitionsShareOneRateWhileClientsAppend) {
   ShardConfig config;
   config.snapshots.rate = 10 * config.snapshots.request_cost_min;
-  ShardHarness shard(1, config);
-  OfferSnapshots(&shard);
-  size_t served = 0;
-  for (int i = 0; i < 100; ++i) {
-    served += ServeSnapshots(&shard);
-    shard.Advance(Ms(10));
-  }
-  EXPECT_GE(served, 9u);
-  EXPECT_LE(served, 11u);
-}
-
-TEST(ShardSnapshotsTest, SmallSnapshotsComeMoreSlowlyWhileClientsAppend) {
-  ShardConfig config;
-  config.snapshots.rate = 20 * config.snapshots.request_cost_min;
   ShardHarness shard(1, config);
   const PartitionId live = Id(5'000);
   shard.Lead(live, VotersOf(1));
@@ -108,8 +94,8 @@ TEST(ShardSnapshotsTest, SmallSnapshotsComeMoreSlowlyWhileClientsAppend) {
     served += ServeSnapshots(&shard);
     shard.Advance(Ms(10));
   }
-  EXPECT_GE(served, 4u);
-  EXPECT_LE(served, 6u);
+  EXPECT_GE(served, 9u);
+  EXPECT_LE(served, 11u);
 }
 
 TEST(ShardSnapshotsTest, C124_C165_BUG104_AStartHoldsTheVotersAtItsPoint) {
