@@ -189,7 +189,7 @@ void GiveWay(State& state, const ReplicaKey& other, StepContext& context) {
 // candidate that gets no answers polls without an end.
 void AwaitCampaign(State& state, const StepContext& context) {
   if (Planted(Plant::kSlowSyncsCountAsSilence)) return;
-  const MonoTime campaign = std::min(context.now + 2 * context.sync_time,
+  const MonoTime campaign = std::min(context.now + 2 * context.election_delay(),
                                      state.election_written_at + 2 * VotePatience(state.config));
   if (auto* unattached = std::get_if<Unattached>(&state.role)) {
     unattached->election_deadline = std::max(unattached->election_deadline, campaign);

@@ -34,7 +34,7 @@ MonoTime DrawElectionDeadline(const State& state, StepContext& context) {
   // stuck for a minute does not delay the next election by a minute.
   Duration timeout = state.config.election_timeout;
   if (!Planted(Plant::kSlowSyncsCountAsSilence)) {
-    timeout += std::min(context.sync_time, 2 * state.config.fetch_timeout);
+    timeout += std::min(context.election_delay(), 2 * state.config.fetch_timeout);
   }
   return RoundUp(context.now + context.prng.Between(timeout, 2 * timeout), state.config.timer_grid);
 }

@@ -40,7 +40,11 @@ struct StepContext {
   std::vector<Effect>& effects;
   // The longest time that the disk has lately needed to sync a write.
   Duration sync_time = Duration::zero();
+  // See first_election.h.
+  Duration first_election_patience = Duration::zero();
 
+  // The time by which disks and queues may delay one message of an election.
+  Duration election_delay() const { return sync_time + first_election_patience; }
   void Emit(Effect effect);
 };
 

@@ -200,8 +200,8 @@ void BecomeUnattached(State& state, Epoch epoch, const char* reason, StepContext
   const bool newborn =
       state.log.end() == state.log.start() && state.election.epoch == state.log.EndPoint().epoch;
   if (newborn && epoch > state.election.epoch) {
-    const Duration sync_time = std::min(context.sync_time, 2 * state.config.fetch_timeout);
-    role.election_deadline = std::max(role.election_deadline, context.now + 2 * sync_time);
+    const Duration delay = std::min(context.election_delay(), 2 * state.config.fetch_timeout);
+    role.election_deadline = std::max(role.election_deadline, context.now + 2 * delay);
   }
   TransitionTo(state, role, next, reason, context);
 }

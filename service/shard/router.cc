@@ -1,7 +1,6 @@
 #include "service/shard/router.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <set>
@@ -13,6 +12,7 @@
 #include "service/base/format_level.h"
 #include "service/base/overloaded.h"
 #include "service/base/plant.h"
+#include "service/raft/first_election.h"
 
 namespace quorum::shard {
 namespace {
@@ -27,22 +27,6 @@ void NoteNamedWatermark(const StepWanted& wanted, HostedReplica* hosted) {
     return;
   if (hosted->unreached.has_value() && hosted->unreached->watermark < *watermark) return;
   hosted->unreached = NamedWatermark{*watermark, *wanted.answered_after};
-}
-
-// How much longer a replica waits for the outcome of an election that a message has shown to it.
-// The partitions of a new topic elect together, so each of their messages queues behind those of
-// the others. A replica that gave up in that time would depose a leader that has just won. A
-// replica with records gets no extra time, because its clients are waiting.
-Duration FirstElectionPatience(const raft::Replica& replica, const raft::Event& event,
-                               size_t replica_count) {
-  constexpr Duration kPerReplica = std::chrono::milliseconds(2);
-  if (replica.log().end() > replica.log().start()) return Duration::zero();
-  const bool heard = std::holds_alternative<raft::VoteRequested>(event) ||
-                     std::holds_alternative<raft::VoteResponded>(event) ||
-                     std::holds_alternative<raft::FetchResponded>(event);
-  if (!heard) return Duration::zero();
-  return std::min(static_cast<int64_t>(replica_count) * kPerReplica,
-                  replica.state().config.fetch_timeout);
 }
 
 AppendResult Unsettled(AppendResult::Outcome outcome, const raft::ResponseHeader& header) {
@@ -89,9 +73,10 @@ void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInp
   ++step_count_;
   const bool was_loading = hosted.replica.loading().has_value();
   effects_.clear();
-  const Duration sync_time =
-      writer_.sync_time() + FirstElectionPatience(hosted.replica, event, replicas_.size());
-  raft::StepContext context{context_.now, hosted.prng, writer_.number(), effects_, sync_time};
+  raft::StepContext context{context_.now, hosted.prng, writer_.number(), effects_};
+  context.sync_time = writer_.sync_time();
+  context.first_election_patience =
+      raft::FirstElectionPatience(hosted.replica.state(), event, replicas_.size());
   hosted.stall_clock.BeforeStep(hosted.replica, context_.now);
   hosted.replica.Step(event, context);
   // Before the effects, because they answer readers.
