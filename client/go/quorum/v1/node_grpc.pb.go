@@ -34,9 +34,8 @@ type NodeServiceClient interface {
 	// asks all others about once a second. From the answers it decides whether it may stop, and,
 	// after its own start, whether the next node may stop.
 	DescribeVoterMargin(ctx context.Context, in *DescribeVoterMarginRequest, opts ...grpc.CallOption) (*DescribeVoterMarginResponse, error)
-	// Tells the controller that partitions have reached their assignments, or asks the leader of a
-	// partition to hand over to its preferred leader. The answer says only that the report has
-	// arrived. The sender repeats the report until it sees the effect.
+	// Carries one report between the controllers of two nodes. The answer says only that the report
+	// has arrived. The sender repeats the report until it sees the effect.
 	ReportPlans(ctx context.Context, in *ReportPlansRequest, opts ...grpc.CallOption) (*ReportPlansResponse, error)
 }
 
@@ -74,9 +73,8 @@ type NodeServiceServer interface {
 	// asks all others about once a second. From the answers it decides whether it may stop, and,
 	// after its own start, whether the next node may stop.
 	DescribeVoterMargin(context.Context, *DescribeVoterMarginRequest) (*DescribeVoterMarginResponse, error)
-	// Tells the controller that partitions have reached their assignments, or asks the leader of a
-	// partition to hand over to its preferred leader. The answer says only that the report has
-	// arrived. The sender repeats the report until it sees the effect.
+	// Carries one report between the controllers of two nodes. The answer says only that the report
+	// has arrived. The sender repeats the report until it sees the effect.
 	ReportPlans(context.Context, *ReportPlansRequest) (*ReportPlansResponse, error)
 	mustEmbedUnimplementedNodeServiceServer()
 }
