@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "service/base/mailbox.h"
+#include "service/base/overloaded.h"
 #include "service/controller/leader/handing_over.h"
 #include "service/controller/leader/leader.h"
 #include "service/controller/local/local_plans.h"
@@ -30,6 +31,7 @@ struct NodeController::Impl : CatalogListener, OwnController {
 
   // Adds the change in the next round. Calls `done` at once when the mailbox is full.
   void Post(ChangeRequest request, MonoTime deadline, ControllerDone done);
+  void OnReport(const NodeReport& report);
   MonoTime RunOnce();
 
   void OnRecord(const CatalogRecord& record) override {
@@ -48,8 +50,8 @@ struct NodeController::Impl : CatalogListener, OwnController {
   }
   void OnLeadEnded() override { leader.OnLeadEnded(); }
 
-  void Register(BrokerRegistration request, ControllerDone done) override {
-    const MonoTime deadline = request.deadline;
+  void ServeNode(NodeRequest request, ControllerDone done) override {
+    const MonoTime deadline = DeadlineOf(request);
     leader.AddChange(Change{std::move(request), deadline, std::move(done)});
   }
   void NoteFinished(const std::vector<FinishedPlan>& finished) override {
@@ -75,13 +77,25 @@ struct NodeController::Impl : CatalogListener, OwnController {
 };
 
 void NodeController::Impl::Post(ChangeRequest request, MonoTime deadline, ControllerDone done) {
-  const bool registers = std::holds_alternative<BrokerRegistration>(request);
+  const bool registers = std::holds_alternative<NodeRequest>(request);
   Change change{std::move(request), deadline, done};
   Task add = [this, added = std::move(change)]() mutable { leader.AddChange(std::move(added)); };
   if ((registers ? registrations : loop.mailbox).Post(std::move(add))) return;
   ControllerResult result;
   result.error = ControllerError::kThrottled;
   done(std::move(result));
+}
+
+void NodeController::Impl::OnReport(const NodeReport& report) {
+  leader.NoteAlive(report.from);
+  std::visit(
+      Overloaded{
+          [](const StillAlive&) {},
+          [&](const PlansFinished& finished) { leader.NoteFinished(finished.plans); },
+          [&](const ReplicaStranded& stranded) { plans.Readmit(report.from, stranded.plan); },
+          [&](const LeadWanted& wanted) { leader_return.GrantLead(wanted.partition, report.from); },
+      },
+      report.subject);
 }
 
 MonoTime NodeController::Impl::RunOnce() {
@@ -135,9 +149,9 @@ void NodeController::DeleteTopic(TopicRemoval removal, ControllerDone done) {
   impl_->Post(std::move(removal), deadline, std::move(done));
 }
 
-void NodeController::RegisterBroker(BrokerRegistration registration, ControllerDone done) {
-  const MonoTime deadline = registration.deadline;
-  impl_->Post(std::move(registration), deadline, std::move(done));
+void NodeController::ServeNode(NodeRequest request, ControllerDone done) {
+  const MonoTime deadline = DeadlineOf(request);
+  impl_->Post(std::move(request), deadline, std::move(done));
 }
 
 void NodeController::AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) {
@@ -168,15 +182,10 @@ void NodeController::RemoveNode(RemovalRequest request, ControllerDone done) {
   impl_->Post(request, request.deadline, std::move(done));
 }
 
-void NodeController::TakeReport(PlanReport report) {
+void NodeController::TakeReport(NodeReport report) {
   // If the mailbox is full, nothing is lost, because the sender repeats its report.
-  (void)impl_->loop.mailbox.Post([impl = impl_.get(), taken = std::move(report)] {
-    impl->leader.NoteAlive(taken.from);
-    impl->leader.NoteFinished(taken.finished);
-    for (const FinishedPlan& plan : taken.finished) impl->plans.Readmit(taken.from, plan);
-    if (taken.wanted_lead.has_value())
-      impl->leader_return.GrantLead(*taken.wanted_lead, taken.from);
-  });
+  (void)impl_->loop.mailbox.Post(
+      [impl = impl_.get(), taken = std::move(report)] { impl->OnReport(taken); });
 }
 
 void NodeController::Introduce(std::vector<ReplicaKey> peers) {

@@ -74,14 +74,14 @@ class NodeController : public ControllerApi {
 
   void CreateTopic(TopicCreation creation, ControllerDone done) override;
   void DeleteTopic(TopicRemoval removal, ControllerDone done) override;
-  void RegisterBroker(BrokerRegistration registration, ControllerDone done) override;
+  void ServeNode(NodeRequest request, ControllerDone done) override;
   void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) override;
   void AlterTopic(TopicAlteration alteration, ControllerDone done) override;
   void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) override;
   void AlterQuorum(QuorumAlteration alteration, ControllerDone done) override;
   void DrainNode(DrainRequest request, ControllerDone done) override;
   void RemoveNode(RemovalRequest request, ControllerDone done) override;
-  void TakeReport(PlanReport report) override;
+  void TakeReport(NodeReport report) override;
 
   // Names nodes that may know the leader of `__metadata`. They are asked for the catalog while this
   // node's own replica cannot be read. Any thread.

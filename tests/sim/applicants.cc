@@ -39,14 +39,11 @@ Epoch Applicants::NewestRecovery() const {
 }
 
 void Applicants::Ask(const Applicant& applicant, const std::optional<ReplicaKey>& controller) {
-  controller::BrokerRegistration registration;
-  registration.wants_node_id = true;
-  registration.key.directory = applicant.directory;
-  registration.lane_count = world_.options.lanes;
-  registration.format_level = kFormatLevelMax;
+  const controller::NodeIdRequest request{applicant.directory, world_.options.lanes,
+                                          kFormatLevelMax};
   world_.network.CallController(kOutside,
                                 controller.value_or(nodes_[prng_.Below(nodes_.size())]->key()),
-                                registration, world_.options.topics.deadline_max,
+                                request, world_.options.topics.deadline_max,
                                 [this, applicant, after = NewestRecovery()](const auto& result) {
                                   OnAnswer(applicant, after, result);
                                 });

@@ -144,9 +144,9 @@ void SimNetwork::Call(NodeId from, shard::LaneRequest request, Duration timeout,
 }
 
 void SimNetwork::CallController(NodeId from, const ReplicaKey& to,
-                                const controller::BrokerRegistration& registration,
-                                Duration timeout, RegistrationDone done) {
-  Send(Message{0, from, to, Registration{to, registration, timeout}}, timeout,
+                                const controller::NodeRequest& request, Duration timeout,
+                                RegistrationDone done) {
+  Send(Message{0, from, to, Registration{to, request, timeout}}, timeout,
        [done = std::move(done)](Outcome outcome) {
          if (!outcome.answer.has_value()) return done(std::nullopt);
          done(std::get<controller::ControllerResult>(*std::move(outcome.answer)));
@@ -162,7 +162,7 @@ void SimNetwork::ConfirmCatalog(NodeId from, const ReplicaKey& to, Duration time
        });
 }
 
-void SimNetwork::Report(NodeId from, const ReplicaKey& to, const controller::PlanReport& report,
+void SimNetwork::Report(NodeId from, const ReplicaKey& to, const controller::NodeReport& report,
                         Duration timeout) {
   Send(Message{0, from, to, Reporting{to, report}}, timeout, [](const Outcome&) {});
 }
@@ -257,9 +257,9 @@ bool SimNetwork::DeliverTo(NetworkHost& host, const MessagePointer& message,
   controller::ControllerApi* api = host.ControllerOf(registration.to);
   if (api == nullptr) return false;
   tracer_.Mix(message->call);
-  controller::BrokerRegistration arrived = registration.registration;
-  arrived.deadline = host.HostClock().Now() + registration.timeout;
-  api->RegisterBroker(std::move(arrived), [this, message](controller::ControllerResult result) {
+  controller::NodeRequest arrived = registration.request;
+  controller::DeadlineOf(arrived) = host.HostClock().Now() + registration.timeout;
+  api->ServeNode(std::move(arrived), [this, message](controller::ControllerResult result) {
     Return(message, std::move(result));
   });
   return true;

@@ -84,12 +84,11 @@ class SimNetwork {
 
   // Sends a request of the process that runs on node `from`. `timeout` is in world time.
   void Call(NodeId from, shard::LaneRequest request, Duration timeout, shard::PeerDone done);
-  void CallController(NodeId from, const ReplicaKey& to,
-                      const controller::BrokerRegistration& registration, Duration timeout,
-                      RegistrationDone done);
+  void CallController(NodeId from, const ReplicaKey& to, const controller::NodeRequest& request,
+                      Duration timeout, RegistrationDone done);
   void ConfirmCatalog(NodeId from, const ReplicaKey& to, Duration timeout,
                       std::function<void(std::optional<Offset>)> done);
-  void Report(NodeId from, const ReplicaKey& to, const controller::PlanReport& report,
+  void Report(NodeId from, const ReplicaKey& to, const controller::NodeReport& report,
               Duration timeout);
   // Asks `to` to open a new connection to the caller. See PeerTransport::DialBack.
   void DialBack(NodeId from, const ReplicaKey& to, Duration timeout,
@@ -114,7 +113,7 @@ class SimNetwork {
  private:
   struct Registration {
     ReplicaKey to;
-    controller::BrokerRegistration registration;
+    controller::NodeRequest request;
     Duration timeout;
   };
   struct Confirmation {
@@ -123,7 +122,7 @@ class SimNetwork {
   };
   struct Reporting {
     ReplicaKey to;
-    controller::PlanReport report;
+    controller::NodeReport report;
   };
   struct Dialing {
     ReplicaKey to;

@@ -225,12 +225,12 @@ class SimNode : public NetworkHost,
   void LookForLeader();
   shard::ShardApi& ForPartition(PartitionId partition) override;
   shard::ShardApi& ForLane(Lane lane) override;
-  void Register(const ReplicaKey& leader, const controller::BrokerRegistration& registration,
-                Duration timeout,
-                std::function<void(std::optional<controller::ControllerResult>)> done) override;
+  void AskController(
+      const ReplicaKey& leader, const controller::NodeRequest& request, Duration timeout,
+      std::function<void(std::optional<controller::ControllerResult>)> done) override;
   void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
                       std::function<void(std::optional<Offset>)> done) override;
-  void Report(const ReplicaKey& to, const controller::PlanReport& report,
+  void Report(const ReplicaKey& to, const controller::NodeReport& report,
               Duration timeout) override;
   void OnNode(const controller::NodeView& node) override;
   void OnRetired(const ReplicaKey& key) override { addresses_->Retire(key); }

@@ -111,10 +111,10 @@ shard::ShardApi& SimNode::ForPartition(PartitionId partition) { return *slots_[S
 
 shard::ShardApi& SimNode::ForLane(Lane lane) { return *slots_[SlotOf(lane)]; }
 
-void SimNode::Register(const ReplicaKey& leader, const controller::BrokerRegistration& registration,
-                       Duration timeout,
-                       std::function<void(std::optional<controller::ControllerResult>)> done) {
-  world_.network.CallController(id_, leader, registration, timeout, std::move(done));
+void SimNode::AskController(const ReplicaKey& leader, const controller::NodeRequest& request,
+                            Duration timeout,
+                            std::function<void(std::optional<controller::ControllerResult>)> done) {
+  world_.network.CallController(id_, leader, request, timeout, std::move(done));
 }
 
 void SimNode::ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
@@ -122,8 +122,10 @@ void SimNode::ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
   world_.network.ConfirmCatalog(id_, leader, timeout, std::move(done));
 }
 
-void SimNode::Report(const ReplicaKey& to, const controller::PlanReport& report, Duration timeout) {
-  if (report.wanted_lead.has_value()) world_.statistics.Add(Counter::kLeadsAskedBack);
+void SimNode::Report(const ReplicaKey& to, const controller::NodeReport& report, Duration timeout) {
+  if (std::holds_alternative<controller::LeadWanted>(report.subject)) {
+    world_.statistics.Add(Counter::kLeadsAskedBack);
+  }
   world_.network.Report(id_, to, report, timeout);
 }
 

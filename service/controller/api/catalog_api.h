@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "service/base/cleanup_policy.h"
@@ -227,7 +228,7 @@ struct ControllerResult {
   uint32_t format_level = 0;
   // kUpgradeBlocked, rising.
   std::vector<NodeId> blocking_nodes = {};
-  // RegisterBroker with `wants_node_id`: the node id of the directory.
+  // NodeIdRequest: the node id of the directory.
   NodeId node = {};
   // AlterQuorum: one for each entry, in their order. Empty after an error.
   std::vector<AlteredPlan> plans = {};
@@ -314,18 +315,37 @@ struct BrokerRegistration {
   MonoTime deadline = kNever;
   // The highest format level that the process supports.
   uint32_t format_level = 0;
-  // True: the directory was formatted without a node id, and asks for one. Nothing is registered,
-  // and only `key.directory`, `lane_count`, `format_level` and `deadline` count. The same directory
-  // always gets the same id.
-  bool wants_node_id = false;
   // At most kRackMax bytes.
   std::string rack = {};
-  // If it is not empty, the process must have registered already, and only the report is written.
-  // Each of its lists has at most kReportedMax entries.
-  RecoveryReport recovery = {};
+};
+
+// A directory that was formatted without a node id asks for one. The same directory always gets the
+// same id.
+struct NodeIdRequest {
+  DirectoryId directory;
+  uint32_t lane_count = 0;
+  // The highest format level that the process supports.
+  uint32_t format_level = 0;
+  MonoTime deadline = kNever;
 };
 
 inline constexpr size_t kReportedMax = 1'000;
+
+// A process that has registered tells the catalog about recoveries.
+struct RecoveryNotice {
+  ReplicaKey key;
+  StartId start;
+  // Each of its lists has at most kReportedMax entries.
+  RecoveryReport report;
+  MonoTime deadline = kNever;
+};
+
+// The changes that nodes ask for. They go before those of clients.
+using NodeRequest = std::variant<BrokerRegistration, NodeIdRequest, RecoveryNotice>;
+
+inline MonoTime& DeadlineOf(NodeRequest& request) {
+  return std::visit([](auto& kind) -> MonoTime& { return kind.deadline; }, request);
+}
 
 // A request for a block of producer ids. If the process that gets the block ends, the unused ids
 // are lost.
@@ -400,14 +420,30 @@ struct FinishedPlan {
 
 inline constexpr size_t kFinishedPlansMax = 1'000;
 
+// To the leader of `__metadata`: the sender runs, although its replica does not fetch.
+struct StillAlive {};
+
+// From a leader of partitions to the leader of `__metadata`.
+struct PlansFinished {
+  // At most kFinishedPlansMax.
+  std::vector<FinishedPlan> plans;
+};
+
+// To the voters of a partition: this plan has removed the sender's replica, which hears no leader.
+struct ReplicaStranded {
+  FinishedPlan plan;
+};
+
+// To the leader of a partition: the sender is its preferred leader, and is ready to lead.
+struct LeadWanted {
+  PartitionId partition;
+};
+
 // A message between the controllers of two nodes. It has no answer, because the sender repeats it
 // until it sees the effect.
-struct PlanReport {
+struct NodeReport {
   ReplicaKey from;
-  // From a leader of partitions to the leader of `__metadata`. At most kFinishedPlansMax.
-  std::vector<FinishedPlan> finished = {};
-  // To the leader of this partition: the sender is its preferred leader, and is ready to lead.
-  std::optional<PartitionId> wanted_lead = std::nullopt;
+  std::variant<StillAlive, PlansFinished, ReplicaStranded, LeadWanted> subject;
 };
 
 class ControllerApi {
@@ -419,7 +455,7 @@ class ControllerApi {
   // that this node still leads.
   virtual void CreateTopic(TopicCreation creation, ControllerDone done) = 0;
   virtual void DeleteTopic(TopicRemoval removal, ControllerDone done) = 0;
-  virtual void RegisterBroker(BrokerRegistration registration, ControllerDone done) = 0;
+  virtual void ServeNode(NodeRequest request, ControllerDone done) = 0;
   virtual void AllocateProducerIds(ProducerIdAllocation allocation, ControllerDone done) = 0;
   virtual void AlterTopic(TopicAlteration alteration, ControllerDone done) = 0;
   virtual void UpgradeCluster(ClusterUpgrade upgrade, ControllerDone done) = 0;
@@ -428,8 +464,8 @@ class ControllerApi {
   virtual void DrainNode(DrainRequest request, ControllerDone done) = 0;
   virtual void RemoveNode(RemovalRequest request, ControllerDone done) = 0;
 
-  // Any node takes a report. Parts that do not fit its catalog or its role are ignored.
-  virtual void TakeReport(PlanReport report) = 0;
+  // Any node takes a report. It ignores one that does not fit its catalog or its role.
+  virtual void TakeReport(NodeReport report) = 0;
 };
 
 }  // namespace quorum::controller

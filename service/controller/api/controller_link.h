@@ -21,11 +21,10 @@ class ControllerLink {
  public:
   virtual ~ControllerLink() = default;
 
-  // Sends RegisterBroker for this node to `leader`. `done` gets no result if there is no answer
-  // within `timeout`.
-  virtual void Register(const ReplicaKey& leader, const BrokerRegistration& registration,
-                        Duration timeout,
-                        std::function<void(std::optional<ControllerResult>)> done) = 0;
+  // Hands `request` to ControllerApi::ServeNode of `leader`. `done` gets no result if there is no
+  // answer within `timeout`.
+  virtual void AskController(const ReplicaKey& leader, const NodeRequest& request, Duration timeout,
+                             std::function<void(std::optional<ControllerResult>)> done) = 0;
 
   // Asks `leader`, which is another node, for the high watermark of `__metadata` by a linearizable
   // DescribeCall. `done` gets no offset after any error, or without an answer within `timeout`.
@@ -34,7 +33,7 @@ class ControllerLink {
 
   // Hands `report` to ControllerApi::TakeReport of `to`, which is another node. The report may be
   // lost, and is given up after `timeout`.
-  virtual void Report(const ReplicaKey& to, const PlanReport& report, Duration timeout) = 0;
+  virtual void Report(const ReplicaKey& to, const NodeReport& report, Duration timeout) = 0;
 
   // A node has registered, with these addresses.
   virtual void OnNode(const NodeView& node) = 0;

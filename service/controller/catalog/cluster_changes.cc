@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -31,10 +33,6 @@ Broker MakeBroker(const BrokerRegistration& registration) {
 
 // The fault of a registration; empty if it is complete and within the limits.
 std::string FindFault(const BrokerRegistration& registration) {
-  if (registration.wants_node_id) {
-    return registration.key.directory.IsZero() ? "a request for a node id must name a directory"
-                                               : "";
-  }
   if (registration.endpoints.empty() || registration.key.id < NodeId(1) ||
       registration.key.directory.IsZero() || registration.incarnation < Incarnation(1)) {
     return "a registration must name a node, a directory, an incarnation and an endpoint";
@@ -57,6 +55,22 @@ std::string FindFault(const BrokerRegistration& registration) {
     return absl::StrCat("the rack is longer than ", kRackMax, " bytes");
   }
   return "";
+}
+
+// The refusal of a directory or a program that cannot belong to this cluster; absent if both can.
+std::optional<Judgement> RefuseMisfit(const Facts& facts, const DirectoryId& directory,
+                                      uint32_t lane_count, ClusterLevel supported) {
+  if (lane_count != facts.config.lane_count) {
+    return Refuse(ControllerError::kInconsistentLaneCount,
+                  absl::StrCat("the cluster has ", facts.config.lane_count,
+                               " lanes, the directory was formatted with ", lane_count));
+  }
+  const ClusterLevel cluster{facts.catalog.format_level()};
+  if (supported.level < cluster.level) {
+    return Refuse(ControllerError::kUnsupportedLevel,
+                  ExplainUnsupportedLevel(cluster, supported.level));
+  }
+  return RefuseRetired(facts, directory);
 }
 
 Judgement RefuseStart(const Facts& facts, const BrokerRegistration& registration,
@@ -156,23 +170,29 @@ std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported) {
                       "; start a newer version");
 }
 
+Judgement Judge(const Facts& facts, const NodeRequest& request) {
+  return std::visit([&facts](const auto& kind) { return Judge(facts, kind); }, request);
+}
+
+Judgement Judge(const Facts& facts, const NodeIdRequest& request) {
+  if (request.directory.IsZero()) {
+    return Refuse(ControllerError::kInvalidRequest,
+                  "a request for a node id must name a directory");
+  }
+  if (auto refusal = RefuseMisfit(facts, request.directory, request.lane_count,
+                                  ClusterLevel{request.format_level})) {
+    return *std::move(refusal);
+  }
+  return GiveNodeId(facts, request.directory);
+}
+
 Judgement Judge(const Facts& facts, const BrokerRegistration& registration) {
-  if (!registration.recovery.empty()) return JudgeRecoveryReport(facts, registration);
   std::string fault = FindFault(registration);
   if (!fault.empty()) return Refuse(ControllerError::kInvalidRequest, std::move(fault));
-  if (registration.lane_count != facts.config.lane_count) {
-    return Refuse(
-        ControllerError::kInconsistentLaneCount,
-        absl::StrCat("the cluster has ", facts.config.lane_count,
-                     " lanes, the directory was formatted with ", registration.lane_count));
+  if (auto refusal = RefuseMisfit(facts, registration.key.directory, registration.lane_count,
+                                  ClusterLevel{registration.format_level})) {
+    return *std::move(refusal);
   }
-  const ClusterLevel cluster{facts.catalog.format_level()};
-  if (registration.format_level < cluster.level) {
-    return Refuse(ControllerError::kUnsupportedLevel,
-                  ExplainUnsupportedLevel(cluster, registration.format_level));
-  }
-  if (auto refusal = RefuseRetired(facts, registration.key.directory)) return *std::move(refusal);
-  if (registration.wants_node_id) return GiveNodeId(facts, registration.key.directory);
   if (auto refusal = RefuseForeign(facts, registration.key)) return *std::move(refusal);
   const StartVerdict verdict = JudgeStart(facts, registration);
   if (verdict != StartVerdict::kAccepted) return RefuseStart(facts, registration, verdict);

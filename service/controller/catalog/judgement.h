@@ -37,9 +37,9 @@ struct Rearrangement {};
 struct Settlement {};
 
 using ChangeRequest =
-    std::variant<TopicCreation, TopicRemoval, BrokerRegistration, ProducerIdAllocation,
-                 TopicAlteration, ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration,
-                 DrainRequest, RemovalRequest, Rearrangement, Settlement, ClusterBirth>;
+    std::variant<TopicCreation, TopicRemoval, NodeRequest, ProducerIdAllocation, TopicAlteration,
+                 ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration, DrainRequest,
+                 RemovalRequest, Rearrangement, Settlement, ClusterBirth>;
 
 // The nodes that the controller has heard.
 struct HeardNodes {
@@ -133,7 +133,7 @@ bool MustSkipIds(const Facts& facts);
 // True if a CatalogRepair would give plans a new version.
 bool HasOldPlans(const Catalog& catalog);
 Judgement Judge(const Facts& facts, const CatalogRepair& repair);
-Judgement JudgeRecoveryReport(const Facts& facts, const BrokerRegistration& registration);
+Judgement Judge(const Facts& facts, const RecoveryNotice& notice);
 
 // --- starts.cc ---
 enum class StartVerdict {
@@ -154,7 +154,9 @@ std::optional<Directory> RecordVerdict(const Facts& facts, const BrokerRegistrat
 // The refusal for a cluster whose format level does not allow the feature; absent if it does.
 // `what` names the feature for the caller, in the plural.
 std::optional<Judgement> RefuseFeature(const Facts& facts, Feature feature, const char* what);
+Judgement Judge(const Facts& facts, const NodeRequest& request);
 Judgement Judge(const Facts& facts, const BrokerRegistration& registration);
+Judgement Judge(const Facts& facts, const NodeIdRequest& request);
 Judgement Judge(const Facts& facts, const ClusterUpgrade& upgrade);
 Judgement Judge(const Facts& facts, const ProducerIdAllocation& allocation);
 // The records that give the cluster the format level `level`, and `next` as its next ids.

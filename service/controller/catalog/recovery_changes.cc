@@ -118,11 +118,10 @@ bool IsLegal(const RecoveryReport& report, uint32_t partitions_max) {
 }
 
 // Only the process itself, its peers and the catalog know the nonce of a start.
-bool IsAccepted(const Catalog& catalog, const BrokerRegistration& registration) {
-  const Directory* directory = catalog.FindDirectory(registration.key.directory);
-  return directory != nullptr && directory->node == registration.key.id &&
-         !catalog.IsRetired(*directory) &&
-         directory->accepted.present == StartId{registration.incarnation, registration.nonce};
+bool IsAccepted(const Catalog& catalog, const RecoveryNotice& notice) {
+  const Directory* directory = catalog.FindDirectory(notice.key.directory);
+  return directory != nullptr && directory->node == notice.key.id &&
+         !catalog.IsRetired(*directory) && directory->accepted.present == notice.start;
 }
 
 void Retire(const Facts& facts, const ReplicaKey& lost, Judgement* judgement) {
@@ -205,10 +204,10 @@ Judgement Judge(const Facts& facts, const CatalogRepair&) {
   return judgement;
 }
 
-Judgement JudgeRecoveryReport(const Facts& facts, const BrokerRegistration& registration) {
+Judgement Judge(const Facts& facts, const RecoveryNotice& notice) {
   const Catalog& catalog = facts.catalog;
-  const RecoveryReport& report = registration.recovery;
-  if (!IsLegal(report, facts.config.partitions_max) || !IsAccepted(catalog, registration) ||
+  const RecoveryReport& report = notice.report;
+  if (!IsLegal(report, facts.config.partitions_max) || !IsAccepted(catalog, notice) ||
       !catalog.Allows(Feature::kRecoveries)) {
     return Refuse(ControllerError::kInvalidRequest,
                   "the report of a recovery must be well formed, must come from a registered "
@@ -219,7 +218,7 @@ Judgement JudgeRecoveryReport(const Facts& facts, const BrokerRegistration& regi
   FoundTopics found;
   std::vector<PartitionPlan> plans;
   for (const ReportedPartition& reported : report.partitions) {
-    if (auto plan = PlanFor(catalog, registration.key, reported, &found)) plans.push_back(*plan);
+    if (auto plan = PlanFor(catalog, notice.key, reported, &found)) plans.push_back(*plan);
   }
   for (const auto& [id, topic] : found) {
     if (!catalog.WasFound(id)) judgement.records.push_back(EncodeCatalogRecord(FoundTopic{id}));

@@ -360,7 +360,8 @@ MonoTime CatalogFollower::ReportAlive() {
   report_at_ = loop_.now + config_.fetch_timeout / 2;
   const std::optional<ReplicaKey>& leader = hint_.leader;
   if (leader.has_value() && *leader != config_.self && IsRegistered()) {
-    loop_.seams.link.Report(*leader, PlanReport{config_.self}, config_.request_timeout);
+    loop_.seams.link.Report(*leader, NodeReport{config_.self, StillAlive{}},
+                            config_.request_timeout);
   }
   return *report_at_;
 }

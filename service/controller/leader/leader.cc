@@ -185,7 +185,7 @@ void CatalogLeader::AddChange(Change change) {
     return;
   }
   const auto is_registration = [](const Change& waiting) {
-    return std::holds_alternative<BrokerRegistration>(waiting.request);
+    return std::holds_alternative<NodeRequest>(waiting.request);
   };
   const auto behind = std::find_if_not(changes_.begin(), changes_.end(), is_registration);
   const auto registrations = static_cast<size_t>(behind - changes_.begin());

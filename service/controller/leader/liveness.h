@@ -30,7 +30,7 @@ class Liveness : CatalogUser {
   bool IsOfThisLeadership(const shard::PartitionDescription& metadata) const;
 
   HeardNodes nodes_;
-  // When the last PlanReport of each registered directory has arrived in this leadership.
+  // When the last NodeReport of each registered directory has arrived in this leadership.
   std::map<ReplicaKey, MonoTime> reported_at_;
 };
 

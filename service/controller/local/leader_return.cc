@@ -72,7 +72,8 @@ void LeaderReturn::Request(PartitionId id, const shard::PartitionDescription& fo
   const std::optional<ReplicaKey>& leader = found.hint.leader;
   if (!IsCaughtUp(found) || !leader.has_value() || *leader == config_.self) return;
   wish->second.due = loop_.now + config_.fetch_timeout * (1 << wish->second.requests++);
-  loop_.seams.link.Report(*leader, PlanReport{config_.self, {}, id}, config_.request_timeout);
+  loop_.seams.link.Report(*leader, NodeReport{config_.self, LeadWanted{id}},
+                          config_.request_timeout);
 }
 
 // Looks at the next wish that is due.

@@ -67,7 +67,7 @@ void LocalPlans::IntroduceIfStranded(const PartitionPlan& plan, bool hears_leade
   MonoTime& since = stranded_since_.try_emplace(plan.id, loop_.now).first->second;
   if (loop_.now - since < kStrandedTimeouts * config_.fetch_timeout) return;
   since = loop_.now;
-  const PlanReport report{config_.self, {FinishedPlan{plan.id, plan.version}}};
+  const NodeReport report{config_.self, ReplicaStranded{FinishedPlan{plan.id, plan.version}}};
   for (const ReplicaKey& voter : plan.assignment) {
     loop_.seams.link.Report(voter, report, config_.request_timeout);
   }
@@ -103,12 +103,13 @@ void LocalPlans::SendFinished() {
     controller_.NoteFinished(finished);
     return;
   }
-  PlanReport report{config_.self};
+  PlansFinished part;
   for (size_t index = 0; index < finished.size(); ++index) {
-    report.finished.push_back(finished[index]);
-    if (report.finished.size() < kFinishedPlansMax && index + 1 < finished.size()) continue;
-    loop_.seams.link.Report(*follower_.hint().leader, report, config_.request_timeout);
-    report.finished.clear();
+    part.plans.push_back(finished[index]);
+    if (part.plans.size() < kFinishedPlansMax && index + 1 < finished.size()) continue;
+    loop_.seams.link.Report(*follower_.hint().leader, NodeReport{config_.self, part},
+                            config_.request_timeout);
+    part.plans.clear();
   }
 }
 

@@ -31,8 +31,8 @@ class LocalPlans : CatalogUser {
   // The record was applied, and may have changed the plans of local replicas.
   void NotePlans(const CatalogRecord& record);
   void OnReplaced() { all_untold_ = true; }
-  // `from` has reported a plan as finished. If that plan has removed it, the local replica listens
-  // to it again.
+  // The replica of `from` is stranded. If this plan has removed it, the local replica listens to it
+  // again.
   void Readmit(const ReplicaKey& from, const FinishedPlan& finished);
   // The replica was created or deleted, so it knows no plan.
   void ResetPlan(PartitionId id);

@@ -80,15 +80,16 @@ bool RecoveryReports::TellReplicas() {
 }
 
 void RecoveryReports::Send(RecoveryReport report) {
-  BrokerRegistration registration = registration_.OwnRegistration();
-  registration.recovery = std::move(report);
+  const StartId start{config_.incarnation, loop_.seams.starts.own().present.nonce};
+  RecoveryNotice notice{config_.self, start, std::move(report),
+                        loop_.now + config_.request_timeout};
   reporting_ = true;
   // The answer does not matter, because the catalog shows what must be reported again.
-  registration_.SendRegistration(std::move(registration),
-                                 loop_.Here([this](const std::optional<ControllerResult>&) {
-                                   reporting_ = false;
-                                   look_at_ = loop_.now + config_.retry;
-                                 }));
+  registration_.AskController(std::move(notice),
+                              loop_.Here([this](const std::optional<ControllerResult>&) {
+                                reporting_ = false;
+                                look_at_ = loop_.now + config_.retry;
+                              }));
 }
 
 void RecoveryReports::ReportRecoveries() {

@@ -64,13 +64,13 @@ BrokerRegistration SelfRegistration::OwnRegistration() const {
   return registration;
 }
 
-void SelfRegistration::SendRegistration(BrokerRegistration registration,
-                                        std::function<void(std::optional<ControllerResult>)> done) {
+void SelfRegistration::AskController(NodeRequest request,
+                                     std::function<void(std::optional<ControllerResult>)> done) {
   if (*follower_.hint().leader == config_.self) {
-    controller_.Register(std::move(registration), std::move(done));
+    controller_.ServeNode(std::move(request), std::move(done));
     return;
   }
-  loop_.seams.link.Register(*follower_.hint().leader, registration, config_.request_timeout, done);
+  loop_.seams.link.AskController(*follower_.hint().leader, request, config_.request_timeout, done);
 }
 
 void SelfRegistration::RegisterSelf() {
@@ -83,7 +83,7 @@ void SelfRegistration::RegisterSelf() {
       [this, epoch = follower_.hint().epoch](const std::optional<ControllerResult>& result) {
         OnRegistrationAnswer(epoch, result);
       });
-  SendRegistration(OwnRegistration(), std::move(done));
+  AskController(OwnRegistration(), std::move(done));
 }
 
 }  // namespace quorum::controller

@@ -18,7 +18,7 @@ namespace quorum::controller {
 class OwnController {
  public:
   virtual ~OwnController() = default;
-  virtual void Register(BrokerRegistration registration, ControllerDone done) = 0;
+  virtual void ServeNode(NodeRequest request, ControllerDone done) = 0;
   virtual void NoteFinished(const std::vector<FinishedPlan>& finished) = 0;
 };
 
@@ -28,15 +28,15 @@ class SelfRegistration : CatalogUser {
       : CatalogUser(user), controller_(controller) {}
 
   void RegisterSelf();
-  BrokerRegistration OwnRegistration() const;
   // Sends it to the leader of the hint. `done` runs on any thread, without a result if none came.
-  void SendRegistration(BrokerRegistration registration,
-                        std::function<void(std::optional<ControllerResult>)> done);
+  void AskController(NodeRequest request,
+                     std::function<void(std::optional<ControllerResult>)> done);
   // The catalog has contained this process, so it holds everything from before this start.
   bool was_registered() const { return was_registered_; }
   void OnRewound() { was_registered_ = false; }
 
  private:
+  BrokerRegistration OwnRegistration() const;
   void OnRegistrationAnswer(Epoch epoch, const std::optional<ControllerResult>& result);
   bool HasReadCatalog();
   void NoteCaughtUp();

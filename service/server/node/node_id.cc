@@ -37,12 +37,8 @@ struct Answer {
 };
 
 v1::RegisterBrokerRequest MakeRequest(const storage::NodeIdentity& node) {
-  controller::BrokerRegistration registration;
-  registration.wants_node_id = true;
-  registration.key.directory = node.directory;
-  registration.lane_count = node.lanes;
-  registration.format_level = kFormatLevelMax;
-  v1::RegisterBrokerRequest request = transport::EncodeRegistration(registration);
+  v1::RegisterBrokerRequest request = transport::EncodeNodeRequest(
+      controller::NodeIdRequest{node.directory, node.lanes, kFormatLevelMax});
   request.mutable_envelope()->set_cluster_id(node.cluster_id);
   return request;
 }

@@ -33,6 +33,11 @@ absl::StatusOr<shard::PeerIdentity> DecodeTo(const v1::PeerIdentity& message,
 
 }  // namespace
 
+void EncodeKey(const ReplicaKey& key, v1::ReplicaKey* message) {
+  message->set_node_id(key.id.value());
+  message->set_directory_id(key.directory.ToBytes());
+}
+
 void EncodeIdentity(const shard::PeerIdentity& identity, v1::PeerIdentity* message) {
   message->set_node_id(identity.key.id.value());
   if (!identity.key.directory.IsZero()) {

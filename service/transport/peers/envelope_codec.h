@@ -22,6 +22,7 @@
 
 namespace quorum::transport {
 
+void EncodeKey(const ReplicaKey& key, v1::ReplicaKey* message);
 void EncodeIdentity(const shard::PeerIdentity& identity, v1::PeerIdentity* message);
 void EncodeEnvelope(const shard::Envelope& envelope, v1::Envelope* message);
 

@@ -23,19 +23,15 @@ std::optional<Offset> ConfirmedOffset(const v1::ListOffsetsResponse& response) {
 
 }  // namespace
 
-void GrpcControllerLink::Register(
-    const ReplicaKey& leader, const controller::BrokerRegistration& registration, Duration timeout,
+void GrpcControllerLink::AskController(
+    const ReplicaKey& leader, const controller::NodeRequest& asked, Duration timeout,
     std::function<void(std::optional<controller::ControllerResult>)> done) {
-  v1::RegisterBrokerRequest request = EncodeRegistration(registration);
+  v1::RegisterBrokerRequest request = EncodeNodeRequest(asked);
   v1::Envelope* envelope = request.mutable_envelope();
   envelope->set_cluster_id(self_.cluster_id);
   if (self_.founding != nullptr && self_.founding->id() != 0) {
     envelope->set_founding(self_.founding->id());
   }
-  shard::PeerIdentity from{registration.key, registration.incarnation};
-  from.nonce = registration.nonce;
-  from.past = registration.past;
-  EncodeIdentity(from, envelope->mutable_from());
   EncodeIdentity({leader, std::nullopt}, envelope->mutable_to());
   StartUnary<v1::RegisterBrokerRequest, v1::RegisterBrokerResponse>(
       calls_, parts_.channels.Get(leader, ChannelUse::kControl),
@@ -68,11 +64,11 @@ void GrpcControllerLink::ConfirmCatalog(const ReplicaKey& leader, Duration timeo
       });
 }
 
-void GrpcControllerLink::Report(const ReplicaKey& to, const controller::PlanReport& report,
+void GrpcControllerLink::Report(const ReplicaKey& to, const controller::NodeReport& report,
                                 Duration timeout) {
   StartUnary<v1::ReportPlansRequest, v1::ReportPlansResponse>(
       calls_, parts_.channels.Get(to.id, ChannelUse::kControl),
-      "/quorum.v1.NodeService/ReportPlans", EncodePlanReport(self_.cluster_id, report), timeout,
+      "/quorum.v1.NodeService/ReportPlans", EncodeNodeReport(self_.cluster_id, report), timeout,
       [](const grpc::Status&, const v1::ReportPlansResponse&) {});
 }
 

@@ -35,13 +35,13 @@ class GrpcControllerLink : public controller::ControllerLink {
   GrpcControllerLink(Receiver self, Parts parts)
       : self_(std::move(self)), parts_(std::move(parts)) {}
 
-  void Register(const ReplicaKey& leader, const controller::BrokerRegistration& registration,
-                Duration timeout,
-                std::function<void(std::optional<controller::ControllerResult>)> done) override;
+  void AskController(
+      const ReplicaKey& leader, const controller::NodeRequest& asked, Duration timeout,
+      std::function<void(std::optional<controller::ControllerResult>)> done) override;
   // Asks by a linearizable ListOffsets.
   void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
                       std::function<void(std::optional<Offset>)> done) override;
-  void Report(const ReplicaKey& to, const controller::PlanReport& report,
+  void Report(const ReplicaKey& to, const controller::NodeReport& report,
               Duration timeout) override;
   void OnNode(const controller::NodeView& node) override;
   void OnRetired(const ReplicaKey& key) override { parts_.addresses.Retire(key); }

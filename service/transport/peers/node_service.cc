@@ -26,14 +26,14 @@ grpc::ServerUnaryReactor* NodeService::ReportPlans(grpc::CallbackServerContext* 
                                                    const v1::ReportPlansRequest* request,
                                                    v1::ReportPlansResponse*) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  absl::StatusOr<controller::PlanReport> report = DecodePlanReport(*request);
+  const auto reports = DecodeNodeReports(*request);
   if (request->cluster_id() != cluster_id_) {
     reactor->Finish(OtherCluster(cluster_id_).ToGrpc());
-  } else if (!report.ok()) {
+  } else if (!reports.ok()) {
     reactor->Finish(
-        grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, std::string(report.status().message())));
+        grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, std::string(reports.status().message())));
   } else {
-    controller_.TakeReport(*std::move(report));
+    for (const controller::NodeReport& report : *reports) controller_.TakeReport(report);
     reactor->Finish(grpc::Status::OK);
   }
   return reactor;

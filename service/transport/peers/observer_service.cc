@@ -47,9 +47,7 @@ void EncodeTopic(const controller::TopicView& topic, const LeaderHints& hints,
     EncodeLeader(hint.leader, partition);
     if (hint.epoch > Epoch(0)) partition->set_leader_epoch(hint.epoch.value());
     for (const ReplicaKey& key : topic.partitions[index].assignment) {
-      v1::ReplicaKey* replica = partition->add_replicas();
-      replica->set_node_id(key.id.value());
-      replica->set_directory_id(key.directory.ToBytes());
+      EncodeKey(key, partition->add_replicas());
     }
   }
 }
@@ -102,18 +100,6 @@ void EncodeBrokers(const controller::CatalogView& catalog, v1::MetadataResponse*
       EncodeEndpoint(endpoint, broker->add_endpoints());
     }
   }
-}
-
-// Returns the sender of a registration. A directory that asks for a node id has no identity yet.
-absl::StatusOr<shard::PeerIdentity> ApplicantOf(const v1::RegisterBrokerRequest& request,
-                                                const Receiver& self) {
-  if (!request.unnamed_directory_id().empty()) {
-    if (request.envelope().cluster_id() == self.cluster_id) return shard::PeerIdentity();
-    return absl::FailedPreconditionError("this node belongs to another cluster");
-  }
-  absl::StatusOr<shard::Envelope> envelope = DecodeLanelessEnvelope(request.envelope(), self);
-  if (!envelope.ok()) return envelope.status();
-  return std::move(envelope->from);
 }
 
 // Returns the number of partitions and batches in a Fetch answer.
@@ -240,20 +226,19 @@ grpc::ServerUnaryReactor* ObserverService::RegisterBroker(grpc::CallbackServerCo
                                                           const v1::RegisterBrokerRequest* request,
                                                           v1::RegisterBrokerResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  const absl::StatusOr<shard::PeerIdentity> from = ApplicantOf(*request, self_);
-  if (!from.ok()) return Finish(reactor, RefusalOf(from.status(), self_));
-  controller::BrokerRegistration registration = DecodeRegistration(*request, *from);
-  registration.deadline = parts_.clock.Now() + std::min(kRegistrationTimeout, TimeLeft(*context));
-  parts_.controller.RegisterBroker(
-      std::move(registration), [this, reactor, response](const auto& result) {
-        EncodeIdentity({self_.self, incarnation_}, response->mutable_responder());
-        EncodeResult(result, response);
-        if (result.hint.leader.has_value()) {
-          const std::optional<KnownAddress> leader = parts_.addresses.Describe(*result.hint.leader);
-          if (leader.has_value()) EncodeAddresses({*leader}, response->mutable_node_endpoints());
-        }
-        reactor->Finish(grpc::Status::OK);
-      });
+  absl::StatusOr<controller::NodeRequest> asked = DecodeNodeRequest(*request, self_);
+  if (!asked.ok()) return Finish(reactor, RefusalOf(asked.status(), self_));
+  controller::DeadlineOf(*asked) =
+      parts_.clock.Now() + std::min(kRegistrationTimeout, TimeLeft(*context));
+  parts_.controller.ServeNode(*std::move(asked), [this, reactor, response](const auto& result) {
+    EncodeIdentity({self_.self, incarnation_}, response->mutable_responder());
+    EncodeResult(result, response);
+    if (result.hint.leader.has_value()) {
+      const std::optional<KnownAddress> leader = parts_.addresses.Describe(*result.hint.leader);
+      if (leader.has_value()) EncodeAddresses({*leader}, response->mutable_node_endpoints());
+    }
+    reactor->Finish(grpc::Status::OK);
+  });
   return reactor;
 }
 

@@ -2,10 +2,14 @@
 
 #include <cstddef>
 #include <optional>
+#include <utility>
+#include <variant>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/ids.h"
+#include "service/base/overloaded.h"
+#include "service/transport/peers/old_forms.h"
 
 namespace quorum::transport {
 namespace {
@@ -16,42 +20,64 @@ void Fill(const controller::FinishedPlan& plan, v1::ReportPlansRequest::Plan* me
   message->set_plan_version(plan.version.value());
 }
 
-PartitionId PartitionOf(const v1::ReportPlansRequest::Plan& message) {
-  return PartitionId{TopicId(message.topic_id()), message.index()};
+controller::FinishedPlan PlanOf(const v1::ReportPlansRequest::Plan& message) {
+  return {PartitionId{TopicId(message.topic_id()), message.index()},
+          Offset(message.plan_version())};
+}
+
+controller::NodeReport ReportOf(const ReplicaKey& from, const v1::ReportPlansRequest& message) {
+  if (message.has_stranded())
+    return {from, controller::ReplicaStranded{PlanOf(message.stranded())}};
+  if (message.has_lead()) return {from, controller::LeadWanted{PlanOf(message.lead()).partition}};
+  if (message.has_alive()) return {from, controller::StillAlive{}};
+  controller::PlansFinished finished;
+  for (const auto& plan : message.plans_finished().plans()) finished.plans.push_back(PlanOf(plan));
+  return {from, std::move(finished)};
 }
 
 }  // namespace
 
-v1::ReportPlansRequest EncodePlanReport(const std::string& cluster_id,
-                                        const controller::PlanReport& report) {
+v1::ReportPlansRequest EncodeNodeReport(const std::string& cluster_id,
+                                        const controller::NodeReport& report) {
   v1::ReportPlansRequest message;
   message.set_cluster_id(cluster_id);
   message.set_node_id(report.from.id.value());
   message.set_directory_id(report.from.directory.ToBytes());
-  for (const controller::FinishedPlan& plan : report.finished) Fill(plan, message.add_finished());
-  if (report.wanted_lead.has_value()) {
-    Fill({*report.wanted_lead, Offset(0)}, message.mutable_wanted_lead());
-  }
-  return message;
+  std::visit(Overloaded{
+                 [&](const controller::StillAlive&) { message.mutable_alive(); },
+                 [&](const controller::PlansFinished& finished) {
+                   v1::ReportPlansRequest::Plans* plans = message.mutable_plans_finished();
+                   for (const auto& plan : finished.plans) Fill(plan, plans->add_plans());
+                 },
+                 [&](const controller::ReplicaStranded& stranded) {
+                   Fill(stranded.plan, message.mutable_stranded());
+                 },
+                 [&](const controller::LeadWanted& wanted) {
+                   Fill({wanted.partition, Offset(0)}, message.mutable_lead());
+                 },
+             },
+             report.subject);
+  return WithOldForm(std::move(message));
 }
 
-absl::StatusOr<controller::PlanReport> DecodePlanReport(const v1::ReportPlansRequest& message) {
+absl::StatusOr<std::vector<controller::NodeReport>> DecodeNodeReports(
+    const v1::ReportPlansRequest& message) {
   const std::optional<DirectoryId> directory = DirectoryId::FromBytes(message.directory_id());
   if (message.node_id() < 1 || !directory.has_value() || directory->IsZero()) {
     return absl::InvalidArgumentError(
         "a report must name its sender by a node id of at least 1 and a directory id of 16 bytes");
   }
-  if (static_cast<size_t>(message.finished_size()) > controller::kFinishedPlansMax) {
-    return absl::InvalidArgumentError(absl::StrCat("a report names ", message.finished_size(),
-                                                   " finished plans; send at most ",
-                                                   controller::kFinishedPlansMax, " at a time"));
+  std::vector<controller::NodeReport> reports;
+  for (const v1::ReportPlansRequest& named : WithSubjects(message)) {
+    const int count = named.plans_finished().plans_size();
+    if (static_cast<size_t>(count) > controller::kFinishedPlansMax) {
+      return absl::InvalidArgumentError(absl::StrCat("a report names ", count,
+                                                     " finished plans; send at most ",
+                                                     controller::kFinishedPlansMax, " at a time"));
+    }
+    reports.push_back(ReportOf(ReplicaKey{NodeId(message.node_id()), *directory}, named));
   }
-  controller::PlanReport report{ReplicaKey{NodeId(message.node_id()), *directory}};
-  for (const v1::ReportPlansRequest::Plan& plan : message.finished()) {
-    report.finished.push_back({PartitionOf(plan), Offset(plan.plan_version())});
-  }
-  if (message.has_wanted_lead()) report.wanted_lead = PartitionOf(message.wanted_lead());
-  return report;
+  return reports;
 }
 
 }  // namespace quorum::transport

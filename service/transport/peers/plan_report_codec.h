@@ -5,6 +5,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "quorum/v1/node.pb.h"
@@ -12,11 +13,13 @@
 
 namespace quorum::transport {
 
-v1::ReportPlansRequest EncodePlanReport(const std::string& cluster_id,
-                                        const controller::PlanReport& report);
+v1::ReportPlansRequest EncodeNodeReport(const std::string& cluster_id,
+                                        const controller::NodeReport& report);
 
-// INVALID_ARGUMENT if the message names no valid sender, or has too many entries. The controller
-// checks the entries against its catalog.
-absl::StatusOr<controller::PlanReport> DecodePlanReport(const v1::ReportPlansRequest& message);
+// Only a message of the old form gives more than one report (old_forms.h). INVALID_ARGUMENT if the
+// message names no valid sender, or has too many entries. The controller checks the entries against
+// its catalog.
+absl::StatusOr<std::vector<controller::NodeReport>> DecodeNodeReports(
+    const v1::ReportPlansRequest& message);
 
 }  // namespace quorum::transport

@@ -2,9 +2,12 @@
 
 #include <optional>
 #include <utility>
+#include <variant>
 
+#include "absl/status/status.h"
 #include "service/transport/common/endpoint_codec.h"
 #include "service/transport/peers/envelope_codec.h"
+#include "service/transport/peers/old_forms.h"
 
 namespace quorum::transport {
 namespace {
@@ -24,25 +27,46 @@ constexpr std::pair<ControllerError, v1::ErrorCode> kCodes[] = {
     {ControllerError::kUnsupportedLevel, v1::ERROR_CODE_UNSUPPORTED_VERSION},
 };
 
-void FillRegistration(const ReplicaKey& key, v1::ReplicaKey* message) {
-  message->set_node_id(key.id.value());
-  message->set_directory_id(key.directory.ToBytes());
-}
-
 // A malformed directory id becomes zero, which the controller refuses.
 ReplicaKey Read(const v1::ReplicaKey& message) {
   return ReplicaKey{NodeId(message.node_id()),
                     DirectoryId::FromBytes(message.directory_id()).value_or(DirectoryId())};
 }
 
-void FillRegistration(const RecoveryReport& report, v1::RecoveryReport* message) {
-  for (const ReplicaKey& lost : report.lost) FillRegistration(lost, message->add_lost());
+void FillSubject(const controller::BrokerRegistration& registration,
+                 v1::RegisterBrokerRequest* request) {
+  shard::PeerIdentity from{registration.key, registration.incarnation, registration.nonce};
+  from.past = registration.past;
+  EncodeIdentity(from, request->mutable_envelope()->mutable_from());
+  v1::RegisterBrokerRequest::Registration* message = request->mutable_registration();
+  for (const controller::NodeEndpoint& endpoint : registration.endpoints) {
+    EncodeEndpoint(endpoint, message->add_endpoints());
+  }
+  message->set_lane_count(registration.lane_count);
+  message->set_software_version(registration.software_version);
+  message->set_rack(registration.rack);
+  message->set_format_level_max(registration.format_level);
+}
+
+void FillSubject(const controller::NodeIdRequest& wish, v1::RegisterBrokerRequest* request) {
+  v1::RegisterBrokerRequest::NodeIdRequest* message = request->mutable_node_id_request();
+  message->set_directory_id(wish.directory.ToBytes());
+  message->set_lane_count(wish.lane_count);
+  message->set_format_level_max(wish.format_level);
+}
+
+void FillSubject(const controller::RecoveryNotice& notice, v1::RegisterBrokerRequest* request) {
+  EncodeIdentity({notice.key, notice.start.number, notice.start.nonce},
+                 request->mutable_envelope()->mutable_from());
+  const RecoveryReport& report = notice.report;
+  v1::RecoveryReport* message = request->mutable_recovery_report();
+  for (const ReplicaKey& lost : report.lost) EncodeKey(lost, message->add_lost());
   for (const ReportedPartition& reported : report.partitions) {
     v1::RecoveryReport::Partition* entry = message->add_partitions();
     entry->set_topic_id(reported.partition.topic.value());
     entry->set_index(reported.partition.index);
     entry->set_recovered_epoch(reported.recovered_in.value());
-    for (const ReplicaKey& voter : reported.voters) FillRegistration(voter, entry->add_voters());
+    for (const ReplicaKey& voter : reported.voters) EncodeKey(voter, entry->add_voters());
   }
 }
 
@@ -74,44 +98,47 @@ ControllerError ToControllerError(v1::ErrorCode code) {
   return ControllerError::kOutcomeUnknown;
 }
 
-v1::RegisterBrokerRequest EncodeRegistration(const controller::BrokerRegistration& registration) {
+v1::RegisterBrokerRequest EncodeNodeRequest(const controller::NodeRequest& request) {
   v1::RegisterBrokerRequest message;
-  for (const controller::NodeEndpoint& endpoint : registration.endpoints) {
-    EncodeEndpoint(endpoint, message.add_endpoints());
-  }
-  message.set_lane_count(registration.lane_count);
-  message.set_software_version(registration.software_version);
-  message.set_rack(registration.rack);
-  message.set_format_level_max(registration.format_level);
-  if (!registration.recovery.empty())
-    FillRegistration(registration.recovery, message.mutable_recovery());
-  if (registration.wants_node_id) {
-    message.set_unnamed_directory_id(registration.key.directory.ToBytes());
-  }
-  return message;
+  std::visit([&message](const auto& kind) { FillSubject(kind, &message); }, request);
+  return WithOldForm(std::move(message));
 }
 
-controller::BrokerRegistration DecodeRegistration(const v1::RegisterBrokerRequest& message,
-                                                  const shard::PeerIdentity& from) {
+absl::StatusOr<controller::NodeRequest> DecodeNodeRequest(const v1::RegisterBrokerRequest& message,
+                                                          const Receiver& receiver) {
+  const v1::RegisterBrokerRequest named = WithSubject(message);
+  // A directory that asks for a node id has no identity yet.
+  if (named.has_node_id_request()) {
+    if (named.envelope().cluster_id() != receiver.cluster_id) {
+      return absl::FailedPreconditionError("this node belongs to another cluster");
+    }
+    const v1::RegisterBrokerRequest::NodeIdRequest& wish = named.node_id_request();
+    return controller::NodeRequest(controller::NodeIdRequest{
+        DirectoryId::FromBytes(wish.directory_id()).value_or(DirectoryId()), wish.lane_count(),
+        wish.format_level_max()});
+  }
+  const absl::StatusOr<shard::Envelope> envelope =
+      DecodeLanelessEnvelope(named.envelope(), receiver);
+  if (!envelope.ok()) return envelope.status();
+  const shard::PeerIdentity& from = envelope->from;
+  const StartId start{from.incarnation.value_or(Incarnation(0)), from.nonce};
+  if (named.has_recovery_report()) {
+    return controller::NodeRequest(
+        controller::RecoveryNotice{from.key, start, Read(named.recovery_report())});
+  }
   controller::BrokerRegistration registration;
   registration.key = from.key;
-  registration.incarnation = from.incarnation.value_or(Incarnation(0));
-  registration.nonce = from.nonce;
+  registration.incarnation = start.number;
+  registration.nonce = start.nonce;
   registration.past = from.past;
-  for (const v1::Endpoint& endpoint : message.endpoints()) {
+  for (const v1::Endpoint& endpoint : named.registration().endpoints()) {
     registration.endpoints.push_back({endpoint.listener(), endpoint.address()});
   }
-  registration.lane_count = message.lane_count();
-  registration.software_version = message.software_version();
-  registration.rack = message.rack();
-  registration.format_level = message.format_level_max();
-  registration.recovery = Read(message.recovery());
-  if (!message.unnamed_directory_id().empty()) {
-    registration.wants_node_id = true;
-    registration.key.directory =
-        DirectoryId::FromBytes(message.unnamed_directory_id()).value_or(DirectoryId());
-  }
-  return registration;
+  registration.lane_count = named.registration().lane_count();
+  registration.software_version = named.registration().software_version();
+  registration.rack = named.registration().rack();
+  registration.format_level = named.registration().format_level_max();
+  return controller::NodeRequest(std::move(registration));
 }
 
 void EncodeResult(const controller::ControllerResult& result, v1::RegisterBrokerResponse* message) {

@@ -1,14 +1,15 @@
-// Converts the registration of a node with the controller, and the controller's answer, to
-// quorum.v1 messages and back.
+// Converts the requests of a node to the controller (RegisterBroker), and the controller's answer,
+// to quorum.v1 messages and back.
 //
 // Thread: any.
 
 #pragma once
 
+#include "absl/status/statusor.h"
 #include "quorum/v1/error.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "service/controller/api/catalog_api.h"
-#include "service/shard/api/peer_messages.h"
+#include "service/transport/common/receiver.h"
 
 namespace quorum::transport {
 
@@ -16,10 +17,11 @@ namespace quorum::transport {
 v1::ErrorCode ToErrorCode(controller::ControllerError error);
 controller::ControllerError ToControllerError(v1::ErrorCode code);
 
-// The message has no envelope yet, which names the node that registers.
-v1::RegisterBrokerRequest EncodeRegistration(const controller::BrokerRegistration& registration);
-controller::BrokerRegistration DecodeRegistration(const v1::RegisterBrokerRequest& message,
-                                                  const shard::PeerIdentity& from);
+// The envelope of the message has only its sender, if the request has one.
+v1::RegisterBrokerRequest EncodeNodeRequest(const controller::NodeRequest& request);
+// Fails as DecodeEnvelope does. The controller checks the other fields. The result has no deadline.
+absl::StatusOr<controller::NodeRequest> DecodeNodeRequest(const v1::RegisterBrokerRequest& message,
+                                                          const Receiver& receiver);
 
 void EncodeResult(const controller::ControllerResult& result, v1::RegisterBrokerResponse* message);
 controller::ControllerResult DecodeResult(const v1::RegisterBrokerResponse& message);

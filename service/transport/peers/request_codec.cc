@@ -22,11 +22,6 @@ int32_t ToInt32(int64_t value) {
       std::min<int64_t>(std::max<int64_t>(value, 0), std::numeric_limits<int32_t>::max()));
 }
 
-void EncodeKey(const ReplicaKey& key, v1::ReplicaKey* message) {
-  message->set_node_id(key.id.value());
-  message->set_directory_id(key.directory.ToBytes());
-}
-
 absl::StatusOr<ReplicaKey> DecodeKey(const v1::ReplicaKey& message) {
   const std::optional<DirectoryId> directory = DirectoryId::FromBytes(message.directory_id());
   if (message.node_id() < 1 || !directory.has_value()) {

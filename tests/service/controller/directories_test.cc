@@ -70,12 +70,8 @@ class DirectoriesTest : public testing::Test {
   }
 
   ControllerResult AskForId(uint64_t directory, uint32_t lanes = 16) {
-    BrokerRegistration request;
-    request.wants_node_id = true;
-    request.key.directory = DirectoryId{0xf0, directory};
-    request.lane_count = lanes;
-    request.format_level = kFormatLevelMax;
-    return cluster_.Ask(&ControllerApi::RegisterBroker, request);
+    EXPECT_TRUE(cluster_.RunUntil([&] { return cluster_.Controller() != nullptr; }));
+    return Register(cluster_, NodeIdRequest{DirectoryId{0xf0, directory}, lanes, kFormatLevelMax});
   }
 
   uint32_t level_;
@@ -241,9 +237,7 @@ TEST_F(AbsentFounderTest, ItsIdIsNotGeneratedAfterItHasLeftTheVoters) {
             Error::kNone);
   ASSERT_TRUE(cluster_.RunUntil(
       [&] { return cluster_.node(1).Find(kMetadataPartition)->voters().Latest().size() == 2; }));
-  BrokerRegistration request = Newcomer(ReplicaKey{NodeId(0), kNew});
-  request.wants_node_id = true;
-  EXPECT_EQ(Register(cluster_, request).node, NodeId(4));
+  EXPECT_EQ(Register(cluster_, NodeIdRequest{kNew, 16, kFormatLevelMax}).node, NodeId(4));
 }
 
 TEST_F(AbsentFounderTest, ItMayStillRegister) {

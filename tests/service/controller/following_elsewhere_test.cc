@@ -66,7 +66,7 @@ TEST_F(FollowingElsewhereTest, TheNodeCountsAsAliveAndIsNotReplaced) {
 
 TEST_F(FollowingElsewhereTest, ItsReportsEndWithTheQuarantine) {
   int reports = 0;
-  victim().on_report = [&reports](const PlanReport&) { return ++reports > 0; };
+  victim().on_report = [&reports](const NodeReport&) { return ++reports > 0; };
   DamageCatalogOfVictim();
   ASSERT_TRUE(cluster_.RunUntil([&] { return reports > 0; }));
   victim().on_answer = nullptr;

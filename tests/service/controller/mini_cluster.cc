@@ -184,17 +184,17 @@ void MiniNode::Send(shard::LaneRequest request, Duration, shard::PeerDone done) 
   });
 }
 
-void MiniNode::Register(const ReplicaKey& leader, const BrokerRegistration& registration, Duration,
-                        std::function<void(std::optional<ControllerResult>)> done) {
+void MiniNode::AskController(const ReplicaKey& leader, const NodeRequest& request, Duration,
+                             std::function<void(std::optional<ControllerResult>)> done) {
   const uint64_t asker = life_;
-  cluster_.Post([this, asker, leader, registration, done] {
+  cluster_.Post([this, asker, leader, request, done] {
     MiniNode* target = Reach(leader.id);
     if (life_ != asker) return;
     if (target == nullptr) {
       done(std::nullopt);
       return;
     }
-    target->controller_->RegisterBroker(registration, [this, asker, done](ControllerResult result) {
+    target->controller_->ServeNode(request, [this, asker, done](ControllerResult result) {
       cluster_.Post([this, asker, done, result = std::move(result)] {
         if (life_ == asker) done(result);
       });
@@ -221,7 +221,7 @@ void MiniNode::DialBack(const ReplicaKey& voter, Duration, std::function<void(bo
   });
 }
 
-void MiniNode::Report(const ReplicaKey& to, const PlanReport& report, Duration) {
+void MiniNode::Report(const ReplicaKey& to, const NodeReport& report, Duration) {
   if (on_report && !on_report(report)) return;
   cluster_.Post([this, to, report] {
     if (MiniNode* target = Reach(to.id)) target->controller_->TakeReport(report);
@@ -369,10 +369,10 @@ BrokerRegistration RegistrationOf(MiniCluster& cluster, const Broker& broker) {
   return registration;
 }
 
-ControllerResult Register(MiniCluster& cluster, const BrokerRegistration& registration) {
+ControllerResult Register(MiniCluster& cluster, const NodeRequest& request) {
   std::optional<ControllerResult> result;
-  cluster.Controller()->controller().RegisterBroker(
-      registration, [&](ControllerResult got) { result = std::move(got); });
+  cluster.Controller()->controller().ServeNode(
+      request, [&](ControllerResult got) { result = std::move(got); });
   EXPECT_TRUE(cluster.RunUntil([&] { return result.has_value(); }));
   return result.value_or(ControllerResult());
 }

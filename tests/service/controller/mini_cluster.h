@@ -60,7 +60,7 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
   // The same for each answer of another shard, which cannot be refused.
   std::function<void(shard::LaneResponse&)> on_answer;
   // Sees each report of this node's controller. False: the report is lost.
-  std::function<bool(const PlanReport&)> on_report;
+  std::function<bool(const NodeReport&)> on_report;
   // No request of this node arrives, and none reaches it.
   bool isolated = false;
   // From now on, no leader's permission for a refill arrives, so quarantines last.
@@ -89,11 +89,11 @@ class MiniNode : public shard::PeerTransport, public shard::ShardDirectory, publ
   void DialBack(const ReplicaKey& voter, Duration timeout, std::function<void(bool)> done) override;
   shard::ShardApi& ForPartition(PartitionId) override { return *watched_shard_; }
   shard::ShardApi& ForLane(Lane) override { return *watched_shard_; }
-  void Register(const ReplicaKey& leader, const BrokerRegistration& registration, Duration timeout,
-                std::function<void(std::optional<ControllerResult>)> done) override;
+  void AskController(const ReplicaKey& leader, const NodeRequest& request, Duration timeout,
+                     std::function<void(std::optional<ControllerResult>)> done) override;
   void ConfirmCatalog(const ReplicaKey& leader, Duration timeout,
                       std::function<void(std::optional<Offset>)> done) override;
-  void Report(const ReplicaKey& to, const PlanReport& report, Duration timeout) override;
+  void Report(const ReplicaKey& to, const NodeReport& report, Duration timeout) override;
   void OnNode(const NodeView& node) override;
   void OnRegistrationRefused(const std::string& reason) override { refusals_.push_back(reason); }
   void OnCatalogFailure(const std::string& reason) override { failure_ = reason; }
@@ -187,6 +187,6 @@ class MiniCluster {
 // The registration that the process `broker` in the catalog would send, from another address.
 BrokerRegistration RegistrationOf(MiniCluster& cluster, const Broker& broker);
 // Asks the controller, and waits for its answer.
-ControllerResult Register(MiniCluster& cluster, const BrokerRegistration& registration);
+ControllerResult Register(MiniCluster& cluster, const NodeRequest& request);
 
 }  // namespace quorum::controller

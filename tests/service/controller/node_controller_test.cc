@@ -471,7 +471,7 @@ TEST(NodeControllerTest, Registration_FencesAnOlderProcess) {
   lanes.lane_count = 8;
   std::vector<ControllerError> errors;
   for (const BrokerRegistration& registration : {stale, nobody, other, lanes}) {
-    cluster.Controller()->controller().RegisterBroker(
+    cluster.Controller()->controller().ServeNode(
         registration, [&](ControllerResult result) { errors.push_back(result.error); });
   }
   ASSERT_TRUE(cluster.RunUntil([&] { return errors.size() == 4; }));

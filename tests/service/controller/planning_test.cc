@@ -180,9 +180,7 @@ TEST_F(PlanningTest, C209_DrainWithoutRoom_IsRefusedOrShrinksTheSets) {
 TEST_F(PlanningTest, NodeWhoseDiskARecoveryHasRetired_IsNoRoomForADrain) {
   Start(3, 1);
   node(4).Stop();
-  BrokerRegistration report = RegistrationOf(cluster(), *catalog().FindBroker(NodeId(1)));
-  report.nonce = node(1).starts().own().present.nonce;
-  report.recovery.lost = {node(4).key()};
+  const RecoveryNotice report{node(1).key(), node(1).starts().own().present, {{node(4).key()}, {}}};
   ASSERT_EQ(Register(cluster(), report).error, Error::kNone);
   EXPECT_THAT(Drain(3).message, HasSubstr("need up to 3 nodes, and 2 would remain"));
 }
@@ -310,8 +308,9 @@ TEST_F(PlanningTest, Leaderships_ReturnSlowlyAfterAllReplicasHaveCaughtUp) {
     return true;
   };
   std::vector<MonoTime> requests;
-  node(4).on_report = [&](const PlanReport& report) {
-    if (report.wanted_lead.has_value()) requests.push_back(cluster().clock().Now());
+  node(4).on_report = [&](const NodeReport& report) {
+    if (std::holds_alternative<LeadWanted>(report.subject))
+      requests.push_back(cluster().clock().Now());
     return true;
   };
   cluster().RunFor(seconds(6));
@@ -372,8 +371,8 @@ TEST_F(PlanningTest, Leadership_GoesOnlyToThePreferredLeader) {
   const PartitionId id = Create(1, 3);
   MiniNode& leader = *cluster().LeaderOf(id);
   const ReplicaKey other = catalog().FindPartition(id)->assignment.back();
-  leader.controller().TakeReport(PlanReport{other, {}, id});
-  leader.controller().TakeReport(PlanReport{other, {}, PartitionId{TopicId(99), 0}});
+  leader.controller().TakeReport(NodeReport{other, LeadWanted{id}});
+  leader.controller().TakeReport(NodeReport{other, LeadWanted{PartitionId{TopicId(99), 0}}});
   cluster().RunFor(seconds(3));
   EXPECT_EQ(cluster().LeaderOf(id), &leader);
   ASSERT_TRUE(leader.shard()->Post(shard::ResignCall{id, other, [](auto, auto) {}}));

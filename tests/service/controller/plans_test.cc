@@ -158,11 +158,12 @@ TEST_F(PlansTest, C197_LeaderWithAnOldPlan_DoesNotUndoTheNewOne) {
 TEST_F(PlansTest, Reports_AreRepeatedAndCountOnlyForThePresentVersion) {
   Start(3, 2);
   const PartitionId id = CreateOn({4});
-  for (const int lossy : {4, 5}) node(lossy).on_report = [](const PlanReport&) { return false; };
+  for (const int lossy : {4, 5}) node(lossy).on_report = [](const NodeReport&) { return false; };
   const Offset version = Alter(Entry(id, {5})).plans.at(0).version;
   ASSERT_TRUE(cluster().RunUntil([&] { return Holders(id) == Nodes{5}; }));
-  cluster().Controller()->controller().TakeReport(PlanReport{
-      node(5).key(), {{id, Offset(version.value() - 1)}, {PartitionId{TopicId(99), 0}, version}}});
+  cluster().Controller()->controller().TakeReport(NodeReport{
+      node(5).key(),
+      PlansFinished{{{id, Offset(version.value() - 1)}, {PartitionId{TopicId(99), 0}, version}}}});
   cluster().RunFor(seconds(1));
   EXPECT_TRUE(catalog().FindPartition(id)->moving());
   cluster().Controller()->Stop();

@@ -424,17 +424,18 @@ TEST_F(OldCatalog, C213_NoIdIsGivenTwice_AndTheClusterChangesAsBefore) {
 TEST_F(Recovery, Report_MalformedOrFromAStranger_ChangesNothing) {
   Start(3, 0);
   const PartitionId id = Create(1, 3);
-  BrokerRegistration sound = RegistrationOf(cluster(), *catalog().FindBroker(NodeId(1)));
-  sound.nonce = catalog().FindDirectory(sound.key.directory)->accepted.present.nonce;
-  sound.recovery = {{node(3).key()}, {{id, Epoch(kEpochsPerGeneration), {node(1).key()}}}};
-  std::vector<BrokerRegistration> bad(5, sound);
-  ++bad[0].nonce;
-  bad[1].recovery.lost.push_back(ReplicaKey());
-  bad[2].recovery.partitions[0].voters.clear();
-  bad[3].recovery.partitions[0].recovered_in = kEpochLimit;
-  bad[4].recovery.partitions.push_back(sound.recovery.partitions[0]);
-  for (const BrokerRegistration& registration : bad) {
-    EXPECT_EQ(Register(cluster(), registration).error, ControllerError::kInvalidRequest);
+  RecoveryNotice sound;
+  sound.key = node(1).key();
+  sound.start = catalog().FindDirectory(sound.key.directory)->accepted.present;
+  sound.report = {{node(3).key()}, {{id, Epoch(kEpochsPerGeneration), {node(1).key()}}}};
+  std::vector<RecoveryNotice> bad(5, sound);
+  ++bad[0].start.nonce;
+  bad[1].report.lost.push_back(ReplicaKey());
+  bad[2].report.partitions[0].voters.clear();
+  bad[3].report.partitions[0].recovered_in = kEpochLimit;
+  bad[4].report.partitions.push_back(sound.report.partitions[0]);
+  for (const RecoveryNotice& notice : bad) {
+    EXPECT_EQ(Register(cluster(), notice).error, ControllerError::kInvalidRequest);
   }
   EXPECT_FALSE(catalog().IsLost(node(3).key()));
   EXPECT_EQ(Register(cluster(), sound).error, ControllerError::kNone);

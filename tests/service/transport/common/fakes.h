@@ -125,11 +125,11 @@ class FakeController : public controller::ControllerApi {
   std::vector<controller::TopicRemoval> removals;
   std::vector<controller::TopicAlteration> alterations;
   std::vector<controller::ClusterUpgrade> upgrades;
-  std::vector<controller::BrokerRegistration> registrations;
+  std::vector<controller::NodeRequest> node_requests;
   std::vector<controller::QuorumAlteration> plans;
   std::vector<controller::DrainRequest> drains;
   std::vector<controller::RemovalRequest> node_removals;
-  std::vector<controller::PlanReport> reports;
+  std::vector<controller::NodeReport> reports;
 
   void CreateTopic(controller::TopicCreation creation, controller::ControllerDone done) override {
     creations.push_back(std::move(creation));
@@ -149,9 +149,8 @@ class FakeController : public controller::ControllerApi {
     upgrades.push_back(std::move(upgrade));
     done(result);
   }
-  void RegisterBroker(controller::BrokerRegistration registration,
-                      controller::ControllerDone done) override {
-    registrations.push_back(std::move(registration));
+  void ServeNode(controller::NodeRequest request, controller::ControllerDone done) override {
+    node_requests.push_back(std::move(request));
     done(result);
   }
   void AlterQuorum(controller::QuorumAlteration alteration,
@@ -167,7 +166,7 @@ class FakeController : public controller::ControllerApi {
     node_removals.push_back(request);
     done(result);
   }
-  void TakeReport(controller::PlanReport report) override { reports.push_back(std::move(report)); }
+  void TakeReport(controller::NodeReport report) override { reports.push_back(std::move(report)); }
   // Returns a new block of ids each time. Only the error comes from `result`.
   void AllocateProducerIds(controller::ProducerIdAllocation allocation,
                            controller::ControllerDone done) override {

@@ -421,7 +421,7 @@ TEST_F(PeerLoopbackTest, ARegistrationReachesTheControllerAndItsResultComesBack)
   registration.format_level = 3;
   Latch answered;
   std::optional<controller::ControllerResult> result;
-  link.Register(KeyOf(2), registration, kTimeout, [&](auto got) {
+  link.AskController(KeyOf(2), registration, kTimeout, [&](auto got) {
     result = std::move(got);
     answered.Set();
   });
@@ -430,11 +430,12 @@ TEST_F(PeerLoopbackTest, ARegistrationReachesTheControllerAndItsResultComesBack)
   EXPECT_EQ(result->error, controller::ControllerError::kNone);
   EXPECT_EQ(result->catalog_offset, Offset(77));
   EXPECT_EQ(result->hint.leader, KeyOf(2));
-  ASSERT_EQ(controller_.registrations.size(), 1u);
-  EXPECT_EQ(controller_.registrations[0].key, KeyOf(1));
-  EXPECT_EQ(controller_.registrations[0].incarnation, Incarnation(6));
-  EXPECT_EQ(controller_.registrations[0].endpoints[1].address, "host:2");
-  EXPECT_EQ(controller_.registrations[0].format_level, 3u);
+  ASSERT_EQ(controller_.node_requests.size(), 1u);
+  const auto& arrived = std::get<controller::BrokerRegistration>(controller_.node_requests[0]);
+  EXPECT_EQ(arrived.key, KeyOf(1));
+  EXPECT_EQ(arrived.incarnation, Incarnation(6));
+  EXPECT_EQ(arrived.endpoints[1].address, "host:2");
+  EXPECT_EQ(arrived.format_level, 3u);
 
   controller::NodeView node;
   node.key = KeyOf(1);

@@ -1,0 +1,31 @@
+// Translates between the named subjects of messages and the forms of commit 13b958d, which tells
+// the meanings of a message apart by its empty fields. Only this file knows the old fields.
+//
+// A sender does not know the version of its peer, so it sends both forms. A receiver reads the old
+// form only if the message names no subject.
+//
+// Two messages need nothing from a sender. A Vote with `start_question` has no entries, which is
+// its old form. A Fetch or FetchSnapshot with `reading_node` is an anonymous one for 13b958d.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <vector>
+
+#include "quorum/v1/node.pb.h"
+#include "quorum/v1/observer.pb.h"
+#include "quorum/v1/voter.pb.h"
+
+namespace quorum::transport {
+
+// For a sender.
+v1::ReportPlansRequest WithOldForm(v1::ReportPlansRequest message);
+v1::RegisterBrokerRequest WithOldForm(v1::RegisterBrokerRequest message);
+
+// For a receiver. Each result has a subject. An old report may have several meanings.
+std::vector<v1::ReportPlansRequest> WithSubjects(const v1::ReportPlansRequest& message);
+v1::RegisterBrokerRequest WithSubject(v1::RegisterBrokerRequest message);
+bool IsOldStartQuestion(const v1::VoteRequest& message);
+
+}  // namespace quorum::transport
