@@ -20,13 +20,6 @@ bool IsKnownSender(const PeerIdentity& identity) {
   return identity.key.id >= NodeId(1) && !identity.key.directory.IsZero();
 }
 
-// Whether a new process asks if its start counts here (witnesses.h). This is always answered, or
-// nodes that start together would wait for each other.
-bool IsQuestion(const LaneRequest& request) {
-  const auto* votes = std::get_if<VoteBatch>(&request.body);
-  return votes != nullptr && votes->entries.empty();
-}
-
 std::optional<EnvelopeError> CheckEnvelope(const ShardConfig& config, const LaneRequest& request) {
   const bool anonymous = CallerOf(request) == Caller::kClient;
   const Envelope& envelope = request.envelope;
@@ -87,8 +80,7 @@ void Router::OnPeerRequest(PeerItem item) {
   }
   witnesses_.OnHeard(item.request.envelope.from.key);
   if (RefuseStart(item)) return;
-  const bool votes = std::holds_alternative<VoteBatch>(item.request.body);
-  if (votes && !IsQuestion(item.request) && !witnesses_.AllowVotes()) {
+  if (std::holds_alternative<VoteBatch>(item.request.body) && !witnesses_.AllowVotes()) {
     item.reply(Respond(context_, RefusedRequest{EnvelopeError::kAwaitsVoters}));
     return;
   }
@@ -100,6 +92,8 @@ void Router::OnPeerRequest(PeerItem item) {
           [&](const EndBatch& batch) { OnBatch(envelope, batch.entries, std::move(item.reply)); },
           [&](FetchBatch& batch) { OnFetch(envelope, std::move(batch), std::move(item.reply)); },
           [&](const SnapshotBatch& batch) { pieces_.OnRequest(batch, std::move(item.reply)); },
+          // Always answered, or nodes that start together would wait for each other.
+          [&](const StartQuestion&) { answers_.Close(answers_.Open(std::move(item.reply), 0)); },
       },
       item.request.body);
 }
@@ -126,7 +120,8 @@ bool Router::RefuseStart(const PeerItem& item) {
     case KnownStarts::Verdict::kFenced:
       // A refused question stops the asker from voting, so it needs proof. Otherwise one outdated
       // node could keep a sound majority from electing, and would never learn better.
-      if (IsQuestion(item.request) && IsTooLongAgo(context_, item.request.envelope.from)) {
+      if (std::holds_alternative<StartQuestion>(item.request.body) &&
+          IsTooLongAgo(context_, item.request.envelope.from)) {
         item.reply(Respond(context_, RefusedRequest{EnvelopeError::kCannotJudgeStart}));
       } else {
         item.reply(Respond(context_, RefusedRequest{EnvelopeError::kFencedStart}));

@@ -8,6 +8,14 @@
 #include "service/transport/peers/leader_addresses.h"
 
 namespace quorum::sim {
+namespace {
+
+// Numbers the methods that carry requests. A StartQuestion travels in a Vote, which has number 0.
+size_t MethodOf(const shard::LaneRequestBody& body) {
+  return std::holds_alternative<shard::StartQuestion>(body) ? 0 : body.index();
+}
+
+}  // namespace
 
 SimNetwork::SimNetwork(EventQueue* queue, const NetworkOptions& options, Prng prng, Prng lies,
                        Tracer* tracer, Statistics* statistics, NetworkObserver* observer)
@@ -181,7 +189,7 @@ void SimNetwork::Send(Message message, Duration timeout, std::function<void(Outc
   tracer_.Mix(call);
   const auto* batch = std::get_if<shard::LaneRequest>(&message.request);
   tracer_.Mix(static_cast<uint64_t>(message.to.id.value()) << 8 |
-              (batch != nullptr ? batch->body.index() : 0xff));
+              (batch != nullptr ? MethodOf(batch->body) : 0xff));
   const bool routed = Route(&message);
   const auto shared = std::make_shared<const Message>(std::move(message));
   waiting_.emplace(call, Waiting{shared->from, shared, std::move(done)});

@@ -62,6 +62,10 @@ struct VoteBatch {
   std::vector<VoteEntry> entries;
 };
 
+// A new process asks whether its start counts at the receiver (witnesses.h). The answer is an empty
+// HeaderAnswer, or a refusal.
+struct StartQuestion {};
+
 struct BeginEntry {
   PartitionId partition;
   Epoch epoch;
@@ -147,7 +151,8 @@ struct SnapshotBatch {
   std::vector<SnapshotEntry> entries;
 };
 
-using LaneRequestBody = std::variant<VoteBatch, BeginBatch, EndBatch, FetchBatch, SnapshotBatch>;
+using LaneRequestBody =
+    std::variant<VoteBatch, BeginBatch, EndBatch, FetchBatch, SnapshotBatch, StartQuestion>;
 
 struct LaneRequest {
   Envelope envelope;

@@ -38,9 +38,10 @@ raft::Event MakeResponse(const LaneRequestBody& kind, const raft::Correlation& c
             return raft::EndQuorumEpochResponded{correlation,
                                                  raft::EndQuorumEpochResponse{entry.header}};
           },
-          // Fetches go through sessions, and the core asks for no pieces.
+          // Fetches go through sessions, and the core sends neither of the other two.
           [&](const FetchBatch&) -> raft::Event { return raft::PeerFailed{correlation}; },
           [&](const SnapshotBatch&) -> raft::Event { return raft::PeerFailed{correlation}; },
+          [&](const StartQuestion&) -> raft::Event { return raft::PeerFailed{correlation}; },
       },
       kind);
 }

@@ -66,8 +66,8 @@ void Witnesses::SendRequests() {
     const auto ended = [this, asked = key](PeerResult result, Steps&) {
       OnAnswer(asked, std::move(result));
     };
-    context_.seams.transport.Send(LaneRequest{envelope, VoteBatch{}}, config.raft.request_timeout,
-                                  OnShardThread(context_, ended));
+    context_.seams.transport.Send(LaneRequest{envelope, StartQuestion{}},
+                                  config.raft.request_timeout, OnShardThread(context_, ended));
   }
 }
 

@@ -7,7 +7,7 @@
 // these records. C would refuse B, but that election needs no message from B to C.
 //
 // The idea: at its start the shard asks each other voter of its replicas whether this start counts
-// there. The question is a Vote request without entries. The shard neither votes nor asks for votes
+// there. The shard neither votes nor asks for votes
 // while a voter refuses the start, or has not answered yet.
 //
 // A voter that is down must not stop elections. So its silence counts only for one election

@@ -171,13 +171,14 @@ void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard
   };
   const auto context = std::make_shared<grpc::ClientContext>();
   if (use == ChannelUse::kFetch) done = Explain(to.id, context, std::move(done));
+  const auto vote = [&](v1::VoteRequest message) {
+    StartUnary<v1::VoteRequest, v1::VoteResponse>(
+        calls_, channel, "/quorum.v1.VoterService/Vote", Signed(std::move(message)), timeout,
+        Answer<v1::VoteResponse>(to, std::move(route), std::move(done)));
+  };
   std::visit(Overloaded{
-                 [&](const shard::VoteBatch& batch) {
-                   StartUnary<v1::VoteRequest, v1::VoteResponse>(
-                       calls_, channel, "/quorum.v1.VoterService/Vote",
-                       Signed(EncodeVote(envelope, batch)), timeout,
-                       Answer<v1::VoteResponse>(to, std::move(route), std::move(done)));
-                 },
+                 [&](const shard::VoteBatch& batch) { vote(EncodeVote(envelope, batch)); },
+                 [&](const shard::StartQuestion&) { vote(EncodeStartQuestion(envelope)); },
                  [&](const shard::BeginBatch& batch) {
                    StartUnary<v1::BeginQuorumEpochRequest, v1::BeginQuorumEpochResponse>(
                        calls_, channel, "/quorum.v1.VoterService/BeginQuorumEpoch",

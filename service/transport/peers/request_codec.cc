@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/common/image_id_codec.h"
+#include "service/transport/peers/old_forms.h"
 #include "service/transport/peers/point_codec.h"
 
 namespace quorum::transport {
@@ -237,6 +238,13 @@ v1::VoteRequest EncodeVote(const shard::Envelope& envelope, const shard::VoteBat
   return message;
 }
 
+v1::VoteRequest EncodeStartQuestion(const shard::Envelope& envelope) {
+  v1::VoteRequest message;
+  EncodeEnvelope(envelope, message.mutable_envelope());
+  message.mutable_start_question();
+  return message;
+}
+
 v1::BeginQuorumEpochRequest EncodeBegin(const shard::Envelope& envelope,
                                         const shard::BeginBatch& batch,
                                         const std::string& address) {
@@ -316,6 +324,11 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::VoteRequest& message,
         return absl::OkStatus();
       });
   if (!status.ok()) return status;
+  if (message.has_start_question() || IsOldStartQuestion(message)) {
+    if (!batch.entries.empty())
+      return absl::InvalidArgumentError("start_question takes no entries");
+    return shard::LaneRequest{*std::move(envelope), shard::StartQuestion{}};
+  }
   return shard::LaneRequest{*std::move(envelope), std::move(batch)};
 }
 

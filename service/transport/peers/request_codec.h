@@ -26,6 +26,7 @@
 namespace quorum::transport {
 
 v1::VoteRequest EncodeVote(const shard::Envelope& envelope, const shard::VoteBatch& batch);
+v1::VoteRequest EncodeStartQuestion(const shard::Envelope& envelope);
 // `address` is the address of the sender. It may be empty.
 v1::BeginQuorumEpochRequest EncodeBegin(const shard::Envelope& envelope,
                                         const shard::BeginBatch& batch, const std::string& address);

@@ -174,6 +174,7 @@ void ShardCluster::HoldReads(int32_t node, bool hold) { Machine(node).holds_read
 void ShardCluster::Send(int32_t from, LaneRequest request, Duration timeout, PeerDone done) {
   std::visit(Overloaded{
                  [&](const VoteBatch&) { ++traffic_.votes; },
+                 [&](const StartQuestion&) { ++traffic_.votes; },
                  [&](const BeginBatch&) { ++traffic_.begins; },
                  [&](const EndBatch&) { ++traffic_.ends; },
                  [&](const SnapshotBatch&) { ++traffic_.snapshots; },

@@ -110,8 +110,7 @@ void ShardHarness::Read(const storage::ReadRequest& request,
 }
 
 void ShardHarness::Send(LaneRequest request, Duration timeout, PeerDone done) {
-  const auto* votes = std::get_if<VoteBatch>(&request.body);
-  if (answers_questions_ && votes != nullptr && votes->entries.empty()) {
+  if (answers_questions_ && std::holds_alternative<StartQuestion>(request.body)) {
     return done(
         LaneResponse{PeerIdentity{request.envelope.to.key, Incarnation(1)}, HeaderAnswer{}});
   }

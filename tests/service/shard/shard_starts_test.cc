@@ -73,7 +73,7 @@ bool IsFenced(const Awaited<LaneResponse>& answer) {
 
 // Whether the shard accepts messages of this start. The request changes nothing.
 bool Counts(ShardHarness& shard, const PeerIdentity& peer) {
-  return !IsFenced(shard.Request(RequestOf(shard, peer, VoteBatch{})));
+  return !IsFenced(shard.Request(RequestOf(shard, peer, StartQuestion{})));
 }
 
 FetchBatch AckOf(const ShardHarness& shard, int64_t end) {
@@ -187,8 +187,7 @@ class WitnessTest : public testing::Test {
     int count = 0;
     for (size_t i = 0; i < shard_.sent().size(); ++i) {
       SentRequest* request = &shard_.sent()[i];
-      const VoteBatch* votes = request->As<VoteBatch>();
-      if (votes == nullptr || !votes->entries.empty()) continue;
+      if (request->As<StartQuestion>() == nullptr) continue;
       if (request->to() != Key(node) || request->done == nullptr) continue;
       body.has_value() ? shard_.Answer(request, *body) : shard_.Fail(request);
       ++count;
@@ -217,12 +216,7 @@ class WitnessTest : public testing::Test {
     return entry != nullptr && entry->granted;
   }
 
-  bool HasAskedForVotes() {
-    const std::vector<SentRequest*> sent = shard_.SentOf<VoteBatch>();
-    return std::any_of(sent.begin(), sent.end(), [](const SentRequest* request) {
-      return !request->As<VoteBatch>()->entries.empty();
-    });
-  }
+  bool HasAskedForVotes() { return !shard_.SentOf<VoteBatch>().empty(); }
 
   const LaneResponseBody counts_ = HeaderAnswer{};
   const LaneResponseBody refuses_ = RefusedRequest{EnvelopeError::kFencedStart};
@@ -243,7 +237,8 @@ TEST_F(WitnessTest, TheRefusalOfAVoteSaysThatTheVotersAreAwaited) {
 }
 
 TEST_F(WitnessTest, NodesThatStartTogetherAnswerEachOther) {
-  EXPECT_TRUE(std::holds_alternative<HeaderAnswer>(shard_.Request(2, VoteBatch{})->value().body));
+  EXPECT_TRUE(
+      std::holds_alternative<HeaderAnswer>(shard_.Request(2, StartQuestion{})->value().body));
 }
 
 TEST_F(WitnessTest, AVoterThatIsDownDelaysVotesForOneElectionTimeout) {
@@ -281,10 +276,10 @@ TEST_F(WitnessTest, OneWrongRefusalCountsOnlyForSomeTime) {
 TEST_F(WitnessTest, AVoterThatReturnsIsAwaitedOnce) {
   AnswerQuestions(2, counts_);
   Pass(5 * election_, std::nullopt);
-  (void)shard_.Request(3, VoteBatch{});
+  (void)shard_.Request(3, StartQuestion{});
   EXPECT_FALSE(GrantsAVote());
   Pass(shard_.config().raft.request_timeout, std::nullopt);
-  (void)shard_.Request(3, VoteBatch{});
+  (void)shard_.Request(3, StartQuestion{});
   EXPECT_TRUE(GrantsAVote());
 }
 
@@ -312,7 +307,7 @@ TEST(ShardStartsTest, ANodeThatWasAwayForTooManyStartsDoesNotTakeThePeersVotes) 
   ASSERT_TRUE(Counts(shard, Sound()));
   PeerIdentity later{Key(2), Incarnation(90)};
   later.past = {Sound().past.front(), PastStart{{Incarnation(89), 289}, 900}};
-  EXPECT_FALSE(IsFenced(shard.Request(RequestOf(shard, later, VoteBatch{}))));
+  EXPECT_FALSE(IsFenced(shard.Request(RequestOf(shard, later, StartQuestion{}))));
   EXPECT_TRUE(IsFenced(shard.Request(RequestOf(shard, later, VoteBatch{{VoteFor(kA, 9)}}))));
 }
 

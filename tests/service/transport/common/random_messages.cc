@@ -126,6 +126,7 @@ shard::LaneRequestBody RandomBody(Prng* prng) {
       ends.entries.back().preferred_successors.push_back(RandomKey(prng));
     }
   }
+  if (kind == 0 && votes.entries.empty()) return shard::StartQuestion{};
   if (kind == 0) return votes;
   if (kind == 1) return begins;
   return ends;
@@ -318,6 +319,7 @@ std::string Print(const shard::LaneRequest& request) {
                          << " " << entry.pre_vote << "\n";
                    }
                  },
+                 [&out](const shard::StartQuestion&) { out << "start question\n"; },
                  [&out](const shard::BeginBatch& batch) {
                    for (const shard::BeginEntry& entry : batch.entries) {
                      out << "begin " << entry.partition << " " << entry.epoch << "\n";

@@ -20,7 +20,7 @@ Receiver TestReceiver();
 
 ReplicaKey RandomKey(Prng* prng);
 shard::Envelope RandomEnvelope(Prng* prng);
-// Returns a request of one of the four kinds.
+// Returns a request of any kind but SnapshotBatch.
 shard::LaneRequest RandomRequest(Prng* prng);
 shard::HeaderAnswer RandomHeaderAnswer(Prng* prng, bool vote);
 shard::FetchAnswer RandomFetchAnswer(Prng* prng);

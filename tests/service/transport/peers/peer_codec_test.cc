@@ -43,6 +43,9 @@ absl::StatusOr<shard::LaneRequest> RoundTrip(const shard::LaneRequest& request) 
                         [&](const shard::VoteBatch& batch) {
                           return Decode(Sent(EncodeVote(envelope, batch)), TestReceiver());
                         },
+                        [&](const shard::StartQuestion&) {
+                          return Decode(Sent(EncodeStartQuestion(envelope)), TestReceiver());
+                        },
                         [&](const shard::BeginBatch& batch) {
                           return Decode(Sent(EncodeBegin(envelope, batch, "")), TestReceiver());
                         },
