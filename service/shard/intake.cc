@@ -28,7 +28,9 @@ std::optional<EnvelopeError> CheckEnvelope(const ShardConfig& config, const Lane
     return EnvelopeError::kInconsistentClusterId;
   }
   if (envelope.lane.value() >= config.lane_count) return EnvelopeError::kInvalidRequest;
-  if (!anonymous && !IsKnownSender(envelope.from)) return EnvelopeError::kInvalidRequest;
+  if (IsReplica(FetcherOf(request)) && !IsKnownSender(envelope.from)) {
+    return EnvelopeError::kInvalidRequest;
+  }
   return std::nullopt;
 }
 
@@ -102,7 +104,7 @@ void Router::OnPeerRequest(PeerItem item) {
 // false if it counts.
 bool Router::RefuseStart(const PeerItem& item) {
   const FetchBatch* fetch = std::get_if<FetchBatch>(&item.request.body);
-  if (CallerOf(item.request) == Caller::kClient) return false;
+  if (!IsReplica(FetcherOf(item.request))) return false;
   const bool in_session = fetch != nullptr && fetch->session.has_value();
   // Fetches refuses a session whose follower does not name its start.
   if (in_session && !item.request.envelope.from.incarnation.has_value()) return false;

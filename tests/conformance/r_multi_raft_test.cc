@@ -170,7 +170,7 @@ TEST(ConformanceMultiRaft, C030_OnlyAReaderMayLeaveTheClusterIdOut) {
   ShardHarness shard;
   shard.Lead(kA, VotersOf(3));
   FetchBatch read;
-  read.anonymous = true;
+  read.fetcher = AsAnybody{};
   read.max_bytes = 1 << 20;
   read.entries = {FetchAt(kA, 1, 0, 0)};
   LaneRequest request{shard.From(2), read};

@@ -39,7 +39,7 @@ class Download : public StartFixture {
   SnapshotPiece Ask(const SnapshotEntry& entry) {
     LaneRequest request;
     request.envelope.lane = Lane(0);
-    request.body = SnapshotBatch{true, 1 << 20, {entry}};
+    request.body = SnapshotBatch{AsAnybody{}, 1 << 20, {entry}};
     auto answer = std::make_shared<std::optional<LaneResponse>>();
     EXPECT_TRUE(cluster_->shard(1).Post(
         request, [answer](LaneResponse response) { *answer = std::move(response); }));

@@ -123,7 +123,7 @@ void Oracle::CheckVoters(const ProcessId& process, PartitionId partition,
 }
 
 void Oracle::OnFetchLeaves(const ProcessId& process, const shard::FetchBatch& fetch) {
-  if (fetch.anonymous) return;
+  if (!shard::IsReplica(fetch.fetcher)) return;
   for (const shard::FetchEntry& entry : fetch.entries) {
     const bool asks =
         entry.refill == raft::Refill::kAsking || entry.refill == raft::Refill::kDemanding;

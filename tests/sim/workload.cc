@@ -90,7 +90,7 @@ class WaitingReaders : public std::enable_shared_from_this<WaitingReaders> {
     entry.fetch_offset = replica.log().end();
     entry.last_fetched_epoch = replica.log().EndPoint().epoch;
     shard::FetchBatch batch;
-    batch.anonymous = true;
+    batch.fetcher = shard::AsAnybody{};
     batch.max_wait = world_.options.raft.fetch_max_wait;
     batch.max_bytes = 1;
     batch.entries = {entry};

@@ -133,7 +133,7 @@ shard::LaneRequest CatalogSource::MakeQuestion(const ReplicaKey& respondent) con
   entry.last_fetched_epoch = cursor_.epoch;
   entry.current_leader_epoch = std::max(epoch_, cursor_.epoch);
   shard::FetchBatch batch;
-  batch.anonymous = true;
+  batch.fetcher = shard::AsNode{config_.self};
   batch.max_bytes = answer_bytes_;
   batch.entries.push_back(entry);
   return shard::LaneRequest{EnvelopeTo(respondent), std::move(batch)};
@@ -151,7 +151,7 @@ bool CatalogSource::Fetch(const Catalog& catalog, const FetchDone& done) {
 void CatalogSource::FetchPiece(const ReplicaKey& from, const shard::SnapshotEntry& entry,
                                const PieceDone& done) {
   shard::SnapshotBatch batch;
-  batch.anonymous = true;
+  batch.fetcher = shard::AsNode{config_.self};
   batch.max_bytes = std::min(config_.image_piece_bytes, answer_bytes_);
   batch.entries.push_back(entry);
   Send(shard::LaneRequest{EnvelopeTo(from), std::move(batch)},

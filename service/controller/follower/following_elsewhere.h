@@ -3,11 +3,11 @@
 // learn that a partition was deleted. It would keep the data, and campaign for partitions that no
 // other node has.
 //
-// This node sends an anonymous Fetch, as any reader does, to the voters of `__metadata` and the
-// other known nodes in turn, until one of them names the leader. An anonymous Fetch acknowledges
-// nothing, so the quarantined replica does not count in the quorum. Only records below the high
-// watermark of the answer are applied. The leader cannot tell who sends such a Fetch, so this node
-// also sends it empty reports. Otherwise the node would count as dead, and could be replaced.
+// This node sends a Fetch as a node (shard::AsNode) to the voters of `__metadata` and the other
+// known nodes in turn, until one of them names the leader. Such a Fetch acknowledges nothing, so
+// the quarantined replica does not count in the quorum. Only records below the high watermark of
+// the answer are applied. The leader does not track such a Fetch, so this node also reports that it
+// is alive. Otherwise the node would count as dead, and could be replaced.
 //
 // If the leader's log begins too late, this node fetches the head of its snapshot. The head says
 // whether any record of the catalog was missed, and which image stands for it (loading.h).

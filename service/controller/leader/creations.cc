@@ -62,7 +62,7 @@ void Creations::Learn(const shard::FetchAnswerEntry& entry) {
 
 void Creations::Ask(const Question& question, const std::vector<shard::FetchEntry>& entries) {
   shard::FetchBatch batch;
-  batch.anonymous = true;
+  batch.fetcher = shard::AsNode{config_.self};
   batch.max_bytes = 1;
   batch.entries = entries;
   shard::Envelope envelope;

@@ -3,7 +3,7 @@
 // A partition is "creating" in the catalog until its first voter set is committed in the
 // partition's own log. If this node has a replica of the partition, the controller asks that
 // replica. But the replica may be quarantined or cut off from its leader, so the controller asks
-// the other replicas too. They get an anonymous Fetch, as any reader sends it. A leader that
+// the other replicas too. They get a Fetch of this node (shard::AsNode). A leader that
 // answers with a high watermark above the beginning of the log has committed its first batch, and
 // that batch holds the voters. The same holds for a leader whose log begins later by now.
 //

@@ -122,12 +122,24 @@ struct SessionRequestPlace {
   size_t piece_bytes = 0;
 };
 
+// The replica that the envelope names. Its Fetch acknowledges records.
+struct AsReplica {};
+// A node that reads for its controller. The envelope names no sender, and the start of the node is
+// not judged, because such a read acknowledges nothing.
+struct AsNode {
+  ReplicaKey key;
+};
+// An anonymous reader. The envelope names no sender.
+struct AsAnybody {};
+using Fetcher = std::variant<AsReplica, AsNode, AsAnybody>;
+
+inline bool IsReplica(const Fetcher& fetcher) { return std::holds_alternative<AsReplica>(fetcher); }
+
 struct FetchBatch {
   // Absent for a single Fetch as in KIP-595. Such a Fetch says nothing about the partitions that it
   // leaves out.
   std::optional<SessionRequestPlace> session;
-  // True if the reader is not a replica. The envelope does not name it then.
-  bool anonymous = false;
+  Fetcher fetcher = AsReplica{};
   Duration max_wait = Duration::zero();
   size_t max_bytes = 0;
   std::vector<FetchEntry> entries;
@@ -144,8 +156,7 @@ struct SnapshotEntry {
 
 // FetchSnapshot (KIP-630).
 struct SnapshotBatch {
-  // See FetchBatch.
-  bool anonymous = false;
+  Fetcher fetcher = AsReplica{};
   // For all entries together. The first entries get their bytes first, and later ones may get none.
   size_t max_bytes = 0;
   std::vector<SnapshotEntry> entries;

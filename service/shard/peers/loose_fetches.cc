@@ -19,7 +19,7 @@ LeaderSession::Ready NoAnswer(PartitionId partition) {
 }  // namespace
 
 std::optional<uint64_t> Fetches::OpenLoose(const FetchBatch& batch, PeerReply reply) {
-  const Caller caller = batch.anonymous ? Caller::kClient : Caller::kPeer;
+  const Caller caller = CallerOf(batch.fetcher);
   LooseUse& use = caller == Caller::kClient ? reader_use_ : replica_use_;
   if (use.count >= context_.config.loose_fetches_max) {
     context_.seams.observer.OnRefusal(raft::RaftError::kThrottled);
@@ -55,9 +55,9 @@ void Fetches::ExecuteLooseEntry(uint64_t fetch, const Envelope& envelope, const 
   waiting_.emplace(token, Waiting{entry.partition, InLoose{fetch}});
   loose_.at(fetch).waiting[entry.partition] = token;
   const bool may_wait = batch.max_wait > Duration::zero();
-  steps.Add(
-      {entry.partition,
-       raft::FetchRequested{token, MakeFetchRequest(envelope, entry, batch.anonymous, may_wait)}});
+  steps.Add({entry.partition,
+             raft::FetchRequested{
+                 token, MakeFetchRequest(envelope, entry, !IsReplica(batch.fetcher), may_wait)}});
 }
 
 raft::RaftError Fetches::JudgeEntry(Lane lane, const FetchEntry& entry,

@@ -241,7 +241,7 @@ void Downloads::Ask(PartitionId partition, Download* download) {
     OnAnswer(partition, asked,
              TakeAnswer(context_, FromAsked(context_, peer, std::move(result.response))));
   };
-  context_.seams.transport.Send(LaneRequest{envelope, SnapshotBatch{false, bytes, {entry}}},
+  context_.seams.transport.Send(LaneRequest{envelope, SnapshotBatch{AsReplica{}, bytes, {entry}}},
                                 config.raft.request_timeout, OnShardThread(context_, ended));
 }
 

@@ -53,7 +53,7 @@ void SnapshotPieces::OnCall(ReadImageCall call) {
 
 void SnapshotPieces::OnRequest(const SnapshotBatch& batch, PeerReply reply) {
   const SnapshotConfig& config = context_.config.snapshots;
-  const Caller caller = batch.anonymous ? Caller::kClient : Caller::kPeer;
+  const Caller caller = CallerOf(batch.fetcher);
   const auto request = std::make_shared<Request>(Request{std::move(reply), caller});
   const size_t max_bytes =
       std::min({batch.max_bytes, config.piece_bytes_max, config.memory - reading_[caller]});

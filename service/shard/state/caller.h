@@ -21,13 +21,17 @@ inline Caller CallerOf(PartitionId partition) {
   return partition == kMetadataPartition ? Caller::kPeer : Caller::kClient;
 }
 
-// The caller behind a peer request. A Fetch of a reader that is no replica counts as a client's
-// call.
-inline Caller CallerOf(const LaneRequest& request) {
-  const SnapshotBatch* pieces = std::get_if<SnapshotBatch>(&request.body);
-  if (pieces != nullptr && pieces->anonymous) return Caller::kClient;
-  const FetchBatch* fetch = std::get_if<FetchBatch>(&request.body);
-  return fetch != nullptr && fetch->anonymous ? Caller::kClient : Caller::kPeer;
+inline Caller CallerOf(const Fetcher& fetcher) {
+  return std::holds_alternative<AsAnybody>(fetcher) ? Caller::kClient : Caller::kPeer;
 }
+
+// Only replicas send the requests that are no fetches.
+inline Fetcher FetcherOf(const LaneRequest& request) {
+  if (const auto* pieces = std::get_if<SnapshotBatch>(&request.body)) return pieces->fetcher;
+  if (const auto* fetch = std::get_if<FetchBatch>(&request.body)) return fetch->fetcher;
+  return AsReplica{};
+}
+
+inline Caller CallerOf(const LaneRequest& request) { return CallerOf(FetcherOf(request)); }
 
 }  // namespace quorum::shard

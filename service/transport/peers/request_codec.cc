@@ -204,7 +204,27 @@ std::optional<shard::SessionRequestPlace> DecodeSession(const v1::FetchRequest& 
   return place;
 }
 
-// Makes the envelope of a reader that does not name itself.
+template <typename Message>
+void EncodeFetcher(const shard::Fetcher& fetcher, Message* message) {
+  if (!shard::IsReplica(fetcher)) message->mutable_envelope()->clear_from();
+  if (const auto* node = std::get_if<shard::AsNode>(&fetcher)) {
+    EncodeKey(node->key, message->mutable_reading_node());
+  }
+}
+
+template <typename Message>
+absl::StatusOr<shard::Fetcher> DecodeFetcher(const Message& message) {
+  if (message.envelope().has_from()) {
+    if (!message.has_reading_node()) return shard::Fetcher(shard::AsReplica{});
+    return absl::InvalidArgumentError("a request names envelope.from or reading_node, not both");
+  }
+  if (!message.has_reading_node()) return shard::Fetcher(shard::AsAnybody{});
+  const absl::StatusOr<ReplicaKey> key = DecodeKey(message.reading_node());
+  if (!key.ok()) return key.status();
+  return shard::Fetcher(shard::AsNode{*key});
+}
+
+// Makes the envelope of a reader that is no replica.
 absl::StatusOr<shard::Envelope> AnonymousEnvelope(const v1::Envelope& message,
                                                   const Receiver& receiver) {
   const std::string& cluster_id = message.cluster_id();
@@ -277,7 +297,7 @@ v1::EndQuorumEpochRequest EncodeEnd(const shard::Envelope& envelope, const shard
 v1::FetchRequest EncodeFetch(const shard::Envelope& envelope, const shard::FetchBatch& batch) {
   v1::FetchRequest message;
   EncodeEnvelope(envelope, message.mutable_envelope());
-  if (batch.anonymous) message.mutable_envelope()->clear_from();
+  EncodeFetcher(batch.fetcher, &message);
   message.set_max_wait_ms(
       ToInt32(std::chrono::duration_cast<std::chrono::milliseconds>(batch.max_wait).count()));
   message.set_max_bytes(ToInt32(static_cast<int64_t>(
@@ -302,7 +322,7 @@ v1::FetchSnapshotRequest EncodeFetchSnapshot(const shard::Envelope& envelope,
                                              const shard::SnapshotBatch& batch) {
   v1::FetchSnapshotRequest message;
   EncodeEnvelope(envelope, message.mutable_envelope());
-  if (batch.anonymous) message.mutable_envelope()->clear_from();
+  EncodeFetcher(batch.fetcher, &message);
   message.set_max_bytes(static_cast<int32_t>(
       std::clamp<size_t>(batch.max_bytes, 1, std::numeric_limits<int32_t>::max())));
   EncodeEntries(batch.entries, &message, EncodeSnapshotEntry);
@@ -377,7 +397,9 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
   if (message.max_bytes() < 0) return absl::InvalidArgumentError("max_bytes is negative");
   shard::FetchBatch batch;
   batch.session = DecodeSession(message);
-  batch.anonymous = !message.envelope().has_from();
+  const absl::StatusOr<shard::Fetcher> fetcher = DecodeFetcher(message);
+  if (!fetcher.ok()) return fetcher.status();
+  batch.fetcher = *fetcher;
   batch.max_wait = std::chrono::milliseconds(message.max_wait_ms());
   batch.max_bytes = static_cast<size_t>(message.max_bytes());
   absl::Status status = DecodeEntries(
@@ -394,9 +416,9 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
   absl::StatusOr<shard::Envelope> envelope =
-      batch.anonymous ? AnonymousEnvelope(head, receiver) : DecodeEnvelope(head, receiver);
+      head.has_from() ? DecodeEnvelope(head, receiver) : AnonymousEnvelope(head, receiver);
   if (!envelope.ok()) return envelope.status();
-  if (batch.anonymous && batch.session.has_value()) {
+  if (!head.has_from() && batch.session.has_value()) {
     return absl::InvalidArgumentError("a fetch session needs an envelope with its sender");
   }
   return shard::LaneRequest{*std::move(envelope), std::move(batch)};
@@ -406,7 +428,9 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchSnapshotRequest& messag
                                           const Receiver& receiver) {
   if (message.max_bytes() < 1) return absl::InvalidArgumentError("max_bytes must be at least 1");
   shard::SnapshotBatch batch;
-  batch.anonymous = !message.envelope().has_from();
+  const absl::StatusOr<shard::Fetcher> fetcher = DecodeFetcher(message);
+  if (!fetcher.ok()) return fetcher.status();
+  batch.fetcher = *fetcher;
   batch.max_bytes = static_cast<size_t>(message.max_bytes());
   const absl::Status status =
       DecodeEntries(message, [&batch](PartitionId id, const auto& partition) {
@@ -419,7 +443,7 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchSnapshotRequest& messag
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
   absl::StatusOr<shard::Envelope> envelope =
-      batch.anonymous ? AnonymousEnvelope(head, receiver) : DecodeEnvelope(head, receiver);
+      head.has_from() ? DecodeEnvelope(head, receiver) : AnonymousEnvelope(head, receiver);
   if (!envelope.ok()) return envelope.status();
   for (const shard::SnapshotEntry& entry : batch.entries) {
     if (shard::LaneOf(entry.partition, receiver.lane_count) == envelope->lane) continue;

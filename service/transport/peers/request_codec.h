@@ -32,7 +32,7 @@ v1::BeginQuorumEpochRequest EncodeBegin(const shard::Envelope& envelope,
                                         const shard::BeginBatch& batch, const std::string& address);
 v1::EndQuorumEpochRequest EncodeEnd(const shard::Envelope& envelope, const shard::EndBatch& batch,
                                     const std::string& address);
-// If the batch is anonymous, the envelope does not name the sender.
+// The envelope names the sender only if that is a replica.
 v1::FetchRequest EncodeFetch(const shard::Envelope& envelope, const shard::FetchBatch& batch);
 v1::FetchSnapshotRequest EncodeFetchSnapshot(const shard::Envelope& envelope,
                                              const shard::SnapshotBatch& batch);
@@ -42,8 +42,8 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::BeginQuorumEpochRequest& mes
                                           const Receiver& receiver);
 absl::StatusOr<shard::LaneRequest> Decode(const v1::EndQuorumEpochRequest& message,
                                           const Receiver& receiver);
-// A fetch without a session may have no envelope, or one without a sender. It is anonymous then. If
-// it names no lane, it goes to the lane of its first partition.
+// A fetch without a session may have no envelope, or one without a sender. It is anonymous then,
+// unless it has a `reading_node`. If it names no lane, it goes to the lane of its first partition.
 absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
                                           const Receiver& receiver);
 

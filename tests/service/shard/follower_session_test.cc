@@ -70,7 +70,7 @@ class FollowerSessionTest : public ::testing::Test {
   FetchBatch Next() {
     std::optional<FetchBatch> batch = session_.NextRequest();
     EXPECT_TRUE(batch.has_value());
-    return batch.value_or(FetchBatch{SessionRequestPlace{}, false, {}, 0, {}});
+    return batch.value_or(FetchBatch{SessionRequestPlace{}, AsReplica{}, {}, 0, {}});
   }
   // The entries of a request as text: "1@4" names topic 1 at offset 4, and "-2" withdraws topic 2.
   static std::vector<std::string> Says(const FetchBatch& batch) {

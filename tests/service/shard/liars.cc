@@ -141,7 +141,7 @@ FetchBatch Liars::AnyFetch(size_t from) {
     batch.session = SessionRequestPlace{sessions_[from], number, seen, Odds(98) ? 1u : 2u};
     if (moves_starts_) batch.session->wall_time_ms = Near(shard_.clock().WallTimeMs());
   } else {
-    batch.anonymous = Odds(50);
+    if (Odds(50)) batch.fetcher = AsAnybody{};
   }
   batch.max_wait = Ms(prng_.Between(0, 600));
   batch.max_bytes = Odds(50) ? prng_.Below(200) : 1 << 20;

@@ -98,7 +98,8 @@ void Liars::AddOffers(const FetchEntry& asked, FetchAnswerEntry* entry) {
 }
 
 SnapshotBatch Liars::AnySnapshotRequest() {
-  SnapshotBatch batch{Odds(50), static_cast<size_t>(Near(100)), {}};
+  SnapshotBatch batch{
+      Odds(50) ? Fetcher(AsAnybody{}) : Fetcher(AsReplica{}), static_cast<size_t>(Near(100)), {}};
   for (uint64_t left = prng_.Below(4); left > 0; --left) {
     const PartitionId id = AnyPartition();
     SnapshotEntry entry{id, AnyImage(AnyPoint(id)), static_cast<uint64_t>(Near(0))};

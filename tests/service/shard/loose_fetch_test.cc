@@ -44,7 +44,7 @@ class LooseFetchTest : public ::testing::TestWithParam<bool> {
 
   Awaited<LaneResponse> Ask(size_t max_bytes) {
     FetchBatch batch;
-    batch.anonymous = true;
+    batch.fetcher = AsAnybody{};
     batch.max_bytes = max_bytes;
     for (const PartitionId& id : names_) batch.entries.push_back(FetchAt(id, 1, 2, 1));
     return shard_.Request(3, std::move(batch));

@@ -21,7 +21,7 @@ const PartitionId kB = Id(11);
 // A reader's Fetch at the log end, which waits.
 FetchBatch WaitingRead() {
   FetchBatch batch;
-  batch.anonymous = true;
+  batch.fetcher = AsAnybody{};
   batch.max_wait = Ms(500);
   batch.max_bytes = 1;
   batch.entries = {FetchAt(kA, 1, 2, 1, std::nullopt)};
@@ -47,7 +47,7 @@ TEST(ShardCrowdsTest, AVotersFetchIsHeldDespiteManyReaders) {
   EXPECT_EQ(FetchedOf(**fetch, kA)->batches.size(), 1u);
 }
 
-TEST(ShardCrowdsTest, ReadersDoNotUseUpTheLooseFetchesOfReplicas) {
+TEST(ShardCrowdsTest, ReadersDoNotUseUpTheLooseFetchesOfReplicasAndNodes) {
   ShardConfig config;
   config.loose_fetches_max = 3;
   ShardHarness shard(1, config);
@@ -55,8 +55,12 @@ TEST(ShardCrowdsTest, ReadersDoNotUseUpTheLooseFetchesOfReplicas) {
   for (int i = 0; i < 3; ++i) EXPECT_FALSE(shard.Request(3, WaitingRead())->has_value());
   EXPECT_TRUE(WasThrottled(shard.Request(3, WaitingRead())));
   FetchBatch replica = WaitingRead();
-  replica.anonymous = false;
+  replica.fetcher = AsReplica{};
   EXPECT_FALSE(shard.Request(3, std::move(replica))->has_value());
+  LaneRequest of_node{shard.From(2), WaitingRead()};
+  of_node.envelope.from = PeerIdentity();
+  std::get<FetchBatch>(of_node.body).fetcher = AsNode{Key(2)};
+  EXPECT_FALSE(shard.Request(of_node)->has_value()) << "a node's Fetch must wait too";
 }
 
 TEST(ShardCrowdsTest, APeersRequestRunsInTheNextRoundDespiteManyCalls) {

@@ -96,7 +96,7 @@ TEST(ShardLifecycleTest, ABurialAnswersAllWaitingCallers) {
   const auto fetch = shard.Fetch(2, 1, 1, {FetchAt(kA, 1, 3, 1, 2), FetchAt(kB, 1, 2, 1, 2)});
   // This reader is not a replica, so its position acknowledges nothing.
   FetchBatch once;
-  once.anonymous = true;
+  once.fetcher = AsAnybody{};
   once.max_wait = Ms(500);
   once.entries = {FetchAt(kA, 1, 3, 1, 2), FetchAt(kB, 1, 2, 1, 2)};
   const auto loose = shard.Request(3, once);

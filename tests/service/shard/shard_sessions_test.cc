@@ -434,7 +434,7 @@ TEST(CrowdedSessionsTest, UnknownFollowersAboveTheLimitAreRefused) {
 // A reader's fetch at the log end, which waits.
 FetchBatch WaitingFetch(size_t max_bytes) {
   FetchBatch batch;
-  batch.anonymous = true;
+  batch.fetcher = AsAnybody{};
   batch.max_wait = Ms(500);
   batch.max_bytes = max_bytes;
   batch.entries = {FetchAt(kA, 1, 2, 1, 2)};

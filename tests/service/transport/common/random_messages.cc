@@ -51,7 +51,7 @@ std::string PrintImage(const ImageId& image) {
 }
 
 void PrintSnapshots(const shard::SnapshotBatch& batch, std::ostream& out) {
-  out << "snapshots " << batch.anonymous << " " << batch.max_bytes;
+  out << "snapshots " << batch.fetcher.index() << " " << batch.max_bytes;
   for (const shard::SnapshotEntry& entry : batch.entries) {
     out << "\n" << entry.partition << " " << entry.position;
     if (const auto* image = std::get_if<ImageId>(&entry.wanted)) out << PrintImage(*image);
@@ -157,7 +157,8 @@ std::ostream& operator<<(std::ostream& out, const raft::ResponseHeader& header) 
 }
 
 void PrintFetch(const shard::FetchBatch& batch, std::ostream& out) {
-  out << "fetch " << batch.anonymous << " " << batch.max_wait.count() << " " << batch.max_bytes;
+  out << "fetch " << batch.fetcher.index() << " " << batch.max_wait.count() << " "
+      << batch.max_bytes;
   if (batch.session.has_value()) {
     out << " session " << batch.session->session_id << " " << batch.session->request_number << " "
         << batch.session->newest_answer_seen << " " << batch.session->lane_count << " "

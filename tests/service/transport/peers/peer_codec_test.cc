@@ -231,7 +231,7 @@ TEST(PeerCodecTest, AReaderNeedsNoEnvelope) {
   const absl::StatusOr<shard::LaneRequest> request = Decode(message, TestReceiver());
   ASSERT_TRUE(request.ok()) << request.status();
   const auto& batch = std::get<shard::FetchBatch>(request->body);
-  EXPECT_TRUE(batch.anonymous);
+  EXPECT_TRUE(std::holds_alternative<shard::AsAnybody>(batch.fetcher));
   EXPECT_EQ(request->envelope.lane, shard::LaneOf(PartitionId{TopicId(2), 3}, kLaneCount));
   ASSERT_EQ(batch.entries.size(), 1u);
   EXPECT_EQ(batch.entries[0].known_high_watermark, raft::KnownHighWatermark::kNotAsked);
@@ -395,7 +395,7 @@ void ExpectEachRefused(const Message& good, const Changes<Message>& changes,
 
 v1::FetchSnapshotRequest AnonymousSnapshotRequest() {
   v1::FetchSnapshotRequest request =
-      EncodeFetchSnapshot({}, {true, 100, {{kMetadataPartition, Fold(), 0}}});
+      EncodeFetchSnapshot({}, {shard::AsAnybody{}, 100, {{kMetadataPartition, Fold(), 0}}});
   request.clear_envelope();
   return request;
 }
@@ -481,7 +481,8 @@ TEST(PeerCodecTest, AFetchSnapshotHasOneClusterOneLaneAndLimitedEntries) {
   v1::FetchSnapshotRequest request = AnonymousSnapshotRequest();
   const auto good = Decode(request, TestReceiver());
   ASSERT_TRUE(good.ok());
-  EXPECT_TRUE(std::get<shard::SnapshotBatch>(good->body).anonymous);
+  EXPECT_TRUE(
+      std::holds_alternative<shard::AsAnybody>(std::get<shard::SnapshotBatch>(good->body).fetcher));
   request.mutable_envelope()->set_lane(good->envelope.lane.value() ^ 1);
   EXPECT_TRUE(absl::IsInvalidArgument(Decode(request, TestReceiver()).status()));
   request.mutable_envelope()->set_cluster_id("other");

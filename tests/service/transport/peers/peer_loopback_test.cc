@@ -323,7 +323,8 @@ TEST_F(PeerLoopbackTest, AnotherClusterIsRefusedWithAReason) {
 TEST_F(PeerLoopbackTest, AReaderWithoutEnvelopeIsServed) {
   const PartitionId partition{TopicId(2), 1};
   shards_.on_request = [&](const shard::LaneRequest& request, const shard::PeerReply& reply) {
-    EXPECT_TRUE(std::get<shard::FetchBatch>(request.body).anonymous);
+    EXPECT_TRUE(std::holds_alternative<shard::AsAnybody>(
+        std::get<shard::FetchBatch>(request.body).fetcher));
     shard::FetchAnswer answer;
     answer.entries.emplace_back().partition = partition;
     answer.entries[0].batches.push_back(MakeBatch(partition, Offset(0), 3));
@@ -361,7 +362,7 @@ TEST_F(PeerLoopbackTest, BytesThatAreNoFetchAreRefused) {
 TEST_F(PeerLoopbackTest, PiecesAboveFourGibTravelOnAConnectionOfTheirOwn) {
   constexpr uint64_t kFar = uint64_t{1} << 40;
   const ImageId image{ImageKind::kUpload, Offset(70), 2 * kFar, DigestOf("image")};
-  shard::SnapshotBatch batch{false, 100, {{kMetadataPartition, image, kFar}}};
+  shard::SnapshotBatch batch{shard::AsReplica{}, 100, {{kMetadataPartition, image, kFar}}};
   shard::SnapshotAnswer pieces{{{kMetadataPartition, {}, image.digest, image.size, kFar, "bytes"}}};
   for (int error = 1; error <= static_cast<int>(shard::SnapshotError::kThrottled); ++error) {
     batch.entries.push_back({kMetadataPartition, OffsetAndEpoch{Offset(60), Epoch(error)}, 0});
