@@ -208,6 +208,7 @@ std::optional<FatalError> RocksDatabase::OpenWholeReadOnly(
 
 std::optional<FatalError> RocksDatabase::CheckWal(const std::string& path,
                                                   const RocksTuning& tuning) {
+  if (auto error = CheckFragmentTypes(tuning.env, path)) return error;
   WalNumbers numbers;
   std::unique_ptr<RocksDatabase> tables;
   const rocksdb::Status status = OpenAs(Mode::kReadOnly, path, tuning, DieOf, &numbers, &tables);

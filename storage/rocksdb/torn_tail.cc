@@ -21,6 +21,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "service/base/crc32c.h"
 #include "service/base/little_endian.h"
 #include "storage/directory/data_directory.h"
@@ -58,11 +59,18 @@ size_t FragmentSize(absl::string_view bytes, size_t at) {
   return whole ? size : 0;
 }
 
-// The end of the last record before the first broken one.
-size_t EndOfWholeRecords(absl::string_view bytes) {
+// How far a log file is whole.
+struct WholePart {
+  // The end of the last record before the first broken one.
+  size_t records_end = 0;
+  // The beginning of the first broken fragment; at least the size of the file if there is none.
+  size_t broken_at = 0;
+};
+
+WholePart WholePartOf(absl::string_view bytes) {
   size_t end = 0;
-  bool inside = false;
-  for (size_t at = 0; at < bytes.size();) {
+  size_t at = 0;
+  for (bool inside = false; at < bytes.size();) {
     const size_t left_in_block = kBlockSize - at % kBlockSize;
     if (left_in_block < kHeaderSize) {
       at += left_in_block;
@@ -77,7 +85,7 @@ size_t EndOfWholeRecords(absl::string_view bytes) {
     inside = type == kFirst || type == kMiddle;
     if (!inside) end = at;
   }
-  return end;
+  return {end, at};
 }
 
 // Whether the bytes from `from` on contain a sector of zeros. Of the first sector only the part
@@ -116,6 +124,14 @@ std::optional<uint64_t> NumberOfWal(absl::string_view name) {
   const bool is_wal =
       absl::EndsWith(name, ".log") && absl::SimpleAtoi(name.substr(0, name.size() - 4), &number);
   return is_wal ? std::optional(number) : std::nullopt;
+}
+
+std::optional<std::string> CurrentManifest(rocksdb::Env* env, const std::string& path) {
+  std::string name;
+  const bool found = rocksdb::ReadFileToString(env, path + "/CURRENT", &name).ok();
+  if (!found || !absl::EndsWith(name, "\n")) return std::nullopt;
+  name.pop_back();
+  return name;
 }
 
 // Reads a file as if it ended after `size` bytes.
@@ -167,7 +183,7 @@ class CutFileSystem : public rocksdb::FileSystemWrapper {
 }  // namespace
 
 std::optional<uint64_t> FindTornTail(LogKind kind, absl::string_view bytes) {
-  const size_t end = EndOfWholeRecords(bytes);
+  const size_t end = WholePartOf(bytes).records_end;
   if (end == bytes.size() || !LacksASector(bytes, end)) return std::nullopt;
   if (kind == LogKind::kWal && RecordStartsBehind(bytes, end)) return std::nullopt;
   return end;
@@ -187,13 +203,28 @@ TornTails FindTornTails(rocksdb::Env* env, const std::string& path) {
   }
   if (newest.has_value()) AddTornTail(env, LogKind::kWal, path, newest_name, &tails);
 
-  std::string manifest;
-  const bool found = rocksdb::ReadFileToString(env, path + "/CURRENT", &manifest).ok();
-  if (found && absl::EndsWith(manifest, "\n")) {
-    manifest.pop_back();
-    AddTornTail(env, LogKind::kManifest, path, manifest, &tails);
+  if (const std::optional<std::string> manifest = CurrentManifest(env, path)) {
+    AddTornTail(env, LogKind::kManifest, path, *manifest, &tails);
   }
   return tails;
+}
+
+std::optional<FatalError> CheckFragmentTypes(rocksdb::Env* env, const std::string& path) {
+  std::vector<std::string> names;
+  // RocksDB reports a folder or a file that cannot be read.
+  if (!env->GetChildren(path, &names).ok()) return std::nullopt;
+  const std::optional<std::string> manifest = CurrentManifest(env, path);
+  for (const std::string& name : names) {
+    if (!NumberOfWal(name).has_value() && name != manifest) continue;
+    std::string bytes;
+    if (!rocksdb::ReadFileToString(env, path + "/" + name, &bytes).ok()) continue;
+    const size_t at = WholePartOf(bytes).broken_at;
+    if (at + kHeaderSize <= bytes.size() && static_cast<uint8_t>(bytes[at + 6]) > kLast) {
+      return ErrorOfStatus(absl::DataLossError(
+          absl::StrCat("the file ", name, " has a record of an unknown type at byte ", at)));
+    }
+  }
+  return std::nullopt;
 }
 
 std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, TornTails tails) {

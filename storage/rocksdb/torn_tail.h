@@ -46,6 +46,10 @@ using TornTails = std::map<std::string, uint64_t>;
 // Examines the newest WAL and the current manifest of the database at `path`.
 TornTails FindTornTails(rocksdb::Env* env, const std::string& path);
 
+// CORRUPT if a WAL or the manifest has a fragment of a type that our databases never write. Call it
+// before RocksDB reads them, because RocksDB 9.10 reads such a fragment again without end.
+std::optional<FatalError> CheckFragmentTypes(rocksdb::Env* env, const std::string& path);
+
 // An Env that shows the files of `env` as if the torn ones were cut already. Nothing on disk
 // changes. `env` must outlive the result.
 std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, TornTails tails);

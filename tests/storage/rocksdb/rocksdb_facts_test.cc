@@ -261,7 +261,8 @@ TEST_F(TwoWalsTest, AHoleThatTheDatabaseSkipsIsFoundByTheNumbers) {
   const std::string wal = ReadFile(OlderWal());
   const size_t header = LastRecord(wal);
   int stepped_over = 0;
-  for (size_t bit = 0; bit < 8 * kHeaderSize; ++bit) {
+  // The last byte is the type, which the next test damages.
+  for (size_t bit = 0; bit < 8 * (kHeaderSize - 1); ++bit) {
     std::string damaged = wal;
     damaged[header + bit / 8] = static_cast<char>(damaged[header + bit / 8] ^ (1 << (bit % 8)));
     WriteFile(OlderWal(), damaged);
@@ -271,6 +272,21 @@ TEST_F(TwoWalsTest, AHoleThatTheDatabaseSkipsIsFoundByTheNumbers) {
     EXPECT_EQ(ReasonOfOurOpen(), kCorrupt) << "bit " << bit;
   }
   EXPECT_GT(stepped_over, 0);
+}
+
+// RocksDB 9.10 never returns from a record that has the type of a recycled log.
+TEST_F(TwoWalsTest, ARecordOfAnotherTypeIsRefusedBeforeTheDatabaseReadsIt) {
+  std::string wal = ReadFile(OlderWal());
+  const size_t type = LastRecord(wal) + kHeaderSize - 1;
+  for (int value = 5; value < 256; ++value) {
+    wal[type] = static_cast<char>(value);
+    WriteFile(OlderWal(), wal);
+    std::unique_ptr<RocksDatabase> database;
+    const auto error = RocksDatabase::OpenReadOnly(killed_, RocksTuning(), &database);
+    ASSERT_TRUE(error.has_value()) << value;
+    EXPECT_EQ(error->reason, kCorrupt);
+    EXPECT_NE(error->message.find("unknown type"), std::string::npos) << error->message;
+  }
 }
 
 // With a limit a compaction does not start. It must not fail either, because the handler would end
