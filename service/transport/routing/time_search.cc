@@ -6,8 +6,26 @@
 
 namespace quorum::transport {
 
+namespace {
+
+// Only an older batch above the snapshot proves that the snapshot has no record of the time.
+// Without one the result is 0, because a replica that still has the records as a log would skip
+// some of them at any other offset. The snapshot is looked up last, because it may have changed.
+void EndSearch(shard::ShardApi& shard, const TimeSearch& search) {
+  shard::DescribeCall call;
+  call.partition = search.partition;
+  call.done = [search](const shard::PartitionDescription& own) {
+    if (own.error != raft::RaftError::kNone) return search.done(std::nullopt);
+    const bool in_snapshot = own.image.kind != ImageKind::kEmpty && search.low <= own.image.end;
+    search.done(in_snapshot ? Offset(0) : search.low);
+  };
+  if (!shard.Post(std::move(call))) search.done(std::nullopt);
+}
+
+}  // namespace
+
 void SearchTime(shard::ShardApi& shard, TimeSearch search) {
-  if (search.low >= search.high) return search.done(search.low);
+  if (search.low >= search.high) return EndSearch(shard, search);
   const Offset middle = search.low + (search.high - search.low) / 2;
   shard::ReadCall call;
   call.partition = search.partition;

@@ -20,11 +20,12 @@ namespace quorum::transport {
 struct TimeSearch {
   PartitionId partition;
   int64_t timestamp_ms = 0;
-  // The result lies in [low, high]. The replica has exposed all records below `high`.
+  // The search covers [low, high]. The replica has exposed all records below `high`.
   Offset low;
   Offset high;
   // Gets the first offset whose batch was appended at or after the time; `high` if there is none.
-  // Gets nothing if the replica cannot be read now.
+  // Gets 0 if a snapshot may stand for records of the time, and nothing if the replica cannot be
+  // read now.
   std::function<void(std::optional<Offset>)> done;
 };
 
