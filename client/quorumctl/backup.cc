@@ -4,6 +4,9 @@
 // The logs go on forgetting meanwhile. If a new snapshot or retention overtakes the copy, the file
 // begins again, because old records and a new snapshot together are the state at no offset. Such a
 // snapshot may end above the planned offset. The partition's backup then ends there.
+//
+// With a base, a partition first gets the files that it can reuse (backup_base.h). The copy then
+// continues behind them, like one that was interrupted there.
 
 #include <algorithm>
 #include <chrono>
@@ -19,8 +22,10 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/backup_base.h"
 #include "client/quorumctl/backup_folder.h"
 #include "client/quorumctl/file.h"
+#include "client/quorumctl/manifest.h"
 #include "client/quorumctl/verbs.h"
 #include "client/read.h"
 #include "service/base/crc32c.h"
@@ -67,6 +72,35 @@ Result<BackupTopic> PlanTopic(const std::string& name, const Session& session) {
   return plan;
 }
 
+// A backup of all topics goes on without a topic that was deleted meanwhile.
+bool SkipDeleted(const Manifest& manifest, const std::string& topic, const Error& error,
+                 const Session& session) {
+  if (!manifest.all || error.reason != v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) return false;
+  session.ClearProgress();
+  session.streams.err << topic << " is left out: it was deleted during the backup\n";
+  return true;
+}
+
+Result<Manifest> PlanTopics(const Backup& command, const std::string& cluster_id,
+                            const Session& session) {
+  Manifest manifest{cluster_id, {}, command.topics.empty()};
+  std::set<std::string> names = command.topics;
+  if (manifest.all) {
+    const Result<std::vector<Topic>> topics = session.admin.ListTopics(false, session.Call());
+    if (!topics.ok()) return topics.error();
+    for (const Topic& topic : topics.value()) names.insert(topic.name());
+  }
+  for (const std::string& name : names) {
+    Result<BackupTopic> topic = PlanTopic(name, session);
+    if (topic.ok()) {
+      manifest.topics.push_back(std::move(topic.value()));
+    } else if (!SkipDeleted(manifest, name, topic.error(), session)) {
+      return topic.error();
+    }
+  }
+  return manifest;
+}
+
 Result<Manifest> Resume(const Backup& command, const std::string& cluster_id) {
   Result<Manifest> manifest = ReadManifest(command.folder);
   if (!manifest.ok()) return manifest;
@@ -74,7 +108,8 @@ Result<Manifest> Resume(const Backup& command, const std::string& cluster_id) {
   if (manifest.value().complete()) return Refusal(command.folder, "holds a complete backup");
   std::set<std::string> names;
   for (const BackupTopic& topic : manifest.value().topics) names.insert(topic.name);
-  if (names != command.topics || manifest.value().cluster_id != cluster_id) {
+  const bool same = command.topics.empty() ? manifest.value().all : names == command.topics;
+  if (!same || manifest.value().cluster_id != cluster_id) {
     return Refusal(command.folder,
                    "holds an interrupted backup of other topics or of another cluster");
   }
@@ -85,26 +120,21 @@ Result<Manifest> Resume(const Backup& command, const std::string& cluster_id) {
 Result<Manifest> Plan(const Backup& command, const Session& session) {
   const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok()) return cluster.error();
-  Manifest manifest{cluster.value().cluster_id()};
+  const std::string& cluster_id = cluster.value().cluster_id();
   bool empty = true;
   std::error_code failure;
   for (std::filesystem::directory_iterator entry(command.folder, failure), end; entry != end;
        entry.increment(failure)) {
     const std::string name = entry->path().filename().string();
-    if (name == kManifestName) return Resume(command, manifest.cluster_id);
+    if (name == kManifestName) return Resume(command, cluster_id);
     empty &= name == kPartialManifestName || name == "lost+found";
   }
   if (failure) return Refusal(command.folder, "cannot be listed");
   if (!empty) return Refusal(command.folder, "holds other files");
-  for (const std::string& name : command.topics) {
-    Result<BackupTopic> topic = PlanTopic(name, session);
-    if (!topic.ok()) return topic.error();
-    manifest.topics.push_back(std::move(topic.value()));
-  }
-  return manifest;
+  return PlanTopics(command, cluster_id, session);
 }
 
-// Writes the file of one partition, and keeps the partition's entry of the manifest up to date.
+// Writes the newest file of one partition, and keeps its entry of the manifest up to date.
 class RecordsWriter {
  public:
   RecordsWriter(File& file, BackupPartition& partition)
@@ -112,7 +142,8 @@ class RecordsWriter {
 
   // Keeps the bytes of an earlier run if they are sound.
   std::optional<Error> Open() {
-    if (copied_.bytes == 0 || file_.size() < copied_.bytes) return Clear();
+    const bool empty = copied_.bytes == 0 && partition_.earlier.empty();
+    if (empty || file_.size() < copied_.bytes) return Clear();
     if (auto error = file_.Truncate(copied_.bytes)) return error;
     uint32_t crc = 0;
     const auto error = file_.Scan([&](absl::string_view piece) {
@@ -129,6 +160,7 @@ class RecordsWriter {
                          "retention or its segment.bytes");
     }
     copied_ = {};
+    partition_.earlier.clear();
     hash_ = Sha256();
     builder_ = RecordImageBuilder();
     return file_.Truncate(0);
@@ -188,31 +220,72 @@ class RecordsWriter {
 // One run of `quorumctl backup`: completes the files that a manifest plans.
 class BackupRun {
  public:
-  BackupRun(const std::string& path, const File& folder, Manifest& manifest, const Session& session)
-      : path_(path), folder_(folder), manifest_(manifest), session_(session) {}
+  BackupRun(const std::string& path, const File& folder, const std::optional<BackupBase>& base,
+            Manifest& manifest, const Session& session)
+      : path_(path), folder_(folder), base_(base), manifest_(manifest), session_(session) {}
 
   std::optional<Error> Run() {
     if (auto error = Save()) return error;
-    for (BackupTopic& topic : manifest_.topics) {
-      for (uint32_t index = 0; index < topic.partitions.size(); ++index) {
-        BackupPartition& partition = topic.partitions[index];
-        if (partition.digest.has_value()) {
-          if (!CheckRecords(path_, topic, index, session_).has_value()) continue;
-          partition = {partition.end, partition.epoch};
-        }
-        Result<File> file = File::Open(RecordsPath(path_, topic, index), File::Mode::kWrite);
-        if (!file.ok()) return file.error();
-        if (auto error = Copy(topic, index, file.value())) {
-          // Only the first error is told. If saving fails too, the next run repeats more work.
-          if (!file.value().Sync().has_value()) Save();
-          return error;
-        }
+    std::vector<BackupTopic>& topics = manifest_.topics;
+    for (auto topic = topics.begin(); topic != topics.end();) {
+      std::optional<Error> error;
+      for (uint32_t index = 0; !error.has_value() && index < topic->partitions.size(); ++index) {
+        error = Complete(*topic, index);
+      }
+      if (!error.has_value()) {
+        ++topic;
+      } else if (topics.size() > 1 && SkipDeleted(manifest_, topic->name, *error, session_)) {
+        if (auto failure = RemoveFiles(*topic)) return failure;
+        topic = topics.erase(topic);
+      } else {
+        return error;
       }
     }
     return Save();
   }
 
  private:
+  std::optional<Error> Complete(BackupTopic& topic, uint32_t index) {
+    BackupPartition& partition = topic.partitions[index];
+    if (!ScanFiles(FilesOf(path_, topic, index), partition.end, session_).ok()) {
+      partition = {partition.end, partition.epoch};
+    }
+    if (partition.digest.has_value()) return std::nullopt;
+    if (base_.has_value() && partition.earlier.empty() && partition.copied.bytes == 0) {
+      if (auto error = base_->Reuse(path_, manifest_.cluster_id, topic, index, session_)) {
+        return error;
+      }
+    }
+    Result<File> file = File::Open(RecordsPath(path_, topic, index), File::Mode::kWritePrivate);
+    if (!file.ok()) return file.error();
+    if (auto error = Copy(topic, index, file.value())) {
+      // Only the first error is told. If saving fails too, the next run repeats more work.
+      if (!file.value().Sync().has_value()) Save();
+      return error;
+    }
+    return RemoveParts(topic, index, partition.earlier.size());
+  }
+
+  // Removes the earlier parts from `first` on, which are left over if a copy has begun again. The
+  // last one goes first, so that an interruption leaves no gap.
+  std::optional<Error> RemoveParts(const BackupTopic& topic, size_t index, size_t first) const {
+    size_t end = first;
+    std::error_code failure;
+    while (std::filesystem::exists(EarlierPath(path_, topic, index, end), failure)) ++end;
+    while (end > first) {
+      if (auto error = RemoveFile(EarlierPath(path_, topic, index, --end))) return error;
+    }
+    return std::nullopt;
+  }
+
+  std::optional<Error> RemoveFiles(const BackupTopic& topic) const {
+    for (size_t index = 0; index < topic.partitions.size(); ++index) {
+      if (auto error = RemoveParts(topic, index, 0)) return error;
+      if (auto error = RemoveFile(RecordsPath(path_, topic, index))) return error;
+    }
+    return std::nullopt;
+  }
+
   std::optional<Error> Copy(BackupTopic& topic, uint32_t index, File& file) {
     BackupPartition& partition = topic.partitions[index];
     const CopyState& copied = partition.copied;
@@ -257,6 +330,7 @@ class BackupRun {
 
   const std::string& path_;
   const File& folder_;
+  const std::optional<BackupBase>& base_;
   Manifest& manifest_;
   const Session& session_;
   const SystemClock clock_;
@@ -268,6 +342,15 @@ class BackupRun {
 ExitCode RunVerb(const Backup& command, Session& session) {
   const std::string what = absl::StrCat("backup to ", command.folder);
   const std::string elsewhere = "name a new folder with --to";
+  std::optional<BackupBase> base;
+  if (command.base.has_value()) {
+    Result<BackupBase> opened = BackupBase::Open(*command.base);
+    if (!opened.ok()) {
+      return session.GiveUp(what, opened.error(),
+                            "name a complete backup with --base, or leave the option out");
+    }
+    base = std::move(opened.value());
+  }
   if (const auto error = MakeFolder(command.folder)) return session.GiveUp(what, *error, elsewhere);
   const Result<File> folder = File::Open(command.folder, File::Mode::kFolder);
   if (const auto error = folder.ok() ? folder.value().Lock() : folder.error()) {
@@ -281,8 +364,13 @@ ExitCode RunVerb(const Backup& command, Session& session) {
     }
     return session.Fail(CallKind::kRead, what, error, "quorumctl status");
   }
+  if (manifest.value().topics.empty()) {
+    session.Explain(absl::StrCat(what, ": not found, nothing was saved"),
+                    "the cluster has no topic", "check that --bootstrap names the right cluster");
+    return ExitCode::kNotFound;
+  }
   if (const auto error =
-          BackupRun(command.folder, folder.value(), manifest.value(), session).Run()) {
+          BackupRun(command.folder, folder.value(), base, manifest.value(), session).Run()) {
     const bool gone = error->reason == v1::ERROR_REASON_TOPIC_REPLACED ||
                       error->reason == v1::ERROR_REASON_RECORDS_LOST ||
                       error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;

@@ -1,174 +1,123 @@
 #include "client/quorumctl/backup_folder.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <functional>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
-#include "absl/strings/escaping.h"
-#include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "client/quorumctl/file.h"
 #include "client/quorumctl/json.h"
+#include "client/quorumctl/manifest.h"
 #include "service/base/record_image.h"
 
 namespace quorum::client::quorumctl {
 
 namespace {
 
-// Enough for about 400,000 partitions.
-constexpr uint64_t kManifestBytesMax = uint64_t{64} << 20;
-constexpr char kBeginning[] = "quorum-backup version=1 ";
-
-using Fields = std::map<std::string, std::string>;
-
 Error Unusable(const std::string& path, absl::string_view why) {
   return ClientError(google::rpc::DATA_LOSS, absl::StrCat(path, " ", why));
 }
 
-std::string SealOf(absl::string_view text) {
-  return absl::StrCat("sha256=", DigestOf(text).ToHex(), "\n");
-}
-
-bool ParseHex(const std::string& text, std::string* bytes) {
-  *bytes = absl::HexStringToBytes(text);
-  return absl::BytesToHexString(*bytes) == text;
-}
-
-// For offsets and epochs, which have the same limit.
-template <typename Position>
-bool ParsePosition(const std::string& text, int64_t min, Position* position) {
-  int64_t number = 0;
-  if (!absl::SimpleAtoi(text, &number) || number < min || number >= kOffsetLimit.value()) {
-    return false;
+// Checks one of the files of a partition. `parser` has read those before it.
+std::optional<Error> ScanPart(const PartFile& expected, RecordImageParser& parser,
+                              const std::function<void(absl::string_view)>& on_piece,
+                              const std::function<void(const ImageEntry&)>& on_entry) {
+  const auto& [path, part] = expected;
+  const Result<File> file = File::Open(path, File::Mode::kRead);
+  if (!file.ok()) return file.error();
+  const uint64_t size = file.value().size();
+  if (size != part.bytes) {
+    return Unusable(path,
+                    absl::StrCat("is damaged: it has ", size, " bytes instead of ", part.bytes));
   }
-  *position = Position(number);
-  return true;
-}
-
-bool ParsePartition(Fields fields, BackupPartition* partition) {
-  CopyState& copied = partition->copied;
-  if (!ParsePosition(fields["end"], 1, &partition->end) ||
-      !ParsePosition(fields["epoch"], 1, &partition->epoch) ||
-      !absl::SimpleAtoi(fields["bytes"], &copied.bytes) ||
-      !absl::SimpleAtoi(fields["records"], &copied.records)) {
-    return false;
-  }
-  if (fields.count("sha256") == 0) {
-    if (fields.count("last_epoch") > 0 &&
-        !ParsePosition(fields["last_epoch"], 0, &copied.last_epoch)) {
-      return false;
+  Sha256 hash;
+  uint64_t records = 0;
+  auto error = file.value().Scan([&](absl::string_view piece) {
+    hash.Add(piece);
+    if (parser.status().ok()) parser.Feed(piece);
+    while (const ImageEntry* entry = parser.Next()) {
+      records += entry->records.size();
+      on_entry(*entry);
     }
-    return absl::SimpleAtoi(fields["crc"], &copied.crc) &&
-           ParsePosition(fields["next"], 0, &copied.next) &&
-           ParseHex(fields["token"], &copied.token);
+    on_piece(piece);
+  });
+  if (error.has_value()) return error;
+  if (hash.Finish() != part.digest) {
+    return Unusable(path, "is damaged: its SHA-256 is not the one in the manifest");
   }
-  std::string digest;
-  if (ParseHex(fields["sha256"], &digest)) partition->digest = Digest::FromBytes(digest);
-  return partition->digest.has_value();
+  if (const absl::Status status = parser.Finish(); !status.ok()) {
+    return Unusable(path, absl::StrCat("is malformed: ", status.message()));
+  }
+  if (records != part.records) {
+    return Unusable(path, absl::StrCat("has ", records, " records instead of ", part.records));
+  }
+  return std::nullopt;
 }
 
-bool ParseLine(absl::string_view line, Manifest* manifest) {
-  const std::pair<std::string, std::string> parts = absl::StrSplit(line, absl::MaxSplits(' ', 1));
-  const std::string& kind = parts.first;
-  Fields fields;
-  for (const absl::string_view word : absl::StrSplit(parts.second, ' ', absl::SkipEmpty())) {
-    const std::pair<std::string, std::string> field = absl::StrSplit(word, absl::MaxSplits('=', 1));
-    fields.insert(field);
-  }
-  if (kind == "quorum-backup") return ParseHex(fields["cluster"], &manifest->cluster_id);
-  if (kind == "topic") {
-    BackupTopic& topic = manifest->topics.emplace_back(BackupTopic{fields["name"]});
-    return !topic.name.empty() && absl::SimpleAtoi(fields["id"], &topic.id) &&
-           absl::SimpleAtoi(fields["replicas"], &topic.replicas);
-  }
-  if (manifest->topics.empty()) return false;
-  BackupTopic& topic = manifest->topics.back();
-  if (kind == "partition") return ParsePartition(fields, &topic.partitions.emplace_back());
-  topic.config = fields;
-  return kind == "config";
+uint64_t BytesOfFiles(const std::vector<PartFile>& files) {
+  uint64_t bytes = 0;
+  for (const PartFile& file : files) bytes += file.part.bytes;
+  return bytes;
 }
 
-std::string LineOf(const BackupPartition& partition) {
-  const CopyState& copied = partition.copied;
-  const std::string line =
-      absl::StrCat("partition end=", partition.end.value(), " epoch=", partition.epoch.value(),
-                   " bytes=", copied.bytes, " records=", copied.records);
-  if (partition.digest.has_value()) {
-    return absl::StrCat(line, " sha256=", partition.digest->ToHex(), "\n");
+// Opens one file at a time, because a partition may have more files than a process may open.
+Result<std::string> ReadJoined(const std::vector<PartFile>& files, uint64_t position,
+                               size_t count) {
+  std::string bytes;
+  for (const auto& [path, part] : files) {
+    if (position >= part.bytes) {
+      position -= part.bytes;
+      continue;
+    }
+    const Result<File> file = File::Open(path, File::Mode::kRead);
+    if (!file.ok()) return file.error();
+    const Result<std::string> piece = file.value().Read(
+        position, std::min<uint64_t>(count - bytes.size(), part.bytes - position));
+    if (!piece.ok()) return piece.error();
+    bytes += piece.value();
+    if (bytes.size() == count) break;
+    position = 0;
   }
-  return absl::StrCat(line, " crc=", copied.crc, " next=", copied.next.value(),
-                      " last_epoch=", copied.last_epoch.value(),
-                      " token=", absl::BytesToHexString(copied.token), "\n");
+  return bytes;
 }
 
 }  // namespace
-
-bool Manifest::complete() const {
-  for (const BackupTopic& topic : topics) {
-    for (const BackupPartition& partition : topic.partitions) {
-      if (!partition.digest.has_value()) return false;
-    }
-  }
-  return true;
-}
 
 Result<Manifest> ReadManifest(const std::string& folder) {
   const std::string path = absl::StrCat(folder, "/", kManifestName);
   const Result<File> file = File::Open(path, File::Mode::kRead);
   if (!file.ok()) return file.error();
-  if (file.value().size() > kManifestBytesMax) return Unusable(path, "is larger than 64 MiB");
-  const Result<std::string> read = file.value().Read(0, file.value().size());
-  if (!read.ok()) return read.error();
-  const absl::string_view text = read.value();
-  if (!absl::StartsWith(text, kBeginning)) {
-    return Unusable(path, "is not the manifest of a backup, or a newer quorumctl has written it");
+  const uint64_t size = file.value().size();
+  const Result<std::string> beginning =
+      file.value().Read(0, std::min<uint64_t>(size, kManifestLineBytesMax));
+  if (!beginning.ok()) return beginning.error();
+  if (const absl::Status status = CheckManifestBeginning(beginning.value()); !status.ok()) {
+    return Unusable(path, status.message());
   }
-  const absl::string_view body = text.substr(0, text.rfind("sha256="));
-  if (text.substr(body.size()) != SealOf(body)) {
-    return Unusable(path, "is damaged: its last line is not the SHA-256 of the others");
-  }
-  Manifest manifest;
-  size_t number = 0;
-  for (const absl::string_view line : absl::StrSplit(body, '\n')) {
-    ++number;
-    if (!line.empty() && !ParseLine(line, &manifest)) {
-      return Unusable(path, absl::StrCat("is malformed in line ", number));
-    }
-  }
-  std::set<std::string> names;
-  for (const BackupTopic& topic : manifest.topics) {
-    if (topic.partitions.empty() || !names.insert(topic.name).second) {
-      return Unusable(path, "names a topic twice, or without partitions");
-    }
-  }
-  if (names.empty()) return Unusable(path, "names no topic");
-  return manifest;
+  if (size > kManifestBytesMax) return Unusable(path, "is larger than 64 MiB");
+  const Result<std::string> text = file.value().Read(0, size);
+  if (!text.ok()) return text.error();
+  absl::StatusOr<Manifest> manifest = ParseManifest(text.value());
+  if (!manifest.ok()) return Unusable(path, manifest.status().message());
+  return *std::move(manifest);
 }
 
 std::optional<Error> WriteManifest(const std::string& folder, const Manifest& manifest) {
-  std::string text =
-      absl::StrCat(kBeginning, "cluster=", absl::BytesToHexString(manifest.cluster_id), "\n");
-  for (const BackupTopic& topic : manifest.topics) {
-    absl::StrAppend(&text, "topic name=", topic.name, " id=", topic.id,
-                    " replicas=", topic.replicas, "\nconfig");
-    for (const auto& [name, value] : topic.config) absl::StrAppend(&text, " ", name, "=", value);
-    text += "\n";
-    for (const BackupPartition& partition : topic.partitions) text += LineOf(partition);
-  }
-  text += SealOf(text);
+  const std::string text = FormatManifest(manifest);
   if (text.size() > kManifestBytesMax) {
     return ClientError(google::rpc::RESOURCE_EXHAUSTED,
-                       "the topics have too many partitions for one backup; make several");
+                       "the topics have too many partitions and parts for one backup; make "
+                       "several, or one without --base");
   }
   Result<File> file =
-      File::Open(absl::StrCat(folder, "/", kPartialManifestName), File::Mode::kWrite);
+      File::Open(absl::StrCat(folder, "/", kPartialManifestName), File::Mode::kWritePrivate);
   if (!file.ok()) return file.error();
   if (auto error = file.value().Truncate(0)) return error;
   if (auto error = file.value().Append(text)) return error;
@@ -179,59 +128,91 @@ std::string RecordsPath(const std::string& folder, const BackupTopic& topic, siz
   return absl::StrCat(folder, "/", topic.id, "-", index, ".records");
 }
 
-std::optional<Error> CheckRecords(const std::string& folder, const BackupTopic& topic, size_t index,
-                                  const Session& session) {
+std::string EarlierPath(const std::string& folder, const BackupTopic& topic, size_t index,
+                        size_t part) {
+  return absl::StrCat(folder, "/", topic.id, "-", index, ".part", part + 1);
+}
+
+std::vector<PartFile> FilesOf(const std::string& folder, const BackupTopic& topic, size_t index) {
   const BackupPartition& partition = topic.partitions[index];
-  const std::string path = RecordsPath(folder, topic, index);
-  if (!partition.digest.has_value())
-    return Unusable(path, "is incomplete: the backup has not finished");
-  const Result<File> file = File::Open(path, File::Mode::kRead);
-  if (!file.ok()) return file.error();
-  const uint64_t size = file.value().size();
-  if (size != partition.copied.bytes) {
-    return Unusable(path, absl::StrCat("is damaged: it has ", size, " bytes instead of ",
-                                       partition.copied.bytes));
+  std::vector<PartFile> files;
+  files.reserve(partition.earlier.size() + 1);
+  for (const BackupPart& part : partition.earlier) {
+    files.push_back({EarlierPath(folder, topic, index, files.size()), part});
   }
-  Sha256 hash;
-  RecordImageParser parser(partition.end);
-  uint64_t records = 0;
-  const auto error = file.value().Scan([&](absl::string_view piece) {
-    hash.Add(piece);
-    if (parser.status().ok()) parser.Feed(piece);
-    while (const ImageEntry* entry = parser.Next()) records += entry->records.size();
-    session.ShowProgress(absl::StrCat("verify ", topic.name, ":", index), parser.position(), size);
-  });
-  if (error.has_value()) return error;
-  if (hash.Finish() != *partition.digest) {
-    return Unusable(path, "is damaged: its SHA-256 is not the one in the manifest");
+  if (partition.digest.has_value()) {
+    files.push_back({RecordsPath(folder, topic, index),
+                     {partition.copied.bytes, partition.copied.records, *partition.digest}});
   }
-  if (const absl::Status status = parser.Finish(); !status.ok()) {
-    return Unusable(path, absl::StrCat("is malformed: ", status.message()));
+  return files;
+}
+
+Result<Digest> ScanFiles(const std::vector<PartFile>& files, Offset end, const Session& session,
+                         const EntryVisitor& visit) {
+  const uint64_t total = BytesOfFiles(files);
+  // The digest of a single file is known, so its bytes are hashed only once.
+  const bool single = files.size() == 1;
+  Sha256 whole;
+  RecordImageParser parser(end);
+  for (size_t number = 0; number < files.size(); ++number) {
+    const auto on_piece = [&](absl::string_view piece) {
+      if (!single) whole.Add(piece);
+      session.ShowProgress(absl::StrCat("verify ", files[number].path), parser.position(), total);
+    };
+    const auto on_entry = [&](const ImageEntry& entry) {
+      if (visit) visit(number, entry);
+    };
+    if (auto error = ScanPart(files[number], parser, on_piece, on_entry)) return *error;
   }
-  if (records != partition.copied.records) {
-    return Unusable(
-        path, absl::StrCat("has ", records, " records instead of ", partition.copied.records));
+  return single ? files[0].part.digest : whole.Finish();
+}
+
+Result<Digest> CheckRecords(const std::string& folder, const BackupTopic& topic, size_t index,
+                            const Session& session) {
+  const BackupPartition& partition = topic.partitions[index];
+  if (!partition.digest.has_value()) {
+    return Unusable(RecordsPath(folder, topic, index),
+                    "is incomplete: the backup has not finished");
   }
-  return std::nullopt;
+  return ScanFiles(FilesOf(folder, topic, index), partition.end, session);
+}
+
+UploadSource JoinFiles(std::vector<PartFile> files) {
+  const uint64_t size = BytesOfFiles(files);
+  return {size, [files = std::move(files)](uint64_t position, size_t count) {
+            return ReadJoined(files, position, count);
+          }};
 }
 
 void TellTopic(const std::string& outcome, const BackupTopic& topic, const Session& session) {
   uint64_t records = 0;
   uint64_t bytes = 0;
+  uint64_t from_base = 0;
   Json ends = Json::array();
   for (const BackupPartition& partition : topic.partitions) {
     records += partition.copied.records;
     bytes += partition.copied.bytes;
+    for (const BackupPart& part : partition.earlier) {
+      records += part.records;
+      bytes += part.bytes;
+      from_base += part.bytes;
+    }
     ends.push_back(absl::StrCat(partition.end.value()));
   }
-  session.Tell({{"topic", topic.name},
-                {"topicId", absl::StrCat(topic.id)},
-                {"outcome", outcome},
-                {"recordCount", absl::StrCat(records)},
-                {"sizeBytes", absl::StrCat(bytes)},
-                {"endOffsets", ends}},
-               absl::StrCat(outcome, " ", topic.name, " (topic id ", topic.id, "): partitions ",
-                            topic.partitions.size(), ", records ", records, ", bytes ", bytes));
+  Json object = {{"topic", topic.name},
+                 {"topicId", absl::StrCat(topic.id)},
+                 {"outcome", outcome},
+                 {"recordCount", absl::StrCat(records)},
+                 {"sizeBytes", absl::StrCat(bytes)},
+                 {"endOffsets", ends}};
+  std::string text =
+      absl::StrCat(outcome, " ", topic.name, " (topic id ", topic.id, "): partitions ",
+                   topic.partitions.size(), ", records ", records, ", bytes ", bytes);
+  if (from_base > 0) {
+    object["baseBytes"] = absl::StrCat(from_base);
+    absl::StrAppend(&text, " (", from_base, " from the base)");
+  }
+  session.Tell(object, text);
 }
 
 }  // namespace quorum::client::quorumctl

@@ -214,9 +214,11 @@ struct SnapshotDownload {
 };
 
 struct Backup {
-  // At least one.
+  // Empty: all topics of the cluster.
   std::set<std::string> topics;
   std::string folder;
+  // The folder of an earlier backup, whose records need not be read again.
+  std::optional<std::string> base = {};
 };
 
 struct Verify {

@@ -33,6 +33,7 @@ struct Words {
   std::string watch;
   std::string since;
   std::string path;
+  std::string base;
   std::string name;
   std::string assignment;
   std::vector<std::string> config;

@@ -34,15 +34,17 @@ MadeCommand MakeUpload(const Words& words, const CLI::App& verb) {
 }
 
 MadeCommand MakeBackup(const Words& words, const CLI::App&) {
+  if (words.all != words.values.empty()) return "name the topics, or give --all, but not both";
   for (const std::string& topic : words.values) {
     if (topic.rfind("__", 0) == 0) return "a topic of the system cannot be restored; leave it out";
     if (topic.find(':') != std::string::npos)
       return "a backup holds whole topics; name no partition";
   }
-  return Backup{{words.values.begin(), words.values.end()}, words.path};
+  return Backup{{words.values.begin(), words.values.end()}, words.path, Given(words.base)};
 }
 
 MadeCommand MakeRestore(const Words& words, const CLI::App&) {
+  if (words.all && !words.values.empty()) return "name the topics, or give --all, but not both";
   if ((!words.name.empty() || words.topic_id != 0) && words.values.size() != 1) {
     return "--as and --replace-id are for one topic; name it";
   }
@@ -160,8 +162,11 @@ void Definitions::DefineSnapshots() {
 
 void Definitions::DefineBackups() {
   CLI::App* backup = AddVerb(&app_, "backup", kBackupHelp, MakeBackup);
-  backup->add_option("TOPIC", words_.values, "The topics")->required();
+  backup->add_option("TOPIC", words_.values, "The topics");
+  backup->add_flag("--all", words_.all, "All topics of the cluster");
   AddPath(backup, "--to", "A new folder, or that of an interrupted backup");
+  backup->add_option("--base", words_.base, "An earlier backup; read only the newer records")
+      ->check(NotEmpty());
 
   CLI::App* verify = AddVerb(
       &app_, "verify", kVerifyHelp,
@@ -170,6 +175,7 @@ void Definitions::DefineBackups() {
 
   CLI::App* restore = AddVerb(&app_, "restore", kRestoreHelp, MakeRestore);
   restore->add_option("NAME", words_.values, "Topics of the backup; default: all");
+  restore->add_flag("--all", words_.all, "All topics of the backup");
   AddPath(restore, "--from", "The folder of the backup");
   restore->add_option("--as", words_.name, "Another name for the new topic")->check(NotEmpty());
   restore

@@ -24,6 +24,7 @@ namespace quorum::client::quorumctl {
 namespace {
 
 constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
+constexpr mode_t kAccessOfOthers = S_IRWXG | S_IRWXO;
 
 Error Cannot(const char* verb, const std::string& path, const char* why = std::strerror(errno)) {
   return ClientError(google::rpc::FAILED_PRECONDITION,
@@ -40,15 +41,19 @@ std::optional<Error> SyncParent(const std::filesystem::path& path) {
 
 Result<File> File::Open(const std::string& path, Mode mode) {
   // Without O_NONBLOCK, opening a named pipe would wait for its other end.
-  int flags =
-      O_CLOEXEC | O_NONBLOCK | (mode == Mode::kWrite ? O_RDWR | O_CREAT | O_NOFOLLOW : O_RDONLY);
+  int flags = O_CLOEXEC | O_NONBLOCK;
+  const bool hidden = mode == Mode::kWritePrivate;
+  flags |= hidden || mode == Mode::kWrite ? O_RDWR | O_CREAT | O_NOFOLLOW : O_RDONLY;
   if (mode == Mode::kFolder) flags |= O_DIRECTORY;
-  File file(path, open(path.c_str(), flags, 0666));
+  File file(path, open(path.c_str(), flags, hidden ? 0600 : 0666));
   struct stat facts = {};
   if (file.descriptor_ < 0 || fstat(file.descriptor_, &facts) != 0) return Cannot("open", path);
   if (mode != Mode::kFolder && !S_ISREG(facts.st_mode)) {
     return Cannot("open", path, "it is not a regular file");
   }
+  // The file may be left from an older program. Some file systems have no modes, so a failure is
+  // ignored.
+  if (hidden && (facts.st_mode & kAccessOfOthers) != 0) fchmod(file.descriptor_, 0600);
   file.size_ = static_cast<uint64_t>(facts.st_size);
   return Result<File>(std::move(file));
 }
@@ -130,12 +135,24 @@ std::optional<Error> MakeFolder(const std::string& path) {
   std::filesystem::path made;
   for (const std::filesystem::path& part : std::filesystem::path(path)) {
     made /= part;
-    if (mkdir(made.c_str(), 0777) == 0) {
+    if (mkdir(made.c_str(), 0700) == 0) {
       if (auto error = SyncParent(made)) return error;
     } else if (errno != EEXIST) {
       return Cannot("make the folder", made.string());
     }
   }
+  return std::nullopt;
+}
+
+bool LinkPrivateFile(const std::string& existing, const std::string& path) {
+  struct stat facts = {};
+  return stat(existing.c_str(), &facts) == 0 && facts.st_uid == geteuid() &&
+         (facts.st_mode & kAccessOfOthers) == 0 &&
+         linkat(AT_FDCWD, existing.c_str(), AT_FDCWD, path.c_str(), AT_SYMLINK_FOLLOW) == 0;
+}
+
+std::optional<Error> RemoveFile(const std::string& path) {
+  if (unlink(path.c_str()) != 0 && errno != ENOENT) return Cannot("remove", path);
   return std::nullopt;
 }
 

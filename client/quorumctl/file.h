@@ -25,6 +25,8 @@ class File {
     kRead,
     // A regular file, which is made if it is missing. Its content stays.
     kWrite,
+    // As kWrite, for the data of users: only the owner gets access, with any umask.
+    kWritePrivate,
     // An existing folder, for Sync and Lock.
     kFolder,
   };
@@ -58,7 +60,15 @@ class File {
   uint64_t size_ = 0;
 };
 
-// Makes the folder and its missing parents, durably. Succeeds if it exists.
+// Makes the folder and its missing parents, durably and only for the owner. A folder that exists
+// stays as it is.
 [[nodiscard]] std::optional<Error> MakeFolder(const std::string& path);
+
+// Gives the file `existing` the second name `path`. Returns false if the file system cannot do
+// that, or if anybody but this user has access to the file.
+[[nodiscard]] bool LinkPrivateFile(const std::string& existing, const std::string& path);
+
+// Succeeds if the file is missing.
+[[nodiscard]] std::optional<Error> RemoveFile(const std::string& path);
 
 }  // namespace quorum::client::quorumctl

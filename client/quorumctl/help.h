@@ -374,10 +374,15 @@ inline constexpr char kBackupHelp[] = R"(Copy topics into a folder.
 
 Examples:
   quorumctl backup orders owners --to=backups/monday
+  quorumctl backup --all --to=backups/tuesday --base=backups/monday
 
 Each partition is copied up to one offset, which covers every append that was acknowledged before
 the backup began. After an interruption, the same command continues. It never changes a complete
-backup.
+backup. Only you can read the files.
+
+With --base, the records of that backup are not read again, and hard links share its files. The new
+folder is a whole backup, so you may delete the base. A partition that no longer fits the base is
+copied whole, and standard error says why.
 )";
 
 inline constexpr char kVerifyHelp[] = R"(Check the files of a backup.
@@ -407,7 +412,7 @@ quorumd recover apply on each surviving directory. The exit code is 5 if there i
 inline constexpr char kRestoreHelp[] = R"(Create topics from a backup.
 
 Examples:
-  quorumctl restore --from=backups/monday
+  quorumctl restore --all --from=backups/monday
   quorumctl restore orders --from=backups/monday --as=orders-monday
   quorumctl restore orders --from=backups/monday --replace
 

@@ -11,11 +11,12 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup_folder.h"
-#include "client/quorumctl/file.h"
+#include "client/quorumctl/manifest.h"
 #include "client/quorumctl/verbs.h"
 #include "client/upload.h"
 
@@ -33,18 +34,30 @@ struct Destination {
   std::vector<uint32_t> waiting = {};
 };
 
-// Explains each file that is not sound, and returns true if there is none.
-bool CheckTopic(const std::string& folder, const BackupTopic& topic, const Session& session) {
-  bool sound = true;
+// A topic of the backup whose files are sound.
+struct CheckedTopic {
+  const BackupTopic& backup;
+  // Of all files of each partition together, which is the digest of its restored image.
+  std::vector<Digest> digests = {};
+};
+
+// Explains each partition that is not sound, and returns nothing if there is one.
+std::optional<CheckedTopic> CheckTopic(const std::string& folder, const BackupTopic& topic,
+                                       const Session& session) {
+  CheckedTopic checked{topic};
   for (size_t index = 0; index < topic.partitions.size(); ++index) {
-    const std::optional<Error> error = CheckRecords(folder, topic, index, session);
-    if (!error.has_value()) continue;
-    session.GiveUp(absl::StrCat("verify ", topic.name, ":", index), *error, kBadBackupAdvice);
-    sound = false;
+    const Result<Digest> digest = CheckRecords(folder, topic, index, session);
+    if (digest.ok()) {
+      checked.digests.push_back(digest.value());
+      continue;
+    }
+    session.GiveUp(absl::StrCat("verify ", topic.name, ":", index), digest.error(),
+                   kBadBackupAdvice);
     // All later partitions of an interrupted backup are incomplete too.
     if (!topic.partitions[index].digest.has_value()) break;
   }
-  return sound;
+  if (checked.digests.size() < topic.partitions.size()) return std::nullopt;
+  return checked;
 }
 
 bool HasOrigins(const Topic& topic, const BackupTopic& backup) {
@@ -57,8 +70,9 @@ bool HasOrigins(const Topic& topic, const BackupTopic& backup) {
 }
 
 // Empty if `topic` was not made from this backup.
-Result<std::optional<Destination>> Recognise(const Topic& topic, const BackupTopic& backup,
+Result<std::optional<Destination>> Recognise(const Topic& topic, const CheckedTopic& checked,
                                              const Session& session) {
+  const BackupTopic& backup = checked.backup;
   const std::optional<Destination> other;
   if (!HasOrigins(topic, backup)) return other;
   // Unlike DescribeQuorum, this call waits for the leaders.
@@ -78,7 +92,7 @@ Result<std::optional<Destination>> Recognise(const Topic& topic, const BackupTop
     if (quorum.restoring()) {
       destination.waiting.push_back(index);
     } else if (quorum.image().kind() == v1::IMAGE_KIND_RESTORED &&
-               quorum.image().digest() != backup.partitions[index].digest->bytes()) {
+               quorum.image().digest() != checked.digests[index].bytes()) {
       return other;
     }
   }
@@ -86,8 +100,9 @@ Result<std::optional<Destination>> Recognise(const Topic& topic, const BackupTop
 }
 
 // Finds the topic of an earlier attempt, or creates one.
-Result<Destination> Prepare(const Restore& command, const BackupTopic& backup,
+Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
                             const Session& session) {
+  const BackupTopic& backup = checked.backup;
   TopicSpec spec{command.name.value_or(backup.name),
                  static_cast<uint32_t>(backup.partitions.size()),
                  command.replicas.value_or(backup.replicas), backup.config};
@@ -97,7 +112,7 @@ Result<Destination> Prepare(const Restore& command, const BackupTopic& backup,
   } else if (existing.value().topic_id() == command.replace_id) {
     spec.replace_topic_id = command.replace_id;
   } else {
-    const auto earlier = Recognise(existing.value(), backup, session);
+    const auto earlier = Recognise(existing.value(), checked, session);
     if (!earlier.ok()) return earlier.error();
     if (earlier.value().has_value()) return *earlier.value();
     if (command.replace) spec.replace_topic_id = existing.value().topic_id();
@@ -116,19 +131,20 @@ Result<Destination> Prepare(const Restore& command, const BackupTopic& backup,
   return destination;
 }
 
-std::optional<Error> Fill(const Restore& command, const BackupTopic& backup,
+std::optional<Error> Fill(const Restore& command, const CheckedTopic& checked,
                           const Destination& destination, const Session& session) {
+  const BackupTopic& backup = checked.backup;
+  const auto source_of = [&](uint32_t index) {
+    return JoinFiles(FilesOf(command.folder, backup, index));
+  };
   uint64_t total = 0;
   uint64_t done = 0;
-  for (const uint32_t index : destination.waiting) total += backup.partitions[index].copied.bytes;
+  for (const uint32_t index : destination.waiting) total += source_of(index).size;
   for (const uint32_t index : destination.waiting) {
-    const Result<File> file =
-        File::Open(RecordsPath(command.folder, backup, index), File::Mode::kRead);
-    if (!file.ok()) return file.error();
     UploadSpec spec{{command.name.value_or(backup.name), index},
                     backup.partitions[index].end,
-                    file.value().AsSource()};
-    spec.source.digest = backup.partitions[index].digest;
+                    source_of(index)};
+    spec.source.digest = checked.digests[index];
     spec.producer.topic_id = destination.topic_id;
     spec.restore = true;
     spec.on_progress = [&](uint64_t position) {
@@ -143,11 +159,11 @@ std::optional<Error> Fill(const Restore& command, const BackupTopic& backup,
   return std::nullopt;
 }
 
-ExitCode RestoreTopic(const Restore& command, const BackupTopic& backup, const Session& session) {
-  BackupTopic restored = backup;
-  restored.name = command.name.value_or(backup.name);
+ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const Session& session) {
+  BackupTopic restored = checked.backup;
+  restored.name = command.name.value_or(restored.name);
   const std::string what = absl::StrCat("restore ", restored.name);
-  const Result<Destination> destination = Prepare(command, backup, session);
+  const Result<Destination> destination = Prepare(command, checked, session);
   if (!destination.ok()) {
     const Error& error = destination.error();
     if (error.reason != v1::ERROR_REASON_TOPIC_ALREADY_EXISTS) {
@@ -157,7 +173,7 @@ ExitCode RestoreTopic(const Restore& command, const BackupTopic& backup, const S
                     "choose another name with --as, or delete the present records with --replace");
     return ExitCode::kRefused;
   }
-  if (const auto error = Fill(command, backup, destination.value(), session)) {
+  if (const auto error = Fill(command, checked, destination.value(), session)) {
     session.Explain(absl::StrCat(what, ": the topic exists, but may lack records"), WhyLine(*error),
                     "remove the cause; the same command then continues the restore");
     return ExitCode::kUnknown;
@@ -181,7 +197,7 @@ ExitCode RunVerb(const Verify& command, Session& session) {
   if (!manifest.ok()) return session.GiveUp("verify", manifest.error(), kBadBackupAdvice);
   ExitCode code = ExitCode::kDone;
   for (const BackupTopic& topic : manifest.value().topics) {
-    if (CheckTopic(command.folder, topic, session)) {
+    if (CheckTopic(command.folder, topic, session).has_value()) {
       TellTopic("verified", topic, session);
     } else {
       code = ExitCode::kFailed;
@@ -205,11 +221,14 @@ ExitCode RunVerb(const Restore& command, Session& session) {
     return ExitCode::kNotFound;
   }
   // All files are checked first, so that a damaged backup never replaces a topic.
+  std::vector<CheckedTopic> checked;
   for (const BackupTopic* topic : topics) {
-    if (!CheckTopic(command.folder, *topic, session)) return ExitCode::kFailed;
+    std::optional<CheckedTopic> sound = CheckTopic(command.folder, *topic, session);
+    if (!sound.has_value()) return ExitCode::kFailed;
+    checked.push_back(*std::move(sound));
   }
-  for (const BackupTopic* topic : topics) {
-    const ExitCode code = RestoreTopic(command, *topic, session);
+  for (const CheckedTopic& topic : checked) {
+    const ExitCode code = RestoreTopic(command, topic, session);
     if (code != ExitCode::kDone) return code;
   }
   return ExitCode::kDone;

@@ -118,7 +118,7 @@ ExitCode RunVerb(const SnapshotDownload& command, Session& session) {
   const std::string name = command.partition.ToString();
   const std::string what = absl::StrCat("download the snapshot of ", name);
   const std::string partial = absl::StrCat(command.file, ".partial");
-  Result<File> file = File::Open(partial, File::Mode::kWrite);
+  Result<File> file = File::Open(partial, File::Mode::kWritePrivate);
   if (const auto error = file.ok() ? file.value().Lock() : file.error()) {
     return session.GiveUp(what, *error, "name a writable file with --to");
   }

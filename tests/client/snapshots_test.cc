@@ -396,7 +396,7 @@ TEST_F(BackupTest, BadManifest_IsNotRestored) {
   Put("manifest", good.substr(0, 40));
   ExpectUnusable("is damaged");
   const std::vector<std::array<std::string, 3>> edits = {
-      {"version=1", "version=2", "newer"},         {"end=10", "end=-1", "line 4"},
+      {"version=1", "version=3", "newer"},         {"end=10", "end=-1", "line 4"},
       {"end=10", "end=5", "records is malformed"}, {"id=17", "id=../x", "line 2"},
       {"topic name", "partition name", "line 2"},  {"partition", "config", "without partitions"}};
   for (const auto& [from, to, why] : edits) {

@@ -4,9 +4,11 @@ the document; this test adds a second cluster, kills and pauses.
 usage: backup_test.py QUORUMD QUORUMCTL
 """
 
+import datetime
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import sys
@@ -51,17 +53,17 @@ def create(topic, policy, partitions=1):
         f"--config=cleanup.policy={policy} --config=segment.bytes=4096")
 
 
-def offset(partition, which="latest"):
-    return int(json.loads(ctl(f"offsets {partition} -o json"))[which + "Offset"])
+def offset(partition, which="latest", cluster=CLUSTER):
+    return int(json.loads(ctl(f"offsets {partition} -o json", cluster=cluster))[which + "Offset"])
 
 
-def compact(partition):
+def compact(partition, cluster=CLUSTER):
     """Appends until a fold stands for all records that the partition has now."""
-    end = offset(partition)
+    end = offset(partition, cluster=cluster)
 
     def folded():
-        ctl(f"append {partition} --key=filler " + "x" * 5000)
-        return offset(partition, "earliest") > end
+        ctl(f"append {partition} --key=filler " + "x" * 5000, cluster=cluster)
+        return offset(partition, "earliest", cluster) > end
 
     wait_until("a fold", folded)
 
@@ -111,6 +113,92 @@ class BackupTest(unittest.TestCase):
                     ctl(f"append {topic}:{index} --key=k new", cluster=other)
             ctl("snapshot download snapshot:0 --to=copy", cluster=other)
             self.assertTrue((FOLDER / "copy").read_bytes() == state)
+
+    def test_a_backup_with_a_base_restores_like_a_full_one(self):
+        def run(command, lines=()):
+            return ctl(command, lines, cluster=own)
+
+        def append():
+            for topic in topics:
+                run(f"append {topic}:0 -K : -H h=1", [f"k{i % 7}:{i}" for i in range(20)])
+
+        def save(folder, base):
+            """Returns the topics that have records from the base."""
+            lines = run(f"backup --all --to={folder} --base={base} -o json").splitlines()
+            return {line["topic"] for line in map(json.loads, lines) if "baseBytes" in line}
+
+        def upload(state):
+            (FOLDER / "chain-state").write_bytes(state)
+            end = offset("snapshot:0", cluster=own)
+            run(f"snapshot upload snapshot:0 --from=chain-state --before={end} --producer=p")
+
+        def expect_like_a_full_one(folder):
+            run(f"backup --all --to={folder}-full")
+            for topic in topics:
+                seen = []
+                for source in (folder, folder + "-full"):
+                    run(f"restore {topic} --from={source} --as=copy")
+                    seen.append(run("read copy:0 --linearizable -o json"))
+                    if topic == "snapshot":
+                        run("snapshot download copy:0 --to=chain-copy")
+                        seen[-1] += (FOLDER / "chain-copy").read_bytes().hex()
+                    run("topic delete copy")
+                self.assertTrue(seen[0] and seen[0] == seen[1], topic)
+
+        topics = ["none", "delete", "compact", "snapshot"]
+        with tempfile.TemporaryDirectory() as scratch, LocalCluster(QUORUMD, scratch, 1) as own:
+            own.start()
+            for topic in topics:
+                run(f"topic create {topic} --config=cleanup.policy={topic}")
+            append()
+            run("topic alter compact --config=segment.bytes=4096")
+            compact("compact:0", own)
+            # No further fold may come by itself.
+            run("topic alter compact --config=segment.bytes=100000000")
+            upload(os.urandom(1_500_000))
+            append()
+            run("backup --all --to=chain0")
+
+            append()
+            run("topic trim delete:0 --before=10")
+            own.kill(1)
+            own.start()
+            self.assertEqual(save("chain1", "chain0"), set(topics))
+            expect_like_a_full_one("chain1")
+
+            run("topic delete none")
+            run("topic create none")
+            append()
+            run("topic alter compact --config=segment.bytes=4096")
+            compact("compact:0", own)
+            run("topic alter compact --config=segment.bytes=100000000")
+            upload(b"newer")
+            append()
+            self.assertEqual(save("chain2", "chain1"), {"delete"})
+            shutil.rmtree(FOLDER / "chain0")
+            shutil.rmtree(FOLDER / "chain1")
+            expect_like_a_full_one("chain2")
+
+            run("restore --all --from=chain2 --replace")
+            self.assertIn("segment.bytes=100000000", run("topic describe compact"))
+            self.assertEqual(save("chain3", "chain2"), set())
+            append()
+            self.assertEqual(save("chain4", "chain3"), set(topics))
+            expect_like_a_full_one("chain4")
+
+    def test_a_reader_from_a_time_misses_no_restored_record(self):
+        create("timed", "none")
+        ctl("append timed:0 a")
+        ctl("append timed:0 b")
+        record = json.loads(ctl("read timed:0 --linearizable -o json").splitlines()[1])
+        seconds = int(record["timestampMs"]) // 1000
+        since = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat()
+        ctl("backup timed --to=timed")
+        ctl("restore timed --from=timed --as=timed-copy")
+        found = json.loads(ctl(f"offsets timed-copy:0 --since={since} -o json"))["timestampOffset"]
+        for start in (f"--from={found}", f"--since={since}"):
+            values = ctl(f"tail timed-copy:0 {start} --until-end --linearizable -o raw")
+            self.assertIn("b", values.split())
 
     def test_a_killed_restore_continues_and_a_tail_notices_it(self):
         create("big", "none", partitions=2)

@@ -1,0 +1,101 @@
+// The manifest of a backup, as a value and as text:
+//
+//   quorum-backup version=2 cluster=HEX
+//   topic name=orders id=2 replicas=3
+//   config cleanup.policy=compact
+//   partition end=104 epoch=1 bytes=913 records=100 sha256=HEX
+//   earlier bytes=70211 records=8000 sha256=HEX
+//   partition end=977 epoch=3 bytes=512 records=60 crc=17 next=62 last_epoch=3 token=HEX
+//   sha256=HEX
+//
+// The first partition has a part from an earlier backup. The second one is not complete yet. The
+// last line is the digest of all lines before it, each with a line feed as its end. A manifest
+// without a line `earlier` has version 1, so that older programs can restore it.
+//
+// Thread: plain values and pure functions.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "client/admin.h"
+#include "service/base/digest.h"
+#include "service/base/ids.h"
+
+namespace quorum::client::quorumctl {
+
+// Enough for about 400,000 partitions and parts.
+inline constexpr size_t kManifestBytesMax = size_t{64} << 20;
+inline constexpr size_t kManifestLineBytesMax = 4096;
+// Of one partition.
+inline constexpr size_t kEarlierPartsMax = 1000;
+
+// A complete file of records.
+struct BackupPart {
+  uint64_t bytes = 0;
+  uint64_t records = 0;
+  Digest digest = {};
+};
+
+// How much of a partition its newest file holds.
+struct CopyState {
+  uint64_t bytes = 0;
+  uint64_t records = 0;
+  // The CRC-32C of these bytes, so that a resumed backup does not build on damaged ones.
+  uint32_t crc = 0;
+  // Where reading continues: at the token, or at the offset if that is empty.
+  Offset next = {};
+  std::string token = {};
+  // The epoch that belongs to that position; 0 if it is not known.
+  Epoch last_epoch = {};
+};
+
+struct BackupPartition {
+  // The files stand for the records below this offset. None of them has a higher epoch.
+  Offset end;
+  Epoch epoch;
+  CopyState copied = {};
+  // Of the newest file; empty until it is complete.
+  std::optional<Digest> digest = {};
+  // The files before the newest one, the oldest first.
+  std::vector<BackupPart> earlier = {};
+};
+
+struct BackupTopic {
+  std::string name;
+  uint64_t id = 0;
+  uint32_t replicas = 0;
+  TopicConfig config = {};
+  // By index; at least one.
+  std::vector<BackupPartition> partitions = {};
+};
+
+struct Manifest {
+  std::string cluster_id;
+  // At least one. No name and no id occurs twice.
+  std::vector<BackupTopic> topics = {};
+  // True if the backup was begun for all topics of the cluster.
+  bool all = false;
+
+  bool complete() const;
+};
+
+// Accepts any bytes, also with a byte order mark, CRLF, or blank space at the end. Time and memory
+// are linear in their number, and nothing nests. The message of an error continues a sentence that
+// begins with the name of the file.
+absl::StatusOr<Manifest> ParseManifest(absl::string_view text);
+
+// Fails if no manifest begins with `text`, which must hold the first line or 64 bytes. So a caller
+// need not read the rest of a wrong file.
+absl::Status CheckManifestBeginning(absl::string_view text);
+
+std::string FormatManifest(const Manifest& manifest);
+
+}  // namespace quorum::client::quorumctl
