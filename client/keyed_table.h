@@ -9,8 +9,9 @@
 //   while (table.Poll(std::chrono::seconds(1)).ok()) Save(table.state());
 //
 // Guarantees:
-//   1. state() is always the result of all records below its `next_offset`, which never falls. A
-//      snapshot is loaded aside, and replaces the rows in one step.
+//   1. state() is always the result of all records below its `next_offset`. That falls only if a
+//      recovery gives up records that changed no row. A snapshot is loaded aside, and replaces the
+//      rows in one step.
 //   2. `on_change` tells every difference. After a snapshot that includes the keys that vanished,
 //      although their tombstones are gone.
 //   3. All rows belong to one topic id. After TOPIC_REPLACED, make a table without a saved state.
