@@ -19,7 +19,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using namespace std::string_literals;
+using std::string_literals::operator""s;
 
 // The texts of the lines, and then the failure if there is one.
 std::vector<std::string> LinesFrom(ByteSource& source, LineReader::Options options = {}) {
