@@ -113,6 +113,9 @@ bool TailCursor::StepBack() {
   }
   next_ = delivered_->offset;
   last_epoch_ = delivered_->epoch;
+  // The recovered log may be shorter than these, so the next stream tells them again.
+  end_.reset();
+  first_high_watermark_.reset();
   return true;
 }
 

@@ -76,6 +76,17 @@ TEST(TailCursorTest, StepBack_ReturnsToTheLastDeliveredRecordOnce) {
   EXPECT_THAT(OffsetsIn(cursor.Accept(Records(10, 11))), ElementsAre(10, 11));
 }
 
+TEST(TailCursorTest, StepBack_TakesTheEndOfTheRecoveredLog) {
+  TailSpec spec = SpecFrom(Offset(7));
+  spec.until_high_watermark = true;
+  TailCursor cursor(spec);
+  (void)cursor.Accept(Progress(90, 8));
+  ASSERT_TRUE(cursor.StepBack());
+  (void)cursor.NextRequest();
+  (void)cursor.Accept(Records(9, 10, 11));
+  EXPECT_TRUE(cursor.done());
+}
+
 TEST(TailCursorTest, StepBack_NeverGoesBelowTheFirstPosition) {
   TailCursor cursor(SpecFrom(TailFromLatest{}));
   EXPECT_FALSE(cursor.StepBack());
