@@ -41,6 +41,19 @@ std::optional<FatalError> CheckRequest(const FormatRequest& request) {
   return std::nullopt;
 }
 
+// A missing folder may be a disk that is not mounted. The node would then fill another disk, and
+// its votes and records would vanish at the mount.
+std::optional<FatalError> CheckParentExists(const std::string& directory) {
+  std::filesystem::path path = directory;
+  if (!path.has_filename()) path = path.parent_path();
+  const std::string parent = path.parent_path();
+  if (parent.empty() || FileExists(parent)) return std::nullopt;
+  return ConfigError(kBadRequest, absl::StrCat("The folder ", parent,
+                                               " does not exist, and format makes only the "
+                                               "last folder of ",
+                                               directory, ". Mount its disk, or make it."));
+}
+
 // HALF_FORMATTED if the directory is blank or its formatting was interrupted.
 std::optional<FatalError> ReadFormatted(const std::string& directory, const FormatRequest& request,
                                         const Engine& engine, FormatResult* result) {
@@ -120,6 +133,9 @@ std::optional<FatalError> Format(const std::string& directory, const FormatReque
         kNotEmpty,
         absl::StrCat(directory,
                      " holds files that Quorum did not make. Choose an empty directory."));
+  }
+  if (state == DirectoryState::kMissing) {
+    if (auto error = CheckParentExists(directory)) return error;
   }
   if (auto error = MakeDirectory(directory)) return error;
   // The administrator may have created the directory a moment ago, without syncing its name.

@@ -67,10 +67,14 @@ TEST_F(FormatTest, JoinsBlank) {
   EXPECT_TRUE(OpenOrDie(MakeOptions(directory_))->recovered().replicas.empty());
 }
 
-TEST_F(FormatTest, MakesMissingParents) {
-  FormatResult result;
-  const std::string nested = directory_ + "/a/b/";
-  EXPECT_FALSE(Format(nested, MakeRequest(), RocksEngine(), &result).has_value());
+TEST_F(FormatTest, MakesOnlyTheLastFolder) {
+  const std::string nested = directory_ + "/a/";
+  const auto error = Format(nested, MakeRequest(), RocksEngine(), &result_);
+  ASSERT_TRUE(error.has_value());
+  EXPECT_EQ(error->reason, kBadRequest);
+  EXPECT_FALSE(fs::exists(directory_));
+  fs::create_directory(directory_);
+  EXPECT_FALSE(Format(nested, MakeRequest(), RocksEngine(), &result_).has_value());
   EXPECT_EQ(ReasonOfOpen(MakeOptions(nested)), "none");
 }
 
