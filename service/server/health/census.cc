@@ -11,7 +11,8 @@ namespace {
 // A shard looks at no more than this many replicas per second on average, unless somebody waits.
 constexpr size_t kReplicasPerSecond = 2'000;
 
-// A replica learns its policy and its plan without a step. So even an idle shard walks this often.
+// A shard skips its walk while its step count stays the same. A new cleanup policy or voter plan
+// does not raise that count, so the shard walks at least this often to notice them.
 constexpr Duration kIdleWalkPeriod = std::chrono::minutes(1);
 
 Duration WalkPeriod(size_t replicas) {
