@@ -12,8 +12,11 @@
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
 #include "service/base/generation.h"
+#include "service/base/recovery/read_files.h"
 #include "service/base/recovery_files.h"
 #include "service/base/recovery_plan.h"
+#include "service/base/text/byte_source.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -34,22 +37,16 @@ std::string TimeText(int64_t time_ms) {
 }
 
 // Explains a failure itself.
-std::optional<Inspection> ReadInspection(const std::string& path, const Session& session) {
-  constexpr char kAdvice[] = "give the unchanged output of quorumd recover inspect";
-  std::string text;
-  const Result<File> file = File::Open(path, File::Mode::kRead);
-  const std::optional<Error> error =
-      file.ok()
-          ? file.value().Scan([&text](absl::string_view piece) { absl::StrAppend(&text, piece); })
-          : file.error();
-  if (error.has_value()) {
-    session.Explain(kFailure, WhyLine(*error), kAdvice);
-    return std::nullopt;
-  }
-  absl::StatusOr<Inspection> inspection = DecodeInspection(text);
+std::optional<Inspection> LoadInspection(const std::string& path, const Session& session) {
+  const auto source = text::DescriptorSource::Open(path);
+  absl::StatusOr<Inspection> inspection = source.ok() ? ReadInspection(**source) : source.status();
   if (inspection.ok()) return *std::move(inspection);
+  const bool unread = absl::IsUnavailable(inspection.status());
   session.Explain(
-      kFailure, absl::StrCat(path, " is no inspection: ", inspection.status().message()), kAdvice);
+      kFailure,
+      absl::StrCat(text::Shown(path), unread ? " cannot be read: " : " is no inspection: ",
+                   inspection.status().message()),
+      "give the unchanged output of quorumd recover inspect");
   return std::nullopt;
 }
 
@@ -122,7 +119,7 @@ std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
   std::vector<int32_t> nodes;
   for (const ReplicaKey& key : plan.survivors) nodes.push_back(key.id.value());
   return absl::StrCat(text, "To accept this, run for each inspected directory (node ",
-                      ListText(nodes), "):\n  quorumd recover apply ", path,
+                      ListText(nodes), "):\n  quorumd recover apply ", text::Escaped(path),
                       " --accept-loss=", plan.partitions.size(), " --data-dir=DIR");
 }
 
@@ -131,13 +128,13 @@ std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
 ExitCode RunVerb(const RecoverPlan& command, Session& session) {
   std::vector<Inspection> inspections;
   for (const std::string& path : command.inspections) {
-    std::optional<Inspection> inspection = ReadInspection(path, session);
+    std::optional<Inspection> inspection = LoadInspection(path, session);
     if (!inspection.has_value()) return ExitCode::kFailed;
     inspections.push_back(*std::move(inspection));
   }
   const absl::StatusOr<RecoveryPlan> plan = PlanRecovery(inspections, command.lost);
   if (!plan.ok()) {
-    session.Explain(kFailure, std::string(plan.status().message()),
+    session.Explain(kFailure, text::Escaped(plan.status().message()),
                     "see quorumctl recover plan --help");
     return ExitCode::kRefused;
   }

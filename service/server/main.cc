@@ -1,14 +1,19 @@
 // quorumd: one verb, its flags, and its exit code. See `quorumd --help`.
 
+#include <fcntl.h>
 #include <glog/logging.h>
+#include <unistd.h>
 
 #include <iostream>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/stamp/commit.h"
+#include "service/base/text/checked_output.h"
+#include "service/base/text/shown.h"
 #include "service/server/cli/command_line.h"
 #include "service/server/cli/flags.h"
 #include "service/server/cli/serve.h"
@@ -39,12 +44,18 @@ int RunRecover(const std::vector<std::string>& words) {
 }
 
 int Run(const CommandLine& line) {
+  if (line.help) std::cout << HelpText();
+  if (line.version) {
+    std::cout << "quorumd " << kSoftwareVersion << " (commit " << BuildCommit() << ")\n";
+  }
+  if (line.help || line.version) return kExitStopped;
   if (line.verb == "recover") return RunRecover(line.arguments);
   const bool wants_argument = line.verb == "dump";
   if (line.arguments.size() != (wants_argument ? 1 : 0)) {
     return Report(ConfigError(
-        kUsage, absl::StrCat("\"", line.verb, "\" takes ", wants_argument ? "one" : "no",
-                             " argument in addition to its flags; see quorumd --help.")));
+        kUsage,
+        absl::StrCat("\"", text::Shown(line.verb), "\" takes ", wants_argument ? "one" : "no",
+                     " argument in addition to its flags; see quorumd --help.")));
   }
   std::optional<FatalError> error;
   if (line.verb == "serve") {
@@ -67,26 +78,43 @@ int Run(const CommandLine& line) {
     if ((error = LoadVerifyConfig(&config))) return Report(*error);
     return RunVerify(config);
   }
-  return Report(ConfigError(
-      kUsage, absl::StrCat("There is no verb \"", line.verb, "\"; see quorumd --help.")));
+  return Report(ConfigError(kUsage, absl::StrCat("There is no verb \"", text::Shown(line.verb),
+                                                 "\"; see quorumd --help.")));
+}
+
+// A verb whose output was lost has failed, unless its reader has left.
+int RunWithCheckedOutput(const CommandLine& line) {
+  text::CheckedOutput output(STDOUT_FILENO);
+  std::streambuf* const unchecked = std::cout.rdbuf(&output);
+  if (isatty(STDOUT_FILENO) != 0) std::cout << std::unitbuf;
+  const int code = Run(line);
+  std::cout.rdbuf(unchecked);
+  const absl::Status written = output.Finish();
+  if (written.ok() || code != kExitStopped) return code;
+  return Report(DamageError(storage::kIoError, absl::StrCat("quorumd ", written.message(), ".")));
+}
+
+// A file of the data directory would get the number of a closed standard stream, and then its
+// output. Writes to the placeholder fail, as they do to a closed stream.
+void OccupyClosedStreams() {
+  for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
+    if (fcntl(stream, F_GETFD) < 0) open("/dev/null", O_RDONLY);
+  }
 }
 
 }  // namespace
 }  // namespace quorum::server
 
 int main(int argc, char** argv) {
+  quorum::server::OccupyClosedStreams();
   quorum::server::LogToStandardError();
-  quorum::server::CommandLine line;
-  const auto error =
-      quorum::server::ParseCommandLine(std::vector<std::string>(argv + 1, argv + argc), &line);
   google::InitGoogleLogging(argv[0]);
   quorum::server::InstallAssertionExit();
   quorum::server::InstallCrashTrace();
+  quorum::server::CommandLine line;
+  const auto error =
+      quorum::server::ParseCommandLine(std::vector<std::string>(argv + 1, argv + argc), &line);
   if (error.has_value()) return quorum::server::Report(*error);
-  if (line.help) std::cout << quorum::server::HelpText();
-  if (line.version) {
-    std::cout << "quorumd " << quorum::server::kSoftwareVersion << " (commit "
-              << quorum::BuildCommit() << ")" << std::endl;
-  }
-  return line.help || line.version ? quorum::server::kExitStopped : quorum::server::Run(line);
+  for (const std::string& warning : line.warnings) LOG(WARNING) << warning;
+  return quorum::server::RunWithCheckedOutput(line);
 }

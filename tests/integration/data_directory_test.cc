@@ -180,7 +180,7 @@ INSTANTIATE_TEST_SUITE_P(
                     FlagCase{"election_timeout_ms", "-1", "BAD_FLAG"},
                     FlagCase{"election_timeout_ms", "600001", "BAD_FLAG"},
                     FlagCase{"election_timeout_ms", "9223372036854775808", "BAD_FLAG"},
-                    FlagCase{"election_timeout_ms", "1s", "BAD_FLAG"},
+                    FlagCase{"election_timeout_ms", "1h", "BAD_FLAG"},
                     FlagCase{"election_timeout_ms", "", "BAD_FLAG"},
                     FlagCase{"replace-after-ms", "-1", "BAD_FLAG"},
                     FlagCase{"node-id", "-1", "BAD_FLAG"},

@@ -4,124 +4,140 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <fstream>
 #include <string>
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/text/byte_source.h"
+#include "service/base/text/shown.h"
+#include "service/server/cli/flag_file.h"
+#include "service/server/cli/flag_values.h"
+#include "service/server/cli/formatted_cluster.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {
 namespace {
 
-// A flag as it was written, without its dashes.
-struct Setting {
-  std::string name;
-  std::optional<std::string> value;
+struct PlacedSetting : Setting {
+  // The flag file; empty for the command line.
+  std::string path;
+
+  // The beginning of a message about the setting.
+  std::string Place() const {
+    return path.empty() ? "" : absl::StrCat(text::Shown(path), ", line ", line, ": ");
+  }
 };
 
-Setting SplitSetting(const std::string& text) {
-  Setting setting;
-  const size_t start = absl::StartsWith(text, "--") ? 2 : 1;
-  const size_t equals = text.find('=');
-  setting.name = text.substr(start, equals == std::string::npos ? equals : equals - start);
-  std::replace(setting.name.begin(), setting.name.end(), '-', '_');
-  if (equals != std::string::npos) setting.value = text.substr(equals + 1);
-  return setting;
-}
+using PlacedSettings = std::vector<PlacedSetting>;
 
-std::string Shown(const std::string& name) {
-  std::string shown = name;
-  std::replace(shown.begin(), shown.end(), '_', '-');
-  return absl::StrCat("--", shown);
-}
+// All settings in their order, for each of the two ways to read flag files (flag_file.h).
+struct Readings {
+  PlacedSettings settings;
+  PlacedSettings verbatim;
+};
 
-bool IsBool(const std::string& name) {
-  gflags::CommandLineFlagInfo info;
-  return gflags::GetCommandLineFlagInfo(name.c_str(), &info) && info.type == "bool";
-}
-
-// True for our own flags and those of the log library. The flags of gflags itself, such as
-// --fromenv and --helpfull, are refused: they would do nothing, because this file does the parsing.
-bool IsFlag(const std::string& name) {
-  gflags::CommandLineFlagInfo info;
-  if (!gflags::GetCommandLineFlagInfo(name.c_str(), &info)) return false;
-  return name == "flagfile" || !absl::StrContains(info.filename, "gflags");
-}
-
-// Fills in the value of --noname, and of a bare --name, if the flag is a bool.
-void CompleteBool(Setting* setting) {
-  if (setting->value.has_value()) return;
-  if (IsBool(setting->name)) {
-    setting->value = "true";
-  } else if (!IsFlag(setting->name) && absl::StartsWith(setting->name, "no") &&
-             IsBool(setting->name.substr(2))) {
-    setting->name = setting->name.substr(2);
-    setting->value = "false";
+std::optional<FatalError> AddFlagFile(const std::string& path, Readings* readings) {
+  const auto source = text::DescriptorSource::Open(path);
+  absl::StatusOr<FlagFile> file = source.ok() ? ParseFlagFile(**source) : source.status();
+  if (!file.ok()) {
+    return ConfigError(kUsage, absl::StrCat("The flag file ", text::Shown(path),
+                                            " cannot be read: ", file.status().message()));
   }
-}
-
-std::optional<FatalError> Set(const Setting& setting) {
-  const std::string& value = *setting.value;
-  if (!gflags::SetCommandLineOption(setting.name.c_str(), value.c_str()).empty()) {
-    return std::nullopt;
-  }
-  gflags::CommandLineFlagInfo info;
-  gflags::GetCommandLineFlagInfo(setting.name.c_str(), &info);
-  return ConfigError(kBadFlag, absl::StrCat(Shown(setting.name), " does not take \"", value,
-                                            "\": ", info.description));
-}
-
-std::optional<FatalError> UnknownFlag(const std::string& name) {
-  return ConfigError(kUsage,
-                     absl::StrCat("There is no flag ", Shown(name), "; see quorumd --help."));
-}
-
-FatalError Unreadable(const std::string& path) {
-  return ConfigError(kUsage, absl::StrCat("The flag file ", path, " cannot be read."));
-}
-
-// Sets the flags in the file. A flag file cannot name another one, so that the whole configuration
-// stands in one place.
-std::optional<FatalError> ReadFlagFile(const std::string& path) {
-  std::ifstream file(path);
-  if (!file) return Unreadable(path);
-  std::string line;
-  while (std::getline(file, line)) {
-    const std::string text(absl::StripAsciiWhitespace(line));
-    if (text.empty() || text[0] == '#') continue;
-    if (text[0] != '-') {
-      return ConfigError(
-          kUsage, absl::StrCat("The flag file ", path, " has a line that is not a flag: ", text));
-    }
-    Setting setting = SplitSetting(text);
-    CompleteBool(&setting);
-    if (!IsFlag(setting.name) || setting.name == "flagfile") return UnknownFlag(setting.name);
-    if (!setting.value.has_value()) {
-      return ConfigError(kUsage, absl::StrCat(Shown(setting.name), " in ", path, " has no value."));
-    }
-    if (auto error = Set(setting)) return error;
-  }
-  // A directory can be opened like a file, but reading it fails.
-  if (file.bad()) return Unreadable(path);
+  for (Setting& setting : file->settings) readings->settings.push_back({std::move(setting), path});
+  for (Setting& setting : file->verbatim) readings->verbatim.push_back({std::move(setting), path});
   return std::nullopt;
 }
 
-// Sets the flag at `index`. The next argument is its value if it has none of its own.
-std::optional<FatalError> TakeFlag(const std::vector<std::string>& arguments, size_t* index) {
+// Adds the flag at `index`. The next argument is its value if it needs one and has none.
+std::optional<FatalError> AddFlag(const std::vector<std::string>& arguments, size_t* index,
+                                  Readings* readings) {
   Setting setting = SplitSetting(arguments[*index]);
-  CompleteBool(&setting);
-  if (!IsFlag(setting.name)) return UnknownFlag(setting.name);
-  if (!setting.value.has_value()) {
+  const bool is_file = setting.name == "flagfile";
+  if (!setting.value.has_value() && (is_file || FlagNeedsValue(setting.name))) {
     if (*index + 1 == arguments.size()) {
-      return ConfigError(kUsage, absl::StrCat(Shown(setting.name), " needs a value."));
+      return ConfigError(kUsage, absl::StrCat(DashedName(setting.name), " needs a value."));
     }
     setting.value = arguments[++*index];
   }
-  if (setting.name == "flagfile") return ReadFlagFile(*setting.value);
-  return Set(setting);
+  if (is_file) return AddFlagFile(*setting.value, readings);
+  readings->settings.push_back({setting, ""});
+  readings->verbatim.push_back({setting, ""});
+  return std::nullopt;
+}
+
+std::optional<FatalError> SetFlags(const PlacedSettings& settings) {
+  for (const PlacedSetting& setting : settings) {
+    // The whole configuration stands in the files that the command line names.
+    std::optional<FatalError> error =
+        setting.name == "flagfile"
+            ? ConfigError(kUsage,
+                          "A flag file cannot name another one. Give --flagfile several times on "
+                          "the command line.")
+            : SetFlag(setting);
+    if (!error.has_value()) continue;
+    error->message.insert(0, setting.Place());
+    return error;
+  }
+  return std::nullopt;
+}
+
+bool AreAccepted(const PlacedSettings& settings) {
+  const gflags::FlagSaver restores_the_flags;
+  return !SetFlags(settings).has_value();
+}
+
+std::string LastValue(const PlacedSettings& settings, const std::string& name) {
+  const auto last = std::find_if(settings.rbegin(), settings.rend(),
+                                 [&name](const Setting& setting) { return setting.name == name; });
+  return last == settings.rend() ? "" : last->value.value_or("");
+}
+
+// Whether the settings name a node that an earlier release has formatted from its reading of a
+// flag file, and that today's reading would not start.
+bool NeedsVerbatim(const Readings& readings) {
+  const std::string data_dir = LastValue(readings.verbatim, "data_dir");
+  const std::string cluster_id = LastValue(readings.verbatim, "cluster_id");
+  const bool only_verbatim_fits =
+      data_dir != LastValue(readings.settings, "data_dir") || !AreAccepted(readings.settings);
+  if (!only_verbatim_fits && cluster_id == LastValue(readings.settings, "cluster_id")) return false;
+  if (!AreAccepted(readings.verbatim)) return false;
+  const FormattedCluster found = FindFormattedCluster(data_dir);
+  if (!found.id.has_value()) return found.formatted && only_verbatim_fits;
+  return cluster_id.empty() || found.id == cluster_id;
+}
+
+std::string VerbatimWarning(const Readings& readings) {
+  // The first difference is the cause. Both readings have the same settings before it.
+  const auto same = [](const Setting& a, const Setting& b) {
+    return a.name == b.name && a.value == b.value;
+  };
+  const auto cause = std::mismatch(readings.verbatim.begin(), readings.verbatim.end(),
+                                   readings.settings.begin(), readings.settings.end(), same)
+                         .first;
+  return absl::StrCat(
+      cause == readings.verbatim.end() ? "" : cause->Place(),
+      "Quotes, comments and further flags in a line count as parts of its value, because an "
+      "earlier release has formatted the node so. To end this warning, write --cluster-id='",
+      text::Shown(LastValue(readings.verbatim, "cluster_id")), "' and --data-dir='",
+      text::Shown(LastValue(readings.verbatim, "data_dir")), "', each in a line of its own.");
+}
+
+// A doubtful value is refused before it gets onto a disk. A node that exists only warns of it.
+std::optional<FatalError> JudgeDoubts(const PlacedSettings& settings,
+                                      std::vector<std::string>* warnings) {
+  for (const PlacedSetting& setting : settings) {
+    if (setting.doubt.empty()) continue;
+    const std::string message =
+        absl::StrCat(setting.Place(), "The value ", text::Shown(*setting.value), " of ",
+                     DashedName(setting.name), " looks like a mistake: ", setting.doubt,
+                     ". If you mean exactly this value, put it in single quotes.");
+    if (warnings->empty() && !FindFormattedCluster(LastValue(settings, "data_dir")).formatted) {
+      return ConfigError(kBadFlag, message);
+    }
+    warnings->push_back(message);
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -129,26 +145,29 @@ std::optional<FatalError> TakeFlag(const std::vector<std::string>& arguments, si
 std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& arguments,
                                            CommandLine* result) {
   *result = CommandLine();
+  Readings readings;
   bool verb_given = false;
   for (size_t index = 0; index < arguments.size(); ++index) {
     const std::string& argument = arguments[index];
-    if (argument == "--help" || argument == "-h" || argument == "help") {
-      result->help = true;
-      return std::nullopt;
-    }
-    if (argument == "--version") {
-      result->version = true;
-      return std::nullopt;
-    }
+    result->help = argument == "--help" || argument == "-h" || argument == "help";
+    result->version = argument == "--version";
+    if (result->help || result->version) break;
     if (argument.size() > 1 && argument[0] == '-') {
-      if (auto error = TakeFlag(arguments, &index)) return error;
+      if (auto error = AddFlag(arguments, &index, &readings)) return error;
     } else if (!std::exchange(verb_given, true)) {
-      result->verb = argument;
+      result->verb = absl::AsciiStrToLower(argument);
     } else {
-      result->arguments.push_back(argument);
+      // The first argument of a verb is a keyword too.
+      result->arguments.push_back(result->arguments.empty() ? absl::AsciiStrToLower(argument)
+                                                            : argument);
     }
   }
-  return std::nullopt;
+  if (NeedsVerbatim(readings)) {
+    result->warnings.push_back(VerbatimWarning(readings));
+    return SetFlags(readings.verbatim);
+  }
+  if (auto error = SetFlags(readings.settings)) return error;
+  return JudgeDoubts(readings.settings, &result->warnings);
 }
 
 }  // namespace quorum::server

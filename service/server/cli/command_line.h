@@ -1,12 +1,15 @@
-// The command line: one verb, its positional arguments, and flags. A flag is set as soon as it is
-// read. gflags' own parser ends the process at an error; this one returns the error, so that each
-// error leads to exit code 2 and one line.
+// The command line: one verb, its positional arguments, and flags. gflags' own parser ends the
+// process at an error; this one returns the error, so that each error leads to exit code 2 and one
+// line.
 //
 //   quorumd VERB [ARGUMENT...] [--name=value | --name value | --name | --noname]...
 //
-// A '-' in a flag's name is the same as '_'. `--flagfile=PATH` reads flags from a file, one per
-// line; empty lines and lines that begin with '#' are skipped. If a flag is set several times, the
-// last setting counts. Without a verb, `serve` is run.
+// A '-' in a flag's name is the same as '_'. `--flagfile=PATH` reads flags from a file
+// (flag_file.h). If a flag is set several times, the last setting counts. Without a verb, `serve`
+// is run.
+//
+// A node that an earlier release has formatted from a misread flag file keeps that reading. So the
+// parser looks into the data directory if a flag file has two readings, or a doubtful value.
 //
 // Thread: main's, before any other is started.
 
@@ -27,6 +30,8 @@ struct CommandLine {
   // If one of these is true, nothing after it was read.
   bool help = false;
   bool version = false;
+  // Settings that were accepted, but are probably mistakes.
+  std::vector<std::string> warnings;
 };
 
 // Returns USAGE for a malformed command line, BAD_FLAG for a value that a flag does not accept.

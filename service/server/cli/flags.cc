@@ -12,6 +12,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/text/shown.h"
+#include "service/server/cli/flag_values.h"
+#include "service/server/cli/formatted_cluster.h"
 #include "service/server/cli/initial_voters.h"
 #include "service/server/process/address.h"
 #include "service/server/process/cpu_limit.h"
@@ -45,7 +48,9 @@ bool IsPartitionOrEmpty(const char*, const std::string& text) {
   return text.empty() || ParsePartition(text).has_value();
 }
 
-bool IsDumpFormat(const char*, const std::string& text) { return text == "text" || text == "json"; }
+bool IsDumpFormat(const char*, const std::string& text) {
+  return absl::EqualsIgnoreCase(text, "text") || absl::EqualsIgnoreCase(text, "json");
+}
 
 bool IsRackOrEmpty(const char*, const std::string& text) {
   return text.size() <= 255 &&
@@ -63,10 +68,12 @@ bool IsClusterIdOrEmpty(const char*, const std::string& text) { return text.size
   DEFINE_validator(name, (&::quorum::server::InRange<int64_t{low}, int64_t{high}>))
 
 // --- Identity of the node: every verb ---
-DEFINE_string(data_dir, "", "[stable] The data directory. Only format creates it.");
-DEFINE_string(cluster_id, "",
-              "[stable] Name of the cluster, 1 to 255 characters, the same on all its nodes. A "
-              "node refuses a data directory that belongs to another cluster.");
+DEFINE_string(data_dir, "",
+              "[stable] The data directory. Only format creates it, in a folder that exists.");
+DEFINE_string(
+    cluster_id, "",
+    "[stable] Name of the cluster, 1 to 255 bytes of printable UTF-8, the same on all its nodes. A "
+    "node refuses a data directory that belongs to another cluster.");
 DEFINE_validator(cluster_id, &quorum::server::IsClusterIdOrEmpty);
 QUORUM_NUMBER_FLAG(node_id, 0, 0, 2147483647,
                    "[stable] Number of the node in its cluster, 1 or above. 0 means that it is "
@@ -84,6 +91,9 @@ DEFINE_string(initial_voters, "",
               "separated by commas. Use it only for the first start of a cluster. A node with a "
               "new disk in a running cluster must use --join.");
 DEFINE_bool(join, false, "[stable] format: the node joins a running cluster, with an empty log.");
+DEFINE_bool(unprintable_cluster_id, false,
+            "[advanced] format --join: takes a cluster id that is not printable, to join a "
+            "cluster that an earlier release has founded with one.");
 QUORUM_NUMBER_FLAG(lanes, 16, 1, 1024,
                    "[advanced] format: number of lanes of the cluster. It must be the same on "
                    "all nodes, and can never change. 16 leaves room for 16 shards per node; each "
@@ -137,7 +147,8 @@ QUORUM_NUMBER_FLAG(metrics_partitions_max, 100, 0, 10000,
 QUORUM_NUMBER_FLAG(shards, 0, 0, 1024,
                    "[stable] Number of event loops, each with its own thread. 0: half the cores "
                    "that the affinity and the CPU quota allow, at least 1, because gRPC and "
-                   "compaction need the rest. A node has no more shards than lanes.");
+                   "compaction need the rest. A number above the --lanes of format counts as that, "
+                   "because each lane belongs to one shard.");
 QUORUM_NUMBER_FLAG(reader_threads, 2, 1, 256,
                    "[advanced] Number of threads that read data which is no longer in the cache. "
                    "With 2, one slow read does not stop all others.");
@@ -319,7 +330,10 @@ exit codes:
   5  an internal assertion failed
 With every code except 0, the last line on standard error is FATAL reason=TOKEN and an explanation.
 
-flags ('-' and '_' are the same in a name; --flagfile=PATH reads flags from a file):
+--flagfile=PATH reads flags from a file, and may be repeated. The file may have # comments, quotes,
+several flags in a line, and \ at the end of a line. Variables and ~ are not expanded.
+
+flags ('-' and '_' are the same in a name):
 )";
 
 std::optional<FatalError> Missing(const char* flag) {
@@ -330,6 +344,18 @@ std::optional<FatalError> CheckIdentityFlags() {
   if (FLAGS_data_dir.empty()) return Missing("--data-dir");
   if (FLAGS_cluster_id.empty()) return Missing("--cluster-id");
   return std::nullopt;
+}
+
+// Peers cannot send an id that is not UTF-8, and a control character would reach terminals. Scripts
+// repeat `format` at each start, so a directory that has such an id already passes.
+std::optional<FatalError> CheckNewClusterId() {
+  if (text::IsPrintableUtf8(FLAGS_cluster_id) || (FLAGS_join && FLAGS_unprintable_cluster_id) ||
+      FindFormattedCluster(FLAGS_data_dir).formatted) {
+    return std::nullopt;
+  }
+  return ConfigError(kBadFlag,
+                     absl::StrCat("--cluster-id does not take \"", text::Shown(FLAGS_cluster_id),
+                                  "\": a cluster id must be printable UTF-8."));
 }
 
 size_t ShardCount() {
@@ -413,7 +439,8 @@ std::optional<FatalError> CheckServe(const ServeConfig& config) {
 }
 
 storage::DumpFormat FormatFlag() {
-  return FLAGS_format == "json" ? storage::DumpFormat::kJson : storage::DumpFormat::kText;
+  return absl::EqualsIgnoreCase(FLAGS_format, "json") ? storage::DumpFormat::kJson
+                                                      : storage::DumpFormat::kText;
 }
 
 std::string ShownFlag(const gflags::CommandLineFlagInfo& flag) {
@@ -421,7 +448,7 @@ std::string ShownFlag(const gflags::CommandLineFlagInfo& flag) {
   std::replace(name.begin(), name.end(), '_', '-');
   const std::string value = flag.default_value.empty() ? "\"\"" : flag.default_value;
   return absl::StrCat("  --", name, " (", flag.type, ", default ", value, ")\n      ",
-                      flag.description, "\n");
+                      flag.description, UnitHelp(flag.name), "\n");
 }
 
 }  // namespace
@@ -473,6 +500,7 @@ std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
 
 std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
   if (auto error = CheckIdentityFlags()) return error;
+  if (auto error = CheckNewClusterId()) return error;
   if (FLAGS_join == !FLAGS_initial_voters.empty()) {
     return ConfigError(
         kBadFlag,
@@ -492,7 +520,7 @@ std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
   request.initial_voters = ParseInitialVoters(FLAGS_initial_voters, &why);
   if (!request.initial_voters.has_value()) {
     return ConfigError(kBadFlag, absl::StrCat("--initial-voters does not take \"",
-                                              FLAGS_initial_voters, "\": ", why, "."));
+                                              text::Shown(FLAGS_initial_voters), "\": ", why, "."));
   }
   const Voter* own = request.initial_voters->FindNode(request.node);
   if (own == nullptr) {
@@ -522,8 +550,8 @@ std::optional<FatalError> LoadDumpConfig(const std::string& subject, DumpConfig*
     config->subject = DumpSubject::kLog;
     if (!config->partition.has_value()) return Missing("--partition");
   } else {
-    return ConfigError(
-        kUsage, absl::StrCat("dump takes node, quorum-state or log, not \"", subject, "\"."));
+    return ConfigError(kUsage, absl::StrCat("dump takes node, quorum-state or log, not \"",
+                                            text::Shown(subject), "\"."));
   }
   return std::nullopt;
 }

@@ -4,9 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "service/base/text/shown.h"
 #include "service/server/process/address.h"
 
 namespace quorum::server {
@@ -31,13 +34,17 @@ std::optional<Voter> ParseVoter(const std::string& text) {
 
 std::optional<VoterSet> ParseInitialVoters(const std::string& text, std::string* why) {
   std::vector<Voter> voters;
+  // An empty item is refused, because it may be a founder whose shell variable is not set.
   for (const absl::string_view part : absl::StrSplit(text, ',')) {
-    const std::string piece(part);
+    const std::string piece(absl::StripAsciiWhitespace(part));
     std::optional<Voter> voter = ParseVoter(piece);
     if (!voter.has_value()) {
-      *why = absl::StrCat("\"", piece,
+      *why = absl::StrCat("\"", text::Shown(piece),
                           "\" is not ID@HOST:PORT:DIRECTORY, like "
                           "1@127.0.0.1:7101:3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01");
+      if (absl::StrContains(piece, "://") || absl::StrContains(piece, " ")) {
+        absl::StrAppend(why, "; ", AddressAdvice(piece, /*list=*/true));
+      }
       return std::nullopt;
     }
     voters.push_back(*std::move(voter));

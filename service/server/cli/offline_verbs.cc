@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "service/base/fatal_error.h"
+#include "service/base/text/shown.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
@@ -55,7 +56,7 @@ int RunFormat(FormatConfig config) {
   }
   const storage::NodeIdentity& node = result.node;
   std::cout << (result.already_formatted ? "already formatted, nothing changed:" : "formatted:")
-            << " cluster_id=" << node.cluster_id << " node_id=" << node.node
+            << " cluster_id=" << text::Escaped(node.cluster_id) << " node_id=" << node.node
             << " directory_id=" << node.directory << " lanes=" << node.lanes << std::endl;
   return kExitStopped;
 }

@@ -1,17 +1,18 @@
 // `quorumd recover inspect` and `quorumd recover apply` (service/base/recovery_plan.h).
 
-#include <fstream>
 #include <iostream>
 #include <memory>
 #include <optional>
-#include <sstream>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/recovery/read_files.h"
 #include "service/base/recovery_files.h"
 #include "service/base/system_clock.h"
+#include "service/base/text/byte_source.h"
+#include "service/base/text/shown.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
@@ -42,17 +43,15 @@ std::optional<FatalError> ReadStore(const std::string& directory, storage::Recov
 }
 
 std::optional<FatalError> ReadPlan(const RecoverConfig& config, RecoveryPlan* plan) {
-  std::ifstream file(config.plan_file, std::ios::binary);
-  std::ostringstream text;
-  if (!(text << file.rdbuf())) {
-    return ConfigError(
-        kUsage, absl::StrCat("The plan file ", config.plan_file, " is empty or cannot be read."));
-  }
-  absl::StatusOr<RecoveryPlan> decoded = DecodeRecoveryPlan(text.str());
+  const auto source = text::DescriptorSource::Open(config.plan_file);
+  absl::StatusOr<RecoveryPlan> decoded = source.ok() ? ReadRecoveryPlan(**source) : source.status();
   if (!decoded.ok()) {
-    return ConfigError(kUsage,
-                       absl::StrCat(config.plan_file, " is no plan: ", decoded.status().message(),
-                                    ". Give the file that `quorumctl recover plan` has written."));
+    const bool unread = absl::IsUnavailable(decoded.status());
+    return ConfigError(
+        kUsage,
+        absl::StrCat(text::Shown(config.plan_file),
+                     unread ? " cannot be read: " : " is no plan: ", decoded.status().message(),
+                     ". Give the file that `quorumctl recover plan` has written."));
   }
   if (config.accept_loss != decoded->partitions.size()) {
     return ConfigError(kLossNotAccepted,
@@ -98,8 +97,8 @@ std::optional<FatalError> Apply(const RecoverConfig& config, storage::RecoveryWr
 int RunInspect(const RecoverConfig& config) {
   storage::RecoveredStore store;
   if (auto error = ReadStore(config.data_dir, &store)) return Report(*error);
-  if (std::cout << EncodeInspection(storage::Inspect(store)) << std::flush) return kExitStopped;
-  return Report(DamageError(storage::kIoError, "The inspection could not be written."));
+  std::cout << EncodeInspection(storage::Inspect(store));
+  return kExitStopped;
 }
 
 int RunApply(const RecoverConfig& config) {

@@ -1,6 +1,6 @@
 // The verbs of the daemon. Each gets its configuration from flags.h, prints its results to standard
 // output, and returns the exit code of the process. If that is not 0, it has printed the FATAL
-// line.
+// line. The caller checks that the output was written.
 //
 // Thread: main's.
 

@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
+#include "service/base/text/shown.h"
 #include "service/server/process/version.h"
 
 namespace quorum::server {
@@ -312,7 +313,9 @@ void AddState(const NodeStats& stats, Page* page) {
       "Connections that were closed at once, because the process had no free file for them.");
   page->Row(stats.dropped_connections);
   page->Gauge("quorum_node_info", "Always 1; the labels identify this node.");
-  Labels labels = {{"cluster_id", stats.cluster_id},
+  // Earlier releases took any bytes as a cluster id. Prometheus refuses a page that is not UTF-8.
+  const std::string& id = stats.cluster_id;
+  Labels labels = {{"cluster_id", text::IsUtf8(id) ? id : text::Escaped(id)},
                    {"node_id", absl::StrCat(stats.self.id.value())},
                    {"directory_id", stats.self.directory.ToString()},
                    {"incarnation", absl::StrCat(stats.incarnation.value())},

@@ -24,6 +24,7 @@
 
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
+#include "service/base/text/shown.h"
 #include "service/controller/api/controller_config.h"
 #include "service/controller/node_controller.h"
 #include "service/server/health/disk_space.h"
@@ -531,7 +532,7 @@ std::optional<FatalError> Server::Start(const ServeConfig& config,
   made->node_->UpdateHealth();
   made->node_->StartThreads();
   const storage::NodeIdentity& identity = made->node_->identity();
-  LOG(INFO) << "serving node=" << identity.node << " cluster=" << identity.cluster_id
+  LOG(INFO) << "serving node=" << identity.node << " cluster=" << text::Escaped(identity.cluster_id)
             << " directory=" << identity.directory << " incarnation=" << identity.incarnation
             << " listen=" << config.listen_address << " advertised=" << config.advertised_address
             << " shards=" << made->node_->shards->stats().size() << " lanes=" << identity.lanes

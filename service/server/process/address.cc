@@ -7,9 +7,11 @@
 #include <cstring>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "service/base/text/quantities.h"
 
 namespace quorum::server {
 namespace {
@@ -27,10 +29,13 @@ bool IsAddressCharacter(unsigned char c) {
 }  // namespace
 
 bool Address::IsWildcard() const {
-  // An IPv6 address has many spellings, such as "::" and "::0".
-  in6_addr bits{};
-  if (inet_pton(AF_INET6, host.c_str(), &bits) != 1) return host == "0.0.0.0";
-  return std::memcmp(&bits, &in6addr_any, sizeof(bits)) == 0;
+  // An address has many spellings, such as "0" and "0.0.0.0", or "::" and "::0".
+  in_addr four{};
+  if (inet_aton(host.c_str(), &four) != 0) return four.s_addr == INADDR_ANY;
+  in6_addr six{};
+  if (inet_pton(AF_INET6, host.c_str(), &six) != 1) return false;
+  std::memcpy(&four, &six.s6_addr[sizeof(six) - sizeof(four)], sizeof(four));
+  return IN6_IS_ADDR_UNSPECIFIED(&six) || (IN6_IS_ADDR_V4MAPPED(&six) && four.s_addr == INADDR_ANY);
 }
 
 std::string Address::ToString() const {
@@ -71,6 +76,16 @@ std::optional<std::vector<std::string>> ParseAddresses(const std::string& text) 
     addresses.push_back(address->ToString());
   }
   return addresses;
+}
+
+std::string AddressAdvice(const std::string& text, bool list) {
+  if (absl::StrContains(text, "://")) return "write HOST:PORT, without a scheme such as http://";
+  if (list && !text::SplitList(text).ok()) return "a comma is missing between two addresses";
+  if (!list && absl::StrContains(text, ",")) return "write only one address";
+  if (absl::StrContains(text, "::") && !absl::StrContains(text, "[")) {
+    return "an IPv6 address needs brackets, as in [::1]:7101";
+  }
+  return "write HOST:PORT, such as 127.0.0.1:7101 or [::1]:7101";
 }
 
 }  // namespace quorum::server

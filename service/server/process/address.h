@@ -34,4 +34,7 @@ std::optional<Address> ParseAddress(const std::string& text);
 // the addresses is malformed.
 std::optional<std::vector<std::string>> ParseAddresses(const std::string& text);
 
+// Says how to correct a malformed address, or a malformed list of them.
+std::string AddressAdvice(const std::string& text, bool list);
+
 }  // namespace quorum::server

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
+#include "service/base/text/shown.h"
 #include "service/server/process/log_output.h"
 #include "service/server/process/loop_thread.h"
 #include "storage/directory/worker_thread.h"
@@ -61,6 +62,8 @@ int Report(const FatalError& error) {
   line << "FATAL " << error;
   std::string text = line.str();
   std::replace(text.begin(), text.end(), '\n', ' ');
+  // Lower layers put paths and cluster ids into messages as they are.
+  if (!text::IsPrintableUtf8(text)) text = text::Escaped(text);
   FlushLog();
   WriteToStandardError(text + "\n");
   return error.exit_code;

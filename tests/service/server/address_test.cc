@@ -35,6 +35,9 @@ TEST(AddressTest, WildcardsReachNobody) {
   EXPECT_TRUE(ParseAddress("0.0.0.0:1")->IsWildcard());
   EXPECT_TRUE(ParseAddress("[::]:1")->IsWildcard());
   EXPECT_TRUE(ParseAddress("[::0]:1")->IsWildcard());
+  EXPECT_TRUE(ParseAddress("0:1")->IsWildcard());
+  EXPECT_TRUE(ParseAddress("[::ffff:0.0.0.0]:1")->IsWildcard());
+  EXPECT_FALSE(ParseAddress("[1::]:1")->IsWildcard());
   EXPECT_FALSE(ParseAddress("[::1]:1")->IsWildcard());
   EXPECT_FALSE(ParseAddress("127.0.0.1:1")->IsWildcard());
 }

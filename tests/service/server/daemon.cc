@@ -44,7 +44,7 @@ bool Await(const std::function<bool()>& condition) {
 
 }  // namespace
 
-Daemon::Daemon(const std::vector<std::string>& arguments, const std::string& log_path)
+Daemon::Daemon(const std::vector<std::string>& arguments, const std::string& log_path, int output)
     : log_path_(log_path) {
   std::vector<std::string> words = {ProgramPath()};
   words.insert(words.end(), arguments.begin(), arguments.end());
@@ -56,6 +56,7 @@ Daemon::Daemon(const std::vector<std::string>& arguments, const std::string& log
   posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, log_path.c_str(),
                                    O_WRONLY | O_CREAT | O_APPEND, 0644);
   posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
+  if (output >= 0) posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
   CHECK_EQ(posix_spawn(&pid_, pointers[0], &actions, nullptr, pointers.data(), environ), 0);
   posix_spawn_file_actions_destroy(&actions);
 }

@@ -14,8 +14,9 @@ namespace quorum::server {
 
 class Daemon {
  public:
-  // Starts quorumd with these arguments. Its output is appended to `log_path`.
-  Daemon(const std::vector<std::string>& arguments, const std::string& log_path);
+  // Starts quorumd with these arguments. Its output is appended to `log_path`, unless `output`
+  // is a descriptor for its standard output.
+  Daemon(const std::vector<std::string>& arguments, const std::string& log_path, int output = -1);
   // Kills the program.
   ~Daemon();
   Daemon(const Daemon&) = delete;

@@ -359,7 +359,7 @@ TEST_F(FlagsTest, TheBudgetsOfSnapshotsAndOfTheScrubHaveRanges) {
   ASSERT_EQ(Serve({}), "");
   EXPECT_EQ(serve_.scrub_period, std::chrono::hours(24));
   for (const char* bad :
-       {"--snapshot-rate=0", "--snapshot-memory=1048575", "--fold-memory=64M",
+       {"--snapshot-rate=0", "--snapshot-memory=1048575", "--fold-memory=64KiB",
         "--scrub-period-ms=-1", "--scrub-rate=65535", "--metadata-segment-bytes=1023"}) {
     EXPECT_EQ(Serve({bad}), "BAD_FLAG") << bad;
   }

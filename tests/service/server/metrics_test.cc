@@ -145,6 +145,11 @@ TEST_F(MetricsTest, SyncsAreCountedByFile) {
   EXPECT_EQ(Row("quorum_disk_free_bytes"), "400");
 }
 
+TEST_F(MetricsTest, AnOldClusterIdThatIsNotUtf8IsEscaped) {
+  stats_.cluster_id = "k\xf6ln";
+  EXPECT_TRUE(absl::StrContains(MetricsPage(stats_), R"(cluster_id="k\\xf6ln")"));
+}
+
 TEST_F(MetricsTest, TheNodeNamesItself) {
   EXPECT_EQ(Row(absl::StrCat("quorum_node_info{cluster_id=\"demo\",node_id=\"2\",directory_id=\"",
                              stats_.self.directory.ToString(),

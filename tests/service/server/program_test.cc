@@ -1,9 +1,11 @@
 // The daemon as a program: its output, its stop, and the directory that it leaves. The cluster has
 // one node. tests/integration has the tests of data directories and of damage.
 
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <cstdlib>
 #include <fstream>
@@ -30,8 +32,8 @@ struct Result {
 class ProgramTest : public testing::Test {
  protected:
   // Runs a verb that ends by itself.
-  Result Run(const std::vector<std::string>& words) {
-    Daemon daemon(words, absl::StrCat(folder_, "/run", ++runs_));
+  Result Run(const std::vector<std::string>& words, int output = -1) {
+    Daemon daemon(words, absl::StrCat(folder_, "/run", ++runs_), output);
     const int code = daemon.AwaitExit();
     return {code, daemon.Log()};
   }
@@ -152,6 +154,48 @@ TEST_F(ProgramTest, AFlagFileIsEnough) {
   Daemon daemon({"serve", "--flagfile=" + flags}, folder_ + "/log");
   ASSERT_TRUE(daemon.AwaitLog(" seed=77 "));
   EXPECT_TRUE(daemon.AwaitLog("] ready node=1 "));
+}
+
+// The quotes make the daemon open the database before it prepares for signals.
+TEST_F(ProgramTest, AQuotedClusterIdStillAllowsAnOrderlyStop) {
+  Format();
+  std::ofstream(folder_ + "/flags") << "--cluster-id='solo'";
+  const auto daemon = Serve({"--flagfile=" + folder_ + "/flags"});
+  ASSERT_TRUE(daemon->AwaitLog("] ready node=1 "));
+  daemon->Signal(SIGTERM);
+  EXPECT_EQ(daemon->AwaitExit(), 0);
+}
+
+TEST_F(ProgramTest, LostOutputIsAFailureUnlessItsReaderHasLeft) {
+  Format();
+  const int full = open("/dev/full", O_WRONLY | O_CLOEXEC);
+  int ends[2];
+  ASSERT_EQ(pipe2(ends, O_CLOEXEC), 0);
+  close(ends[0]);
+  // The daemon inherits this, so it sees the error of the write.
+  const auto before = signal(SIGPIPE, SIG_IGN);
+  for (std::vector<std::string> words : {std::vector<std::string>{"dump", "node"},
+                                         {"verify"},
+                                         {"recover", "inspect"},
+                                         {"format", "--join"},
+                                         {"--check-config"},
+                                         {"--help"},
+                                         {"--version"}}) {
+    words.insert(words.end(), {"--data-dir=" + data_dir_, "--cluster-id=solo"});
+    const Result failed = Run(words, full);
+    EXPECT_EQ(failed.exit_code, 4) << words[0];
+    EXPECT_THAT(failed.output, HasSubstr("IO_ERROR quorumd cannot write the output: No space"));
+    const Result unread = Run(words, ends[1]);
+    EXPECT_EQ(unread.exit_code, 0) << words[0];
+    EXPECT_EQ(unread.output, "");
+  }
+  signal(SIGPIPE, before);
+  close(full);
+  close(ends[1]);
+}
+
+TEST_F(ProgramTest, MessagesDoNotControlTheTerminal) {
+  EXPECT_THAT(Run({"verify", "--data-dir=a\x1b[2J"}).output, HasSubstr(R"(a\x1b[2J is not)"));
 }
 
 TEST_F(ProgramTest, EachStartRaisesTheIncarnation) {
