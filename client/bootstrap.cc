@@ -14,19 +14,26 @@ namespace {
 
 // The fault of `entry`, as the end of a sentence; empty if it is a usable address.
 std::string Fault(const std::string& entry) {
+  if (entry.find_first_of(" \t\r\n;") != std::string::npos) {
+    return "is not one address; put a comma between two addresses, and no blank into one";
+  }
+  const size_t scheme = entry.find("://");
+  if (scheme != std::string::npos) {
+    return absl::StrCat("has the scheme ", entry.substr(0, scheme), "://; write only HOST:PORT");
+  }
   const size_t colon = entry.rfind(':');
-  if (colon == std::string::npos) return "has no port; write HOST:PORT";
+  if (colon == std::string::npos || entry.back() == ']') return "has no port; write HOST:PORT";
   const std::string host = entry.substr(0, colon);
   const std::string port_text = entry.substr(colon + 1);
   uint32_t port = 0;
   const bool digits =
       std::all_of(port_text.begin(), port_text.end(), [](char c) { return c >= '0' && c <= '9'; });
   if (!digits || !absl::SimpleAtoi(port_text, &port) || port < 1 || port > 65535) {
-    return "has a port outside 1 to 65535";
+    return "does not end with a port from 1 to 65535";
   }
   if (host.empty()) return "has no host";
   const bool bracketed = host.front() == '[' && host.back() == ']' && host.size() > 2;
-  if (!bracketed && host.find_first_of(":[]/ ") != std::string::npos) {
+  if (!bracketed && host.find_first_of(":[]/") != std::string::npos) {
     return "is not HOST:PORT; an IPv6 host needs brackets, as in [::1]:7101";
   }
   return "";

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "google/rpc/error_details.pb.h"
@@ -78,7 +79,10 @@ std::string Error::ReasonName() const {
 
 std::string Error::ToString() const {
   std::string text = absl::StrCat(ReasonName(), ": ", message);
-  for (const std::string& violation : violations) absl::StrAppend(&text, "; ", violation);
+  for (const std::string& violation : violations) {
+    // The message of an invalid request is its violation.
+    if (!absl::StrContains(message, violation)) absl::StrAppend(&text, "; ", violation);
+  }
   for (char& c : text) {
     if (c == '\n' || c == '\r') c = ' ';
   }

@@ -1,5 +1,4 @@
-// Arguments: the meaning of single words of a command line. Also keeps CLI11 from changing words
-// that it treats specially.
+// Arguments: the meaning of single words of a command line.
 //
 // Thread: pure functions.
 
@@ -24,7 +23,7 @@ std::optional<Target> ParseTarget(const std::string& text);
 // Reads earliest, latest or an offset.
 std::optional<TailStart> ParseStart(const std::string& text);
 
-// Reads a time of RFC 3339, or an age such as 10m, as milliseconds since 1970 UTC. Reads the clock.
+// Reads a time or an age (text::ParseTime) as milliseconds since 1970 UTC. Reads the clock.
 std::optional<int64_t> ParseSince(const std::string& text);
 
 // Reads NAME=VALUE. The value may be empty.
@@ -33,13 +32,14 @@ std::optional<std::pair<std::string, std::string>> ParseSetting(const std::strin
 // The separator that a user means. "\\t" is a tab, because a tab is hard to type in a shell.
 std::string SeparatorOf(const std::string& text);
 
-// Marks words that CLI11 would misread, so that it takes them as they are. Without the mark it
-// reads "[a,b]" as two values, "++" as the end of a verb, and the word after "--key=" as the value
-// of --key, which is empty.
-std::vector<std::string> Guarded(const std::vector<std::string>& words);
+// Reads a list of different node ids, such as "1,2,4".
+std::optional<std::vector<NodeId>> ParseNodes(const std::string& list);
 
-// Removes the mark that Guarded put after a word.
-void Unguard(std::string* text);
+// Reads a list of directory ids.
+std::optional<std::vector<DirectoryId>> ParseDirectories(const std::string& list);
+
+// Checks for a time that ParseSince reads.
+CLI::Validator ChecksTime();
 
 // Makes a validator from a parser that returns an optional.
 template <typename Parse>

@@ -4,6 +4,7 @@
 #include "client/quorumctl/entries.h"
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -24,7 +25,7 @@ std::string AddressesOf(const ClusterDescription::Node& node) {
     absl::StrAppend(&addresses, addresses.empty() ? "" : " ", endpoint.listener(),
                     endpoint.listener().empty() ? "" : "=", endpoint.address());
   }
-  return addresses;
+  return text::Escaped(addresses);
 }
 
 }  // namespace
@@ -52,14 +53,14 @@ ExitCode RunVerb(const ClusterDescribe&, Session& session) {
                {"DIRECTORY"}});
   for (const auto& node : cluster.nodes()) {
     table.AddRow({absl::StrCat(node.node_id()), LiveOf(node, session.streams.out_has_colour),
-                  StateOf(node), Printable(node.rack()),
+                  StateOf(node), text::Escaped(node.rack()),
                   Cell(node.has_replica_count(), node.replica_count()), AddressesOf(node),
-                  node.software_version(),
+                  text::Escaped(node.software_version()),
                   Cell(node.has_format_level_max(), node.format_level_max()), node.directory_id()});
   }
   const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
   const std::string epoch = Cell(cluster.has_controller_epoch(), cluster.controller_epoch());
-  session.streams.out << "cluster " << cluster.cluster_id() << "  controller "
+  session.streams.out << "cluster " << text::Escaped(cluster.cluster_id()) << "  controller "
                       << (controller.empty() ? "-" : controller) << "  epoch "
                       << (epoch.empty() ? "-" : epoch) << "  topics " << cluster.topic_count()
                       << "  partitions " << cluster.partition_count() << "  format level "

@@ -2,20 +2,47 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/bootstrap.h"
 #include "client/quorumctl/arguments.h"
-#include "client/quorumctl/colour.h"
 #include "client/quorumctl/definitions.h"
+#include "client/quorumctl/marked_words.h"
+#include "client/quorumctl/messages.h"
 #include "client/quorumctl/verb_tree.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
 // The completion script puts this word before the words that the user has typed.
 constexpr char kSuggestVerb[] = "__complete";
+
+// The message of CLI11 for words that nothing takes would show their marks.
+std::string ReasonOf(const CLI::App& app, const CLI::Error& mistake) {
+  if (mistake.get_name() != "ExtrasError") return mistake.what();
+  std::string reason = "the command has no place for";
+  for (const std::string& word : app.remaining(/*recurse=*/true)) {
+    if (word != "--") absl::StrAppend(&reason, " \"", text::Shown(Unmarked(word)), "\"");
+  }
+  return reason;
+}
+
+// The words that are sent as text, which protobuf takes only as UTF-8. Keys, values and paths are
+// bytes.
+std::vector<std::string> NamesIn(const Words& words, const Command& command) {
+  std::vector<std::string> names = {words.bootstrap, words.target, words.producer, words.name};
+  names.insert(names.end(), words.config.begin(), words.config.end());
+  for (const std::string& header : words.headers) {
+    names.push_back(header.substr(0, header.find('=')));
+  }
+  if (std::holds_alternative<Backup>(command) || std::holds_alternative<Restore>(command)) {
+    names.insert(names.end(), words.values.begin(), words.values.end());
+  }
+  return names;
+}
 
 class Parser {
  public:
@@ -25,10 +52,14 @@ class Parser {
   std::variant<CommandLine, ExitCode> Parse(std::vector<std::string> words);
 
   // The macro CLI11_PARSE calls these two functions. It catches CLI11's exceptions.
-  void parse(int argc, const char* const* argv) { definitions_.app().parse(argc, argv); }
+  void parse(const std::string* begin, const std::string* end) {
+    definitions_.app().parse(std::vector<std::string>(std::make_reverse_iterator(end),
+                                                      std::make_reverse_iterator(begin)));
+  }
   std::optional<ExitCode> exit(const CLI::ParseError& error) {
-    definitions_.app().failure_message(
-        [this](const CLI::App*, const CLI::Error& mistake) { return MistakeText(mistake.what()); });
+    definitions_.app().failure_message([this](const CLI::App* app, const CLI::Error& mistake) {
+      return MistakeText(ReasonOf(*app, mistake));
+    });
     return definitions_.app().exit(error, out_, err_) == 0 ? ExitCode::kDone : ExitCode::kUsage;
   }
 
@@ -36,15 +67,13 @@ class Parser {
   // Handles a line without a verb or with an unknown one.
   std::optional<ExitCode> CheckVerb(const std::vector<std::string>& words);
   std::optional<ExitCode> Run(const std::vector<std::string>& words);
-  std::variant<CommandLine, ExitCode> Finish();
+  std::variant<CommandLine, ExitCode> Finish(const WordsRead& read);
   CommandLine Complete(const std::vector<std::string>& words) const;
 
   std::string MistakeText(
       const std::string& why,
       const std::string& advice = "quorumctl --help, or quorumctl VERB --help, shows examples") {
-    return absl::StrCat(
-        Coloured("quorumctl: the command line is wrong", Colour::kRed, red_mistakes_),
-        "\n  why: ", why, "\n  do:  ", advice, "\n");
+    return FailureText("the command line is wrong", why, advice, red_mistakes_);
   }
   // Prints the fault of the command line.
   ExitCode Mistake(const std::string& why) {
@@ -104,28 +133,21 @@ std::optional<ExitCode> Parser::CheckVerb(const std::vector<std::string>& words)
 }
 
 std::optional<ExitCode> Parser::Run(const std::vector<std::string>& words) {
-  const std::vector<std::string> kept = Guarded(words);
-  std::vector<const char*> arguments = {"quorumctl"};
-  for (const std::string& word : kept) arguments.push_back(word.c_str());
-  CLI11_PARSE(*this, static_cast<int>(arguments.size()), arguments.data());
-  Words& read = definitions_.words();
-  for (std::vector<std::string>* texts : {&read.values, &read.headers, &read.config}) {
-    for (std::string& text : *texts) Unguard(&text);
-  }
-  for (std::string* text :
-       {&read.key, &read.key_separator, &read.producer, &read.target, &read.path, &read.name}) {
-    Unguard(text);
-  }
+  const std::vector<std::string> marked = Marked(tree_, words);
+  CLI11_PARSE(*this, marked.data(), marked.data() + marked.size());
   return std::nullopt;
 }
 
-std::variant<CommandLine, ExitCode> Parser::Finish() {
+std::variant<CommandLine, ExitCode> Parser::Finish(const WordsRead& read) {
   const Words& words = definitions_.words();
   CommandLine line;
   // The option has no check of its own, because CLI11 2.4 ignores a variable whose value fails it.
   // The user would reach another cluster than the one that QUORUM_BOOTSTRAP should name.
   auto bootstrap = ParseBootstrap(words.bootstrap);
-  if (!bootstrap.ok()) return Mistake(absl::StrCat("--bootstrap: ", bootstrap.status().message()));
+  if (!bootstrap.ok()) {
+    const char* source = read.options.count("--bootstrap") > 0 ? "--bootstrap" : "QUORUM_BOOTSTRAP";
+    return Mistake(absl::StrCat(source, ": ", bootstrap.status().message()));
+  }
   line.bootstrap = *std::move(bootstrap);
   line.timeout = *ParseTimeout(words.timeout);
   line.timeout_given = definitions_.app().count("--timeout") > 0;
@@ -134,6 +156,10 @@ std::variant<CommandLine, ExitCode> Parser::Finish() {
   MadeCommand made = definitions_.Make();
   if (const std::string* why = std::get_if<std::string>(&made)) return Mistake(*why);
   line.command = std::move(*std::get_if<Command>(&made));
+  for (const std::string& name : NamesIn(words, line.command)) {
+    if (text::IsUtf8(name)) continue;
+    return Mistake(absl::StrCat("a name must be UTF-8, and \"", text::Shown(name), "\" is not"));
+  }
   Tail* tail = std::get_if<Tail>(&line.command);
   if (tail != nullptr && line.timeout_given) tail->silence_max = line.timeout;
   const bool has_raw = tail != nullptr || std::holds_alternative<TopicList>(line.command) ||
@@ -167,7 +193,7 @@ std::variant<CommandLine, ExitCode> Parser::Parse(std::vector<std::string> words
   std::optional<ExitCode> ended = CheckVerb(words);
   if (!ended.has_value()) ended = Run(words);
   if (ended.has_value()) return *ended;
-  return Finish();
+  return Finish(ReadWords(tree_, words));
 }
 
 }  // namespace

@@ -3,10 +3,13 @@
 #include <limits>
 #include <memory>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "client/quorumctl/arguments.h"
 #include "client/quorumctl/help.h"
+#include "client/quorumctl/marked_words.h"
+#include "client/quorumctl/topic_settings.h"
 #include "client/version.h"
 #include "service/base/check.h"
 #include "service/base/stamp/commit.h"
@@ -66,6 +69,21 @@ VerbHelp TreeOf(const CLI::App& app) {
   return verb;
 }
 
+// Before its checks, each option removes the mark of its value, and the case of a keyword.
+void PrepareValues(CLI::App* app) {
+  for (CLI::App* child : app->get_subcommands({})) PrepareValues(child);
+  for (CLI::Option* option : app->get_options()) {
+    if (option->get_expected_max() == 0) continue;
+    const bool keyword = !ChoicesOf(*option).empty();
+    const auto prepare = [keyword](std::string& value) {
+      value = Unmarked(value);
+      if (keyword) absl::AsciiStrToLower(&value);
+      return std::string();
+    };
+    option->transform(CLI::Validator(prepare, ""));
+  }
+}
+
 }  // namespace
 
 Definitions::Definitions() : app_(kHelp, "quorumctl") {
@@ -95,6 +113,7 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
   DefineRecovery();
   DefineClusterVerbs();
   DefineHelpers();
+  PrepareValues(&app_);
 }
 
 MadeCommand Definitions::Make() const {
@@ -137,11 +156,11 @@ CLI::Option* Definitions::AddTarget(CLI::App* verb) {
 
 void Definitions::DefineTopicVerbs() {
   CLI::App* topic = AddVerb(&app_, "topic", kTopicHelp, nullptr);
-  CLI::App* create = AddVerb(topic, "create", kTopicCreateHelp,
-                             [](const Words& words, const CLI::App&) -> MadeCommand {
-                               return TopicCreate{words.target, Given(words.partitions),
-                                                  Given(words.replicas), ConfigOf(words)};
-                             });
+  CLI::App* create = AddVerb(
+      topic, "create", kTopicCreateHelp, [](const Words& words, const CLI::App&) -> MadeCommand {
+        return TopicCreate{words.target, Given(words.partitions), Given(words.replicas),
+                           SettingsFrom(words.config)};
+      });
   create->add_option("NAME", words_.target, "The new topic's name")->required();
   create->add_option("--partitions", words_.partitions, "Number of partitions; default 1")
       ->check(InRange(1, 10000));

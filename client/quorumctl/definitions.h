@@ -6,7 +6,6 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -36,7 +35,7 @@ struct Words {
   std::string name;
   std::string assignment;
   std::vector<std::string> config;
-  std::vector<int32_t> nodes;
+  std::vector<std::string> nodes;
   std::vector<std::string> values;
   std::vector<std::string> headers;
   std::vector<std::string> directories;
@@ -127,8 +126,5 @@ std::optional<T> Given(T value) {
   if (value == T{}) return std::nullopt;
   return value;
 }
-
-// The settings of all --config options. If a name is repeated, its last value counts.
-std::map<std::string, std::string> ConfigOf(const Words& words);
 
 }  // namespace quorum::client::quorumctl

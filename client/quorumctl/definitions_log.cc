@@ -85,7 +85,9 @@ MadeCommand MakeTail(const Words& words, const CLI::App&) {
 }
 
 MadeCommand MakeRead(const Words& words, const CLI::App& verb) {
-  if (words.from == "latest") return "read does not wait for new records; use tail --from=latest";
+  if (std::holds_alternative<TailFromLatest>(*ParseStart(words.from))) {
+    return "read does not wait for new records; use tail --from=latest";
+  }
   const MadeCommand shared = MakeTail(words, verb);
   if (std::holds_alternative<std::string>(shared)) return shared;
   ReadRange command{std::get<Tail>(std::get<Command>(shared)), std::nullopt};
@@ -161,7 +163,8 @@ void Definitions::DefineReading() {
   CLI::Option* end = tail->add_flag("--until-end", words_.until_end,
                                     "End after the records that are committed now");
   tail->add_flag("--follow", words_.follow, "Wait for new records (default)")->excludes(end);
-  AddSince(tail, "Start at this time, or so long ago")->excludes("--from");
+  AddSince(tail, "Start at this time, or so long ago: 2026-01-31, 2026-01-31T12:00Z, 7d")
+      ->excludes("--from");
   AddReadingOptions(tail);
   tail->add_flag("--stale-ok", words_.stale_ok, "Stay at a node that may lack new records");
 
@@ -209,8 +212,7 @@ void Definitions::AddReadingOptions(CLI::App* verb) {
 }
 
 CLI::Option* Definitions::AddSince(CLI::App* verb, const std::string& help) {
-  return verb->add_option("--since", words_.since, help)
-      ->check(Checks(ParseSince, "an age such as 10m, or a time such as 2026-01-31T12:00:00Z"));
+  return verb->add_option("--since", words_.since, help)->check(ChecksTime());
 }
 
 }  // namespace quorum::client::quorumctl

@@ -2,13 +2,13 @@
 
 #include <cstdint>
 #include <limits>
-#include <map>
 #include <string>
 #include <vector>
 
 #include "client/quorumctl/arguments.h"
 #include "client/quorumctl/definitions.h"
 #include "client/quorumctl/help.h"
+#include "client/quorumctl/topic_settings.h"
 
 namespace quorum::client::quorumctl {
 
@@ -56,20 +56,23 @@ MadeCommand MakeRestore(const Words& words, const CLI::App&) {
 
 MadeCommand MakeRecoverPlan(const Words& words, const CLI::App&) {
   RecoverPlan command{words.values, {}, words.path};
-  for (const std::string& id : words.directories) command.lost.push_back(*DirectoryId::Parse(id));
+  for (const std::string& list : words.directories) {
+    const std::vector<DirectoryId> lost = *ParseDirectories(list);
+    command.lost.insert(command.lost.end(), lost.begin(), lost.end());
+  }
+  return command;
+}
+
+MadeCommand MakeUpgrade(const Words& words, const CLI::App&) {
+  ClusterUpgrade command;
+  for (const std::string& list : words.nodes) {
+    const std::vector<NodeId> lost = *ParseNodes(list);
+    command.without.insert(command.without.end(), lost.begin(), lost.end());
+  }
   return command;
 }
 
 }  // namespace
-
-std::map<std::string, std::string> ConfigOf(const Words& words) {
-  std::map<std::string, std::string> config;
-  for (const std::string& text : words.config) {
-    const auto [name, value] = *ParseSetting(text);
-    config[name] = value;
-  }
-  return config;
-}
 
 CLI::Option* Definitions::AddConfig(CLI::App* verb) {
   return verb->add_option("--config", words_.config, "A setting NAME=VALUE; may be repeated")
@@ -90,7 +93,7 @@ CLI::Option* Definitions::AddPath(CLI::App* verb, const std::string& name,
 void Definitions::DefineCleanup(CLI::App* topic) {
   CLI::App* alter = AddVerb(topic, "alter", kTopicAlterHelp,
                             [](const Words& words, const CLI::App&) -> MadeCommand {
-                              return TopicAlter{words.target, ConfigOf(words)};
+                              return TopicAlter{words.target, SettingsFrom(words.config)};
                             });
   AddName(alter, "The topic's name");
   AddConfig(alter)->required();
@@ -108,14 +111,10 @@ void Definitions::DefineCleanup(CLI::App* topic) {
 }
 
 void Definitions::DefineUpkeep(CLI::App* cluster) {
-  CLI::App* upgrade =
-      AddVerb(cluster, "upgrade", kClusterUpgradeHelp,
-              [](const Words& words, const CLI::App&) -> MadeCommand {
-                return ClusterUpgrade{std::vector<NodeId>(words.nodes.begin(), words.nodes.end())};
-              });
-  upgrade->add_option("--without", words_.nodes, "Ignore this lost node; may be repeated")
+  CLI::App* upgrade = AddVerb(cluster, "upgrade", kClusterUpgradeHelp, MakeUpgrade);
+  upgrade->add_option("--without", words_.nodes, "Ignore these lost nodes: 4,5; may be repeated")
       ->allow_extra_args(false)
-      ->check(InRange(1, kInt32Max));
+      ->check(Checks(ParseNodes, "a list of different node ids, such as 4,5"));
 
   CLI::App* replica = AddVerb(&app_, "replica", kReplicaHelp, nullptr);
   CLI::App* refill =
@@ -190,9 +189,9 @@ void Definitions::DefineRecovery() {
   plan->add_option("INSPECTION", words_.values, "One file for each surviving directory")
       ->required();
   plan->add_option("--lost", words_.directories,
-                   "The id of a directory that is gone permanently; may be repeated")
+                   "Directories that are gone permanently: ID,ID; may be repeated")
       ->allow_extra_args(false)
-      ->check(Checks(DirectoryId::Parse, "a directory id"));
+      ->check(Checks(ParseDirectories, "a list of directory ids"));
   AddPath(plan, "--to", "The file to write the plan to");
 }
 

@@ -1,13 +1,11 @@
 // The verbs that move replicas: `quorum alter`, `add-voter`, `remove-voter`, and those of `node`.
 
-#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "absl/strings/str_split.h"
 #include "client/quorumctl/arguments.h"
 #include "client/quorumctl/definitions.h"
 #include "client/quorumctl/help.h"
@@ -18,21 +16,8 @@ namespace {
 
 CLI::Validator IsNodeId() { return InRange(1, std::numeric_limits<int32_t>::max()); }
 
-// Reads "1,2,4". Empty if the text is malformed or names a node twice.
-std::optional<std::vector<NodeId>> ParseNodes(const std::string& text) {
-  std::vector<NodeId> nodes;
-  for (const absl::string_view part : absl::StrSplit(text, ',')) {
-    std::string word(part);
-    int32_t id = 0;
-    if (!IsNodeId()(word).empty() || !absl::SimpleAtoi(word, &id)) return std::nullopt;
-    if (std::count(nodes.begin(), nodes.end(), NodeId(id)) > 0) return std::nullopt;
-    nodes.emplace_back(id);
-  }
-  return nodes;
-}
-
 MadeCommand MakeAlter(const Words& words, const CLI::App&) {
-  if (words.assignment.empty() && !words.cancel) return "quorum alter needs --replicas or --cancel";
+  if (words.assignment.empty() && !words.cancel) return "quorum alter needs --nodes or --cancel";
   return QuorumAlter{*ParseTarget(words.target),
                      ParseNodes(words.assignment).value_or(std::vector<NodeId>()), words.wait,
                      words.dry_run};
@@ -48,9 +33,14 @@ MadeCommand MakeVoterChange(const Words& words, const CLI::App&) {
 void Definitions::DefineVoterChanges(CLI::App* quorum) {
   CLI::App* alter = AddVerb(quorum, "alter", kQuorumAlterHelp, MakeAlter);
   AddTarget(alter)->required();
-  alter->add_option("--replicas", words_.assignment, "The nodes, the preferred leader first: 1,2,4")
-      ->check(Checks(ParseNodes, "a list of different node ids, such as 1,2,4"));
+  const CLI::Validator is_list = Checks(ParseNodes, "a list of different node ids, such as 1,2,4");
+  alter->add_option("--nodes", words_.assignment, "The nodes, the preferred leader first: 1,2,4")
+      ->check(is_list);
+  alter->add_option("--replicas", words_.assignment, "The older name of --nodes; not a count")
+      ->check(is_list)
+      ->excludes("--nodes");
   alter->add_flag("--cancel", words_.cancel, "End a move, and keep the present voters")
+      ->excludes("--nodes")
       ->excludes("--replicas");
   alter->add_flag("--wait", words_.wait, "Wait until the new voters are committed");
   alter->add_flag("--dry-run", words_.dry_run, "Check the change, and do not make it")

@@ -26,6 +26,7 @@ ExitCode RunVerb(const Elect& command, Session& session) {
                         << leadership.epoch.value() << "\n";
   }
   if (!command.node.has_value() || *command.node == leadership.leader) return ExitCode::kDone;
+  session.streams.out.flush();
   session.streams.err << "quorumctl: node " << command.node->value() << " does not lead " << name
                       << ", because another node won the election\n";
   return ExitCode::kFailed;

@@ -157,6 +157,7 @@ ExitCode RunVerb(const ElectAll& command, Session& session) {
   }
   session.ClearProgress();
   for (const Place& place : places) Write(place, session);
+  session.streams.out.flush();
   const auto settled = std::count_if(places.begin(), places.end(),
                                      [](const Place& place) { return place.settled(); });
   const ExitCode code = CodeOf(places, dead, session);

@@ -23,7 +23,7 @@ inline constexpr char kExitCodesHelp[] =
 
 Exit codes:
   0  done; for append: committed
-  1  any other failure
+  1  any other failure, such as output that could not be written
   2  wrong command line
   3  no such topic, partition, replica, node, key or snapshot; nothing was changed
   4  no node could be reached and nothing was sent, or a read got no answer in time
@@ -44,7 +44,7 @@ inline constexpr char kTopicCreateHelp[] = R"(Create a topic and place its parti
 Examples:
   quorumctl topic create orders --partitions=3 --replicas=3
   quorumctl topic create owners --config=cleanup.policy=compact
-  quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=86400000
+  quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=7d
 
 Settings:
   cleanup.policy   none keeps all records (default), delete removes old ones, compact keeps the last
@@ -55,6 +55,9 @@ Settings:
   max.compaction.lag.ms
                    with compact: a deleted or overwritten value leaves the disks within this time;
                    default -1, no deadline
+
+A setting that ends in .ms takes a duration, such as 90s, 12h, 7d or 1w2d. One that ends in .bytes
+takes a size, such as 500MB or 64MiB. A number without a unit is milliseconds or bytes.
 )";
 
 inline constexpr char kTopicDeleteHelp[] = R"(Delete a topic and all its records.
@@ -136,26 +139,32 @@ inline constexpr char kOffsetsHelp[] = R"(Show where logs begin and end.
 Examples:
   quorumctl offsets orders:0
   quorumctl offsets orders
+  quorumctl offsets orders --since=7d
+  quorumctl offsets orders --since="2026-01-31 12:00"
+
+--since takes an age (10m, 7d, 1w2d), a date with or without a time, or milliseconds since 1970. A
+time without a zone is UTC.
 )";
 
 inline constexpr char kQuorumHelp[] = R"(Describe or change the voters of partitions.
 
 Examples:
   quorumctl quorum describe orders:0
-  quorumctl quorum alter orders:0 --replicas=1,2,4 --wait
+  quorumctl quorum alter orders:0 --nodes=1,2,4 --wait
 )";
 
 inline constexpr char kQuorumAlterHelp[] = R"(Move partitions to other nodes.
 
 Examples:
-  quorumctl quorum alter orders:0 --replicas=1,2,4
-  quorumctl quorum alter orders --replicas=1,2,3,4,5 --wait
+  quorumctl quorum alter orders:0 --nodes=1,2,4
+  quorumctl quorum alter orders --nodes=1,2,3,4,5 --wait
   quorumctl quorum alter orders:0 --cancel
 
 The leader changes one voter at a time, and the partition serves meanwhile. A later change replaces
 a move that is not finished. --cancel keeps the voters of this moment, which may be more or fewer
 than before the move. --wait has no limit unless --timeout is given. If the time ends first, the
-exit code is 6 and the move goes on.
+exit code is 6 and the move goes on. A change that leaves fewer voters gets a warning on standard
+error, also with --dry-run.
 )";
 
 inline constexpr char kAddVoterHelp[] = R"(Add one voter to partitions.
@@ -286,7 +295,7 @@ The script calls quorumctl, which asks the cluster for topics (--bootstrap or QU
 inline constexpr char kTopicAlterHelp[] = R"(Change settings of a topic.
 
 Examples:
-  quorumctl topic alter events --config=retention.bytes=1000000000
+  quorumctl topic alter events --config=retention.bytes=1GiB
   quorumctl topic alter events --config=retention.ms=
 
 An empty value stands for the default. cleanup.policy cannot change to or from compact. quorumctl
@@ -305,7 +314,7 @@ inline constexpr char kClusterUpgradeHelp[] = R"(Raise the format level to the h
 
 Examples:
   quorumctl cluster upgrade
-  quorumctl cluster upgrade --without=4
+  quorumctl cluster upgrade --without=4,5
 
 Run this when all nodes have the new program. It cannot be undone: older programs no longer start.
 )";

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "client/quorumctl/quorumctl.h"
+#include "client/quorumctl/standard_files.h"
+#include "service/base/text/checked_output.h"
 
 namespace {
 
@@ -31,10 +33,13 @@ bool IsTyped() {
 }  // namespace
 
 int main(int argc, char** argv) {
+  quorum::client::quorumctl::PrepareStandardFiles();
   // gRPC's own log lines only repeat errors that quorumctl explains better.
   setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
   std::ios::sync_with_stdio(false);
-  quorum::client::quorumctl::Streams streams{std::cin, std::cout, std::cerr};
+  quorum::text::CheckedOutput output(STDOUT_FILENO);
+  std::ostream out(&output);
+  quorum::client::quorumctl::Streams streams{std::cin, out, std::cerr};
   streams.err_is_terminal = isatty(STDERR_FILENO) == 1;
   streams.in_is_terminal = isatty(STDIN_FILENO) == 1;
   streams.out_has_colour = HasColour(STDOUT_FILENO);
@@ -44,6 +49,6 @@ int main(int argc, char** argv) {
   if (isatty(STDOUT_FILENO) == 1 && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) {
     streams.out_rows = size.ws_row;
   }
-  return quorum::client::quorumctl::RunQuorumctl(std::vector<std::string>(argv + 1, argv + argc),
-                                                 streams);
+  const int code = RunQuorumctl(std::vector<std::string>(argv + 1, argv + argc), streams);
+  return FinishOutput(code, &output, streams);
 }

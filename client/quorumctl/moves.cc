@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/entries.h"
-#include "client/quorumctl/table.h"
 #include "service/base/mutex.h"
 #include "service/base/system_clock.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -28,7 +28,7 @@ std::string MoveLine(const std::string& topic, const PartitionQuorum& quorum) {
   std::string line = absl::StrCat(topic, ":", quorum.partition(), " moves ", RouteOf(quorum));
   if (!quorum.move_reason().empty()) absl::StrAppend(&line, " because ", quorum.move_reason());
   if (quorum.has_plan_wait()) absl::StrAppend(&line, ": ", quorum.plan_wait().text());
-  return Printable(line);
+  return text::Escaped(line);
 }
 
 std::string DrainLine(const ClusterDescription::Node& node) {
@@ -37,7 +37,7 @@ std::string DrainLine(const ClusterDescription::Node& node) {
   return absl::StrCat("node ", node.node_id(),
                       node.draining() ? " is draining: " : " is silent: ", node.replica_count(),
                       node.replica_count() == 1 ? " replica" : " replicas", " left",
-                      node.hold_reason().empty() ? "" : "; ", Printable(node.hold_reason()));
+                      node.hold_reason().empty() ? "" : "; ", text::Escaped(node.hold_reason()));
 }
 
 ExitCode AwaitChange(const Session& session, const std::string& what, std::optional<Duration> limit,

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -39,13 +40,54 @@ std::string LookAtMoves(const Target& target) {
   return absl::StrCat("quorumctl quorum describe ", target.ToString());
 }
 
-Result<std::vector<uint32_t>> IndexesOf(const Target& target, const Session& session) {
-  std::vector<uint32_t> indexes = PartitionsOf(target);
-  if (!indexes.empty()) return indexes;
+// The partitions of a target before a change.
+struct Assigned {
+  std::vector<uint32_t> indexes;
+  // The number of assigned voters, by partition. Empty if the catalog has not told them.
+  std::map<uint32_t, size_t> voters = {};
+};
+
+// Returns the exit code if the verb cannot go on.
+std::variant<Assigned, ExitCode> LookAtTarget(const std::string& what, const Target& target,
+                                              const Session& session) {
+  Assigned assigned{PartitionsOf(target)};
   const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
-  if (!topic.ok()) return topic.error();
-  for (uint32_t i = 0; i < topic.value().partition_count(); ++i) indexes.push_back(i);
-  return indexes;
+  if (topic.ok()) {
+    for (const auto& partition : topic.value().partitions()) {
+      assigned.voters[partition.partition()] = static_cast<size_t>(partition.replicas_size());
+    }
+    if (target.partition.has_value()) return assigned;
+    for (uint32_t i = 0; i < topic.value().partition_count(); ++i) assigned.indexes.push_back(i);
+    return assigned;
+  }
+  const Error& error = topic.error();
+  if (!target.partition.has_value()) {
+    return session.Fail(CallKind::kRead, what, error, LookAtMoves(target));
+  }
+  // A change of one partition has the exit codes of a change. It reports its own refusal, unless
+  // the time-out is used up.
+  if (ExitCodeOf(CallKind::kRead, error) != ExitCode::kUnreachable) return assigned;
+  const ExitCode code =
+      error.origin == Error::Origin::kServer ? ExitCode::kRefused : ExitCode::kUnreachable;
+  session.Report(what, error, code, LookAtMoves(target));
+  return code;
+}
+
+// Warns in one line, because a topic may have thousands of partitions.
+void WarnOfFewerVoters(const Assigned& before, const Plans& plans, const std::string& hint,
+                       const Session& session) {
+  std::string first;
+  size_t count = 0;
+  for (const auto& [index, nodes] : plans.nodes) {
+    const auto voters = before.voters.find(index);
+    if (voters == before.voters.end() || voters->second <= nodes.size() || ++count > 1) continue;
+    first = absl::StrCat(plans.topic, ":", index, " goes from ", voters->second, " voters to ",
+                         nodes.size(), nodes.size() == 1 ? " (node " : " (nodes ",
+                         absl::StrJoin(nodes, ","), ")");
+  }
+  if (count == 0) return;
+  const std::string where = count == 1 ? "" : absl::StrCat(" in ", count, " partitions");
+  session.Warn(absl::StrCat("the change leaves fewer voters", where, ": ", first, hint));
 }
 
 // `verb` stands between a partition and its nodes.
@@ -136,35 +178,38 @@ Result<std::vector<Reassignment>> Cancellations(const Target& target, const Sess
   return changes;
 }
 
-Result<std::vector<Reassignment>> ChangesOf(const QuorumAlter& command, const Session& session) {
-  if (command.replicas.empty()) return Cancellations(command.target, session);
-  const Result<std::vector<uint32_t>> indexes = IndexesOf(command.target, session);
-  if (!indexes.ok()) return indexes.error();
-  std::vector<Reassignment> changes;
-  for (const uint32_t index : indexes.value()) {
-    changes.push_back({{command.target.topic, index}, command.replicas});
-  }
-  return changes;
-}
-
 }  // namespace
 
 ExitCode RunVerb(const QuorumAlter& command, Session& session) {
   const Target& target = command.target;
   const std::string what = absl::StrCat("alter quorum ", target.ToString());
-  const Result<std::vector<Reassignment>> changes = ChangesOf(command, session);
-  if (!changes.ok())
-    return session.Fail(CallKind::kRead, what, changes.error(), LookAtMoves(target));
-  if (changes.value().empty()) return ExitCode::kDone;
+  Assigned before;
+  std::vector<Reassignment> changes;
+  if (command.replicas.empty()) {
+    const Result<std::vector<Reassignment>> ends = Cancellations(target, session);
+    if (!ends.ok()) return session.Fail(CallKind::kRead, what, ends.error(), LookAtMoves(target));
+    changes = ends.value();
+  } else {
+    const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
+    if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
+    before = std::get<Assigned>(looked);
+    for (const uint32_t index : before.indexes) {
+      changes.push_back({{target.topic, index}, command.replicas});
+    }
+  }
+  if (changes.empty()) return ExitCode::kDone;
   const Result<int64_t> version =
-      session.admin.AlterQuorum(changes.value(), command.dry_run, session.Call());
+      session.admin.AlterQuorum(changes, command.dry_run, session.Call());
   if (!version.ok())
     return session.Fail(CallKind::kChange, what, version.error(), LookAtMoves(target));
   Plans plans{target.topic, {}, version.value()};
-  for (const Reassignment& change : changes.value()) {
+  for (const Reassignment& change : changes) {
     std::vector<int32_t>& nodes = plans.nodes[change.partition.index];
     for (const NodeId node : change.replicas) nodes.push_back(node.value());
   }
+  const bool like_a_count = command.replicas.size() == 1;
+  WarnOfFewerVoters(before, plans, like_a_count ? "; --nodes takes node ids, not a count" : "",
+                    session);
   if (command.wait) return AwaitPlans(what, plans, session.wait_limit, session);
   return TellPlans(plans, command.dry_run ? "can move to" : "moves to", false, session);
 }
@@ -174,11 +219,11 @@ ExitCode RunVerb(const ChangeVoter& command, Session& session) {
   const std::string what =
       absl::StrCat(command.add ? "add" : "remove", " voter ", command.node.value(),
                    command.add ? " to " : " from ", target.ToString());
-  const Result<std::vector<uint32_t>> indexes = IndexesOf(target, session);
-  if (!indexes.ok())
-    return session.Fail(CallKind::kRead, what, indexes.error(), LookAtMoves(target));
+  const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
+  if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
+  const Assigned& before = std::get<Assigned>(looked);
   std::vector<VoterChange> changes;
-  for (const uint32_t index : indexes.value()) {
+  for (const uint32_t index : before.indexes) {
     changes.push_back({{target.topic, index}, command.node});
   }
   const auto results = command.add
@@ -191,6 +236,7 @@ ExitCode RunVerb(const ChangeVoter& command, Session& session) {
     plans.nodes[result.partition()] = IdsOf(result.voters());
     plans.version = std::max(plans.version, result.plan_version());
   }
+  WarnOfFewerVoters(before, plans, "", session);
   if (command.wait) return AwaitPlans(what, plans, session.timeout, session);
   return TellPlans(plans, "moves to", false, session);
 }

@@ -9,6 +9,7 @@
 #include "client/quorumctl/moves.h"
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -57,7 +58,7 @@ std::string StartOf(const PartitionQuorum& partition) {
   if (partition.loading() && !partition.restoring())
     text += "loading: this replica is far behind\n";
   if (!partition.alarm().empty())
-    absl::StrAppend(&text, "alarm: ", Printable(partition.alarm()), "\n");
+    absl::StrAppend(&text, "alarm: ", text::Escaped(partition.alarm()), "\n");
   return text;
 }
 
@@ -67,7 +68,7 @@ std::string MoveOf(const PartitionQuorum& partition) {
   std::string text =
       absl::StrCat("moving: ", RouteOf(partition), "  plan version ", partition.plan_version(),
                    partition.move_reason().empty() ? "" : "  because ",
-                   Printable(partition.move_reason()), "\n");
+                   text::Escaped(partition.move_reason()), "\n");
   if (partition.has_pending_change()) {
     const auto& change = partition.pending_change();
     const bool add = change.kind() == v1::DescribeQuorumResponse::PendingChange::KIND_ADD;
@@ -75,7 +76,7 @@ std::string MoveOf(const PartitionQuorum& partition) {
                     change.replica().node_id(), " at offset ", change.offset(), "\n");
   }
   if (partition.has_plan_wait()) {
-    absl::StrAppend(&text, "waits: ", Printable(partition.plan_wait().text()), "\n");
+    absl::StrAppend(&text, "waits: ", text::Escaped(partition.plan_wait().text()), "\n");
   }
   return text;
 }
@@ -139,7 +140,7 @@ std::string ManyPartitions(const TopicQuorums& topic, bool has_colour) {
   for (const PartitionQuorum& partition : topic.partitions()) {
     const std::string error = partition.has_error()
                                   ? ErrorFromStatus(partition.error()).ReasonName()
-                                  : Printable(partition.alarm());
+                                  : text::Escaped(partition.alarm());
     table.AddRow({absl::StrCat(topic.topic(), ":", partition.partition()),
                   Cell(partition.has_leader_id(), partition.leader_id()),
                   Cell(partition.has_leader_epoch(), partition.leader_epoch()),

@@ -1,7 +1,11 @@
 #include "client/quorumctl/session.h"
 
+#include <vector>
+
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/colour.h"
+#include "absl/strings/str_split.h"
+#include "client/quorumctl/messages.h"
+#include "client/quorumctl/topic_settings.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -82,7 +86,11 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
 }  // namespace
 
 std::string WhyLine(const Error& error) {
-  std::string line = error.ToString();
+  // ToString alone would show the carriage return of a name as a blank.
+  Error escaped = error;
+  escaped.message = MessageLine(error.message);
+  for (std::string& violation : escaped.violations) violation = MessageLine(violation);
+  std::string line = escaped.ToString();
   const LeaderHint hint = error.leader();
   if (hint.node.has_value()) {
     absl::StrAppend(&line, " (leader: node ", hint.node->value());
@@ -91,7 +99,7 @@ std::string WhyLine(const Error& error) {
     absl::StrAppend(&line, ")");
   }
   if (error.attempts > 1) absl::StrAppend(&line, " (attempts: ", error.attempts, ")");
-  return line;
+  return MessageLine(line);
 }
 
 CallOptions Session::Call() const {
@@ -99,7 +107,7 @@ CallOptions Session::Call() const {
   options.timeout = timeout;
   if (streams.err_is_terminal) {
     options.on_retry = [&err = streams.err](const RetryNotice& notice) {
-      err << kClearLine << "trying again: " << notice.error.ToString() << std::flush;
+      err << kClearLine << "trying again: " << MessageLine(notice.error.ToString()) << std::flush;
     };
   }
   return options;
@@ -112,8 +120,14 @@ void Session::ClearProgress() const {
 void Session::Explain(const std::string& what, const std::string& why,
                       const std::string& advice) const {
   ClearProgress();
-  streams.err << Coloured(absl::StrCat("quorumctl: ", what), Colour::kRed, streams.err_has_colour)
-              << "\n  why: " << why << "\n  do:  " << advice << "\n";
+  // Both streams may lead to one file, where the data must come first.
+  streams.out.flush();
+  streams.err << FailureText(what, why, advice, streams.err_has_colour);
+}
+
+void Session::Warn(const std::string& warning) const {
+  ClearProgress();
+  streams.err << "warning: " << MessageLine(warning) << "\n";
 }
 
 void Session::Report(const std::string& what, const Error& error, ExitCode code,
@@ -137,12 +151,28 @@ void Session::ShowProgress(const std::string& what, uint64_t done, uint64_t tota
           : static_cast<size_t>(100 * static_cast<double>(done) / static_cast<double>(total));
   const size_t filled = percent * kWidth / 100;
   streams.err << kClearLine << "[" << std::string(filled, '#') << std::string(kWidth - filled, ' ')
-              << "] " << percent << "% " << what << std::flush;
+              << "] " << percent << "% " << MessageLine(what) << std::flush;
 }
 
 void Session::Tell(const Json& object, const std::string& text) const {
   ClearProgress();
-  streams.out << (json ? Line(object) : text + "\n") << std::flush;
+  if (json) {
+    streams.out << Line(object);
+  } else {
+    const std::vector<std::string> lines = absl::StrSplit(text, '\n');
+    for (const std::string& line : lines) streams.out << MessageLine(line) << "\n";
+  }
+  streams.out.flush();
+}
+
+ExitCode Session::FailSettings(const std::string& what, const Error& error,
+                               const TopicConfig& settings, const std::string& look) const {
+  const ExitCode code = ExitCodeOf(CallKind::kChange, error);
+  const std::string units =
+      error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "";
+  Explain(absl::StrCat(what, ": ", Verdict(code)), WhyLine(error),
+          units.empty() ? Advice(error, code, look) : units);
+  return code;
 }
 
 ExitCode Session::GiveUp(const std::string& what, const Error& error,

@@ -1,7 +1,8 @@
 // Session: the common parts of all verbs of quorumctl: the client, the streams, and the way to
 // report failures.
 //
-// Data goes to `out`; failures, hints and progress go to `err`.
+// Data goes to `out`; failures, hints and progress go to `err`. The functions of Session escape
+// their texts (messages.h), so a caller may pass names as they are.
 //
 // Thread: the main thread. The callback for progress runs on the client's thread.
 
@@ -67,6 +68,9 @@ struct Session {
   // Writes the three lines of a failure: what happened, why, and what to do.
   void Explain(const std::string& what, const std::string& why, const std::string& advice) const;
 
+  // Writes one line about input that is valid, but probably a mistake.
+  void Warn(const std::string& warning) const;
+
   // Explains a failed call that ends the program with `code`. `what` names the attempt, and `look`
   // is the command that shows more.
   void Report(const std::string& what, const Error& error, ExitCode code,
@@ -75,6 +79,9 @@ struct Session {
   // Explains a failed call of this kind, and returns its exit code.
   ExitCode Fail(CallKind kind, const std::string& what, const Error& error,
                 const std::string& look) const;
+  // The same for a change that has sent these settings of a topic.
+  ExitCode FailSettings(const std::string& what, const Error& error, const TopicConfig& settings,
+                        const std::string& look) const;
 };
 
 // One line with the reason, the message, the leader if one is named, and the number of attempts.

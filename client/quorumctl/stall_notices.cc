@@ -3,6 +3,7 @@
 #include <ostream>
 
 #include "client/error.h"
+#include "client/quorumctl/messages.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
@@ -10,7 +11,7 @@ namespace quorum::client::quorumctl {
 void StallNotices::Note(const RetryNotice& notice) {
   if (!IsStall(notice.error)) return;
   MutexLock lock(&mutex_);
-  untold_ = notice.error.ToString();
+  untold_ = MessageLine(notice.error.ToString());
 }
 
 void StallNotices::Tell(const Session& session) {

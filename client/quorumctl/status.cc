@@ -12,6 +12,7 @@
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
 #include "service/base/mutex.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -119,11 +120,11 @@ std::string Summary(const Look& look) {
   return absl::StrCat(
       "partitions with fewer live voters than assigned: ", CountShort(look),
       "  would lose their majority with one more node: ", Count(look, State::kAtLastMajority),
-      uncounted, "\ncluster ", cluster.cluster_id(), "  nodes ", known ? absl::StrCat(live) : "?",
-      " of ", cluster.nodes_size(), " live", NameSilent(cluster), "  controller ",
-      controller.empty() ? "-" : controller, "  partitions ", look.rows.size(), ": ",
-      Count(look, State::kLeaderless), " leaderless, ", CountShort(look), " short of voters, ",
-      CountIfAny(look, State::kRestoring, "restoring"),
+      uncounted, "\ncluster ", text::Escaped(cluster.cluster_id()), "  nodes ",
+      known ? absl::StrCat(live) : "?", " of ", cluster.nodes_size(), " live", NameSilent(cluster),
+      "  controller ", controller.empty() ? "-" : controller, "  partitions ", look.rows.size(),
+      ": ", Count(look, State::kLeaderless), " leaderless, ", CountShort(look),
+      " short of voters, ", CountIfAny(look, State::kRestoring, "restoring"),
       CountIfAny(look, State::kAlarm, "with an alarm"), CountIfAny(look, State::kMoving, "moving"),
       Count(look, State::kBehind), " behind, ", Count(look, State::kWell), " well\n");
 }

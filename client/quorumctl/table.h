@@ -31,8 +31,4 @@ class Table {
   std::vector<std::vector<std::string>> rows_;
 };
 
-// Makes bytes readable on one line: UTF-8 text stays as it is. All other bytes, backslashes and
-// control characters become \xNN, \\, \n, \r or \t.
-std::string Printable(const std::string& bytes);
-
 }  // namespace quorum::client::quorumctl

@@ -8,9 +8,9 @@
 #include "client/keyed_table.h"
 #include "client/quorumctl/json.h"
 #include "client/quorumctl/stall_notices.h"
-#include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
 #include "service/base/system_clock.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 
@@ -26,9 +26,9 @@ std::string RowLine(const std::string& key, const TableRow* row, const Session& 
     }
     return Line(json);
   }
-  if (row == nullptr) return absl::StrFormat("%-12s  (deleted)\n", Printable(key));
+  if (row == nullptr) return absl::StrFormat("%-12s  (deleted)\n", text::Escaped(key));
   if (session.raw) return row->value + "\n";
-  return absl::StrFormat("%-12s  %s\n", Printable(key), Printable(row->value));
+  return absl::StrFormat("%-12s  %s\n", text::Escaped(key), text::Escaped(row->value));
 }
 
 // Unlike WaitFor, this gives up only if the table stands still, because a large one takes long.
@@ -94,7 +94,7 @@ ExitCode RunVerb(const ShowTable& command, Session& session) {
   }
   if (watching || !command.key.has_value() || !table.state().rows.empty()) return ExitCode::kDone;
   session.Explain(absl::StrCat(what, ": not found"),
-                  absl::StrCat("the key ", Printable(*command.key), " has no value"),
+                  absl::StrCat("the key ", text::Escaped(*command.key), " has no value"),
                   absl::StrCat("see all keys: quorumctl ", what));
   return ExitCode::kNotFound;
 }

@@ -3,7 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "client/quorumctl/json.h"
-#include "client/quorumctl/table.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -12,8 +12,8 @@ namespace {
 std::string HeadersOf(const v1::Record& record) {
   std::string text;
   for (const v1::Header& header : record.headers()) {
-    absl::StrAppend(&text, text.empty() ? "" : ",", Printable(header.name()),
-                    header.has_value() ? "=" : "", Printable(header.value()));
+    absl::StrAppend(&text, text.empty() ? "" : ",", text::Escaped(header.name()),
+                    header.has_value() ? "=" : "", text::Escaped(header.value()));
   }
   return text.empty() ? "-" : text;
 }
@@ -34,9 +34,9 @@ std::string JsonLine(const PartitionName& partition, const TailRecord& record) {
 }
 
 std::string TextLine(const Tail& command, const TailRecord& record) {
-  const std::string key = record.record.has_key() ? Printable(record.record.key()) : "-";
+  const std::string key = record.record.has_key() ? text::Escaped(record.record.key()) : "-";
   const std::string value =
-      record.record.has_value() ? Printable(record.record.value()) : "(tombstone)";
+      record.record.has_value() ? text::Escaped(record.record.value()) : "(tombstone)";
   const std::string epoch =
       command.print_epoch ? absl::StrFormat("  %5d", record.leader_epoch.value()) : "";
   const std::string headers =

@@ -16,8 +16,9 @@ ExitCode RunVerb(const TopicCreate& command, Session& session) {
   const Result<Topic> result = session.admin.CreateTopic(
       {command.name, command.partitions, command.replicas, command.config}, session.Call());
   if (!result.ok()) {
-    return session.Fail(CallKind::kChange, absl::StrCat("create topic ", command.name),
-                        result.error(), absl::StrCat("quorumctl topic describe ", command.name));
+    return session.FailSettings(absl::StrCat("create topic ", command.name), result.error(),
+                                command.config,
+                                absl::StrCat("quorumctl topic describe ", command.name));
   }
   session.ClearProgress();
   const Topic& topic = result.value();

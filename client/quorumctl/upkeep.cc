@@ -15,8 +15,9 @@ ExitCode RunVerb(const TopicAlter& command, Session& session) {
   const Result<Topic> result =
       session.admin.AlterTopic(command.name, command.config, {}, session.Call());
   if (!result.ok()) {
-    return session.Fail(CallKind::kChange, absl::StrCat("alter topic ", command.name),
-                        result.error(), absl::StrCat("quorumctl topic describe ", command.name));
+    return session.FailSettings(absl::StrCat("alter topic ", command.name), result.error(),
+                                command.config,
+                                absl::StrCat("quorumctl topic describe ", command.name));
   }
   const Topic& topic = result.value();
   session.Tell(ToJson(topic), absl::StrCat("altered ", topic.name(), " (topic id ",

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
@@ -74,6 +75,31 @@ void Compare(const std::string& word, const VerbHelp& verb, const std::string& p
   }
 }
 
+// Reads "--key" or "--key=k". Returns the position of the value in the word, or npos.
+size_t ReadLongOption(const VerbHelp& program, const std::string& word, WordsRead* read) {
+  const size_t equals = word.find('=');
+  const OptionHelp* option = FindOption(program, *read->verb, word.substr(0, equals));
+  if (option == nullptr) return std::string::npos;
+  const bool attached = equals != std::string::npos;
+  read->options[option->name] = attached ? word.substr(equals + 1) : "";
+  if (!option->takes_value) return std::string::npos;
+  if (!attached) read->awaiting = option;
+  return attached ? equals + 1 : std::string::npos;
+}
+
+// Reads "-v", "-K", "-K:" or "-vK:". Returns the position of the value in the word, or npos.
+size_t ReadShortOptions(const VerbHelp& program, const std::string& word, WordsRead* read) {
+  for (size_t i = 1; i < word.size(); ++i) {
+    const OptionHelp* option = FindOption(program, *read->verb, std::string{'-', word[i]});
+    if (option == nullptr) break;
+    read->options[option->name] = option->takes_value ? word.substr(i + 1) : "";
+    if (!option->takes_value) continue;
+    if (i + 1 < word.size()) return i + 1;
+    read->awaiting = option;
+  }
+  return std::string::npos;
+}
+
 }  // namespace
 
 const OptionHelp* FindOption(const VerbHelp& program, const VerbHelp& verb,
@@ -91,36 +117,33 @@ WordsRead ReadWords(const VerbHelp& program, const std::vector<std::string>& wor
   read.verb = &program;
   bool options_over = false;
   for (const std::string& word : words) {
+    size_t value_start = std::string::npos;
     if (read.awaiting != nullptr) {
       read.options[read.awaiting->name] = word;
       read.awaiting = nullptr;
+      value_start = 0;
     } else if (!options_over && word == "--") {
-      options_over = true;
-    } else if (!options_over && word.size() > 1 && word.front() == '-') {
-      const size_t equals = word.find('=');
-      const bool attached = word[1] != '-' && word.size() > 2;
-      const std::string name = attached ? word.substr(0, 2) : word.substr(0, equals);
-      const OptionHelp* option = FindOption(program, *read.verb, name);
-      if (option == nullptr) continue;
-      std::string& value = read.options[option->name];
-      if (attached) {
-        value = word.substr(2);
-      } else if (equals != std::string::npos) {
-        value = word.substr(equals + 1);
-      } else if (option->takes_value) {
-        read.awaiting = option;
+      // Before the verb, "--" is the habit of programs that start other programs.
+      options_over = read.verb->verbs.empty();
+      if (options_over && read.arguments.empty()) {
+        read.end_before_arguments = read.value_starts.size();
       }
+    } else if (!options_over && word.size() > 1 && word.front() == '-') {
+      value_start = word[1] == '-' ? ReadLongOption(program, word, &read)
+                                   : ReadShortOptions(program, word, &read);
     } else {
       const auto& verbs = read.verb->verbs;
       const auto child = std::find_if(verbs.begin(), verbs.end(),
                                       [&word](const VerbHelp& verb) { return verb.name == word; });
       if (child == verbs.end() || !read.arguments.empty()) {
         read.arguments.push_back(word);
+        value_start = 0;
       } else {
         read.verb = &*child;
         read.path = Joined(read.path, word);
       }
     }
+    read.value_starts.push_back(value_start);
   }
   return read;
 }
@@ -141,8 +164,9 @@ std::string Overview(const WordsRead& read) {
 
 std::optional<std::string> NearestVerb(const VerbHelp& program, const WordsRead& read,
                                        const std::string& word) {
-  const auto other = WordsOfOthers().find(word);
-  const std::string& ours = other == WordsOfOthers().end() ? word : other->second;
+  const std::string lower = absl::AsciiStrToLower(word);
+  const auto other = WordsOfOthers().find(lower);
+  const std::string& ours = other == WordsOfOthers().end() ? lower : other->second;
   std::optional<Candidate> best;
   Compare(ours, *read.verb, read.path, /*here=*/true, &best);
   if (!best.has_value()) Compare(ours, program, "", /*here=*/false, &best);

@@ -48,6 +48,11 @@ struct WordsRead {
   std::map<std::string, std::string> options;
   // The option whose value is the next word; null if there is none.
   const OptionHelp* awaiting = nullptr;
+  // For each word, the position at which an argument or the value of an option begins; npos if the
+  // word has neither.
+  std::vector<size_t> value_starts;
+  // The index of the "--" that ends the options, if no argument stands before it.
+  std::optional<size_t> end_before_arguments;
 };
 
 WordsRead ReadWords(const VerbHelp& program, const std::vector<std::string>& words);

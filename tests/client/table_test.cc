@@ -33,22 +33,5 @@ TEST(TableTest, Colours_TakeNoColumn) {
   EXPECT_EQ(table.ToString(), "N    X\n\033[31mno\033[0m   1\nyes  2\n");
 }
 
-TEST(PrintableTest, Text_StaysAsItIs) {
-  EXPECT_EQ(Printable("plain text, Grüße, 日本, 😀"), "plain text, Grüße, 日本, 😀");
-}
-
-TEST(PrintableTest, OtherBytes_AreEscaped) {
-  EXPECT_EQ(Printable(std::string("\0\x1b[31m\x7f", 7)), "\\x00\\x1b[31m\\x7f");
-  EXPECT_EQ(Printable("a\nb\tc\rd\\e"), "a\\nb\\tc\\rd\\\\e");
-  // A single byte, a sequence that is cut off, an overlong one, a surrogate, a value beyond
-  // Unicode, and a control character of two bytes.
-  EXPECT_EQ(Printable("\xff"), "\\xff");
-  EXPECT_EQ(Printable("\xc3"), "\\xc3");
-  EXPECT_EQ(Printable("\xe0\x80\x80"), "\\xe0\\x80\\x80");
-  EXPECT_EQ(Printable("\xed\xa0\x80"), "\\xed\\xa0\\x80");
-  EXPECT_EQ(Printable("\xf4\x90\x80\x80"), "\\xf4\\x90\\x80\\x80");
-  EXPECT_EQ(Printable("\xc2\x9b"), "\\xc2\\x9b");
-}
-
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -1,0 +1,22 @@
+// Messages: the form of the texts that quorumctl writes for people.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <string>
+
+#include "absl/strings/string_view.h"
+
+namespace quorum::client::quorumctl {
+
+// Makes a sentence safe for one line of a terminal, whichever parts of it come from a user or a
+// server. Each word is escaped and cut by text::Shown. Backslashes stay, so that a part which is
+// escaped already does not change.
+std::string MessageLine(absl::string_view sentence);
+
+// The three lines of a failure: what happened, why, and what to do.
+std::string FailureText(const std::string& what, const std::string& why, const std::string& advice,
+                        bool red);
+
+}  // namespace quorum::client::quorumctl
