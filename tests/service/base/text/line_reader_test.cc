@@ -19,7 +19,12 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using namespace std::string_literals;
+
+// The literal with its zero bytes.
+template <size_t kSize>
+std::string WithZeros(const char (&literal)[kSize]) {
+  return std::string(literal, kSize - 1);
+}
 
 // The texts of the lines, and then the failure if there is one.
 std::vector<std::string> LinesFrom(ByteSource& source, LineReader::Options options = {}) {
@@ -50,10 +55,11 @@ std::string Widened(std::u16string_view text, size_t width, bool big_endian) {
 }
 
 TEST(LineReaderTest, Lines_DoNotDependOnThePieces) {
-  const std::string bytes = "\xEF\xBB\xBF one \r\n\n\r\nt\rw\0\xFF\nlast"s;
+  const std::string bytes = WithZeros("\xEF\xBB\xBF one \r\n\n\r\nt\rw\0\xFF\nlast");
   for (size_t piece = 1; piece <= bytes.size(); ++piece) {
     StringSource source(bytes, piece);
-    EXPECT_THAT(LinesFrom(source), ElementsAre(" one ", "", "", "t\rw\0\xFF"s, "last")) << piece;
+    EXPECT_THAT(LinesFrom(source), ElementsAre(" one ", "", "", WithZeros("t\rw\0\xFF"), "last"))
+        << piece;
   }
   EXPECT_THAT(LinesIn(""), ElementsAre());
   EXPECT_THAT(LinesIn("\n"), ElementsAre(""));
@@ -86,10 +92,10 @@ TEST(LineReaderTest, WideText_IsRefusedBeforeItsFirstLine) {
   for (const size_t width : {size_t{2}, size_t{4}}) {
     for (const bool big_endian : {false, true}) {
       const std::string name = "-f UTF-" + std::to_string(8 * width) + (big_endian ? "BE" : "LE");
-      for (const std::u16string text :
+      for (const char16_t* text :
            {u"a=1\r\nb=2\r\n", u"a\n", u"no line feed", u"\u043A\u043B\u044E\u0447\n\u0434\n"}) {
-        for (const std::u16string mark : {u"", u"\uFEFF"}) {
-          EXPECT_THAT(LinesIn(Widened(mark + text, width, big_endian)),
+        for (const char16_t* mark : {u"", u"\uFEFF"}) {
+          EXPECT_THAT(LinesIn(Widened(std::u16string(mark) + text, width, big_endian)),
                       ElementsAre(HasSubstr(name)));
         }
       }
@@ -97,12 +103,15 @@ TEST(LineReaderTest, WideText_IsRefusedBeforeItsFirstLine) {
   }
   EXPECT_THAT(LinesIn(Widened(u"\uFEFF\u4E0A\u4E0A\n", 2, false)),
               ElementsAre(HasSubstr("UTF-16")));
-  EXPECT_THAT(LinesIn("a\0\n\0"s, {100, /*binary=*/true}), ElementsAre("a\0"s, "\0"s));
+  EXPECT_THAT(LinesIn(WithZeros("a\0\n\0"), {100, /*binary=*/true}),
+              ElementsAre(WithZeros("a\0"), WithZeros("\0")));
 }
 
 TEST(LineReaderTest, BinaryLines_AreNotTakenForWideText) {
-  for (const std::string& line : {"\xFF\xFE"s, "\xFF\xFE raw"s, "\xFE\xFF\x01"s, "\xFF\xFE\0"s,
-                                  "a\0b"s, "a\0b\0"s, "\0"s, "\0\0\0"s, "\0\1\2\3"s, "caf\xE9"s}) {
+  for (const std::string& line :
+       {WithZeros("\xFF\xFE"), WithZeros("\xFF\xFE raw"), WithZeros("\xFE\xFF\x01"),
+        WithZeros("\xFF\xFE\0"), WithZeros("a\0b"), WithZeros("a\0b\0"), WithZeros("\0"),
+        WithZeros("\0\0\0"), WithZeros("\0\1\2\3"), WithZeros("caf\xE9")}) {
     EXPECT_THAT(LinesIn(line + "\n"), ElementsAre(line));
     EXPECT_THAT(LinesIn(line + "\nnext\n"), ElementsAre(line, "next"));
   }
