@@ -100,14 +100,24 @@ Result<ProducerIdentity> Producer::Init(const PartitionName& partition) {
 }
 
 void Producer::Append(AppendSpec spec, Done done) {
-  if (spec.records.empty()) {
-    return done(RefusedHere(google::rpc::INVALID_ARGUMENT, "an append needs at least one record"));
-  }
   ClientCore& client = *core_->client;
+  const auto refuse = [&, partition = spec.partition](google::rpc::Code code, const char* why) {
+    if (core_->options.stop_at_failure) {
+      // The ticket only marks the place of this append among the others.
+      const int64_t ticket = core_->budget->Begin();
+      core_->budget->End(ticket);
+      client.loop.Post(
+          [core = core_, partition, ticket] { core->LaneOf(partition).NoteFailure(ticket); });
+    }
+    done(RefusedHere(code, why));
+  };
+  if (spec.records.empty()) {
+    return refuse(google::rpc::INVALID_ARGUMENT, "an append needs at least one record");
+  }
   // gRPC would fail such a message too, but its error would not prove that nothing was sent.
   if (WireBytes(spec) > kAppendBytesMax) {
-    return done(RefusedHere(google::rpc::INVALID_ARGUMENT,
-                            "the append is larger than 16 MiB, the limit of a message"));
+    return refuse(google::rpc::INVALID_ARGUMENT,
+                  "the append is larger than 16 MiB, the limit of a message");
   }
   const Duration timeout = spec.timeout.value_or(core_->options.timeout);
   auto append = std::make_shared<PendingAppend>();
@@ -121,9 +131,8 @@ void Producer::Append(AppendSpec spec, Done done) {
   const bool taken =
       core_->budget->Take(memory, client.loop.OnLoopThread() ? Duration(0) : timeout, client.clock);
   if (!taken) {
-    return done(
-        RefusedHere(google::rpc::RESOURCE_EXHAUSTED,
-                    "the producer's buffer has no room (ProducerOptions::buffer_bytes_max)"));
+    return refuse(google::rpc::RESOURCE_EXHAUSTED,
+                  "the producer's buffer has no room (ProducerOptions::buffer_bytes_max)");
   }
   append->share = std::make_unique<BudgetShare>(core_->budget, memory);
   append->done = std::move(done);

@@ -20,7 +20,7 @@
 //
 // Guarantees for each partition:
 //   1. Appends get into the log in the order of the Append calls. A refused append does not stop
-//      the appends behind it; make them conditional if it should.
+//      the appends behind it, unless ProducerOptions::stop_at_failure is set.
 //   2. An append is in the log at most once, however often it was sent, as long as the server
 //      remembers the producer. It forgets a producer after a day without an append, or if 10,000
 //      others have appended since.
@@ -93,6 +93,11 @@ struct ProducerOptions {
   // The ids that topics must have, by name, from the first append on. Name the id of a reader here
   // if the appends depend on what it has read.
   std::map<std::string, uint64_t> topic_ids = {};
+
+  // True: an append gets into the log only if all earlier ones of its partition do. So the log has
+  // the first appends without a gap, and an import can continue at the first one that failed. After
+  // an append that is refused or unknown, later ones that are not on their way are refused.
+  bool stop_at_failure = false;
 };
 
 // The identity of a producer on one partition.

@@ -81,6 +81,28 @@ void ProducerLane::Init(InitDone done) {
   if (phase_ == Phase::kNew) StartInit();
 }
 
+void ProducerLane::NoteFailure(int64_t ticket) {
+  if (!options_.stop_at_failure) return;
+  failed_ticket_ = std::min(failed_ticket_.value_or(ticket), ticket);
+  SchedulePump();
+}
+
+// Earlier appends stay in the queue. A node may refuse a large batch before it has taken the ones
+// in front of it, and those may need another stamp.
+void ProducerLane::RefuseBehindFailure() {
+  Error error = NotSentError("an earlier append to the partition was not committed");
+  error.code = google::rpc::ABORTED;
+  std::deque<PendingAppendPointer> waiting;
+  waiting.swap(queue_);
+  for (const PendingAppendPointer& append : waiting) {
+    if (append->ticket < *failed_ticket_) {
+      queue_.push_back(append);
+    } else {
+      Decide(append, Refused{error});
+    }
+  }
+}
+
 void ProducerLane::Close() {
   closed_ = true;
   if (phase_ != Phase::kEnded) End(NotSentError("the producer or its client has ended"));
@@ -114,10 +136,13 @@ bool ProducerLane::MaySend() const {
 }
 
 void ProducerLane::Pump() {
+  if (failed_ticket_.has_value()) RefuseBehindFailure();
   while (!queue_.empty() && queue_.front()->decided) queue_.pop_front();
   if (queue_.empty()) return;
   if (phase_ == Phase::kNew) return StartInit();
   while (MaySend()) {
+    // A call can fail before StartCall returns.
+    if (failed_ticket_.has_value()) RefuseBehindFailure();
     const ProducerBatchPointer batch = TakeBatch(options_.batch_bytes_max, &queue_);
     if (batch == nullptr) return;
     v1::ProducerStamp* stamp = batch->request.mutable_producer();
@@ -396,6 +421,7 @@ void ProducerLane::Decide(const PendingAppendPointer& append, AppendOutcome outc
   if (append->decided) return;
   append->decided = true;
   core_.loop.CancelTimer(append->timer);
+  if (!std::holds_alternative<Committed>(outcome)) NoteFailure(append->ticket);
   const Producer::Done done = std::move(append->done);
   append->done = nullptr;
   done(std::move(outcome));

@@ -56,6 +56,11 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
   // Calls `done` with the identity, or with the error if there will be none.
   void Init(InitDone done);
 
+  // Notes that the append with this ticket was not committed. With stop_at_failure, no append with
+  // a later ticket gets sequence numbers from now on. Those that have numbers need no care, because
+  // the log takes no batch behind a missing one.
+  void NoteFailure(int64_t ticket);
+
   // Refuses all appends that were not sent and all that come later, and cancels the running calls.
   void Close();
 
@@ -71,6 +76,7 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
   // Runs Pump after all posted appends are in the queue, so that they can share a batch.
   void SchedulePump(Duration delay = Duration(0));
   void Pump();
+  void RefuseBehindFailure();
   void StartInit();
   void OnInit(const Result<v1::InitProducerResponse>& result);
 
@@ -130,6 +136,8 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
   bool floating_ = false;
   // How often batches went back for another stamp since the last commit.
   int resent_ = 0;
+  // With stop_at_failure: the lowest ticket of an append that was not committed.
+  std::optional<int64_t> failed_ticket_;
   // True after Close: nothing may be sent any more.
   bool closed_ = false;
 };

@@ -40,6 +40,11 @@ void FakeLog::FailAtRandom(uint64_t seed, uint64_t per_million) {
   per_million_ = per_million;
 }
 
+void FakeLog::RefuseValues(const std::string& prefix) {
+  MutexLock lock(&mutex_);
+  refused_prefix_ = prefix;
+}
+
 void FakeLog::Forget() {
   MutexLock lock(&mutex_);
   producers_.clear();
@@ -140,6 +145,11 @@ void FakeLog::LetAllArrive() {
 }
 
 grpc::Status FakeLog::Execute(const v1::AppendRequest& request, v1::AppendResponse* answer) {
+  for (const v1::Record& record : request.records()) {
+    if (refused_prefix_.has_value() && record.value().rfind(*refused_prefix_, 0) == 0) {
+      return Refusal(google::rpc::INVALID_ARGUMENT, "INVALID_REQUEST");
+    }
+  }
   answer->set_leader_epoch(3);
   answer->set_leader_id(1);
   const std::optional<grpc::Status> judged = JudgeProducer(request, answer);

@@ -48,6 +48,9 @@ class FakeLog {
   void FailNext(Fault fault, int times = 1);
   // Gives each append a random fault with a probability of `per_million`.
   void FailAtRandom(uint64_t seed, uint64_t per_million);
+  // Refuses each batch with a value that begins with `prefix`. As on a server, this check comes
+  // before that of the sequence numbers.
+  void RefuseValues(const std::string& prefix);
   // Forgets all producers.
   void Forget();
   // Appends a record of another client, so that conditions fail.
@@ -92,6 +95,7 @@ class FakeLog {
   Prng prng_ ABSL_GUARDED_BY(mutex_){1};
   uint64_t per_million_ ABSL_GUARDED_BY(mutex_) = 0;
   std::deque<v1::AppendRequest> late_ ABSL_GUARDED_BY(mutex_);
+  std::optional<std::string> refused_prefix_ ABSL_GUARDED_BY(mutex_);
   int64_t next_id_ ABSL_GUARDED_BY(mutex_) = 100;
   std::map<std::string, int64_t> names_ ABSL_GUARDED_BY(mutex_);
   std::map<int64_t, ProducerState> producers_ ABSL_GUARDED_BY(mutex_);

@@ -1,0 +1,81 @@
+// ProducerOptions::stop_at_failure: the log has the first appends, without a gap.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "client/producer.h"
+#include "tests/client/producer_fixture.h"
+
+namespace quorum::client {
+namespace {
+
+ProducerOptions Stopping() {
+  ProducerOptions options;
+  options.stop_at_failure = true;
+  // About three appends share a batch, so that several batches are on their way.
+  options.batch_bytes_max = 64;
+  return options;
+}
+
+class ProducerStopTest : public ProducerTest, public ::testing::WithParamInterface<uint64_t> {};
+
+TEST_P(ProducerStopTest, Refusal_KeepsAllLaterAppendsOutAndNoEarlierOne) {
+  const uint64_t seed = GetParam();
+  const size_t wrong = seed * 3;
+  log_.FailAtRandom(seed, seed % 2 * 150'000);
+  log_.RefuseValues("wrong");
+  Producer producer(*client_, Stopping());
+  Outcomes outcomes;
+  std::vector<std::string> before;
+  for (size_t i = 0; i < 60; ++i) {
+    if (i < wrong) before.push_back(std::to_string(i));
+    producer.Append(SpecOf(i == wrong ? "wrong" : std::to_string(i)), outcomes.Next());
+  }
+  ASSERT_TRUE(producer.Flush(std::chrono::seconds(60)));
+  log_.LetAllArrive();
+  const std::string letters = outcomes.Letters();
+  const size_t failed = letters.find_first_not_of('C');
+  if (letters.find('U') != std::string::npos) {
+    // A lost attempt hides the refusal of its batch, which may begin with earlier appends.
+    ASSERT_EQ(seed % 2, 1u) << letters;
+    ASSERT_LE(failed, wrong) << letters;
+    before.resize(failed);
+  } else {
+    EXPECT_EQ(failed, wrong) << letters;
+    EXPECT_EQ(ErrorOf(outcomes.At(wrong)).reason, v1::ERROR_REASON_INVALID_REQUEST);
+  }
+  EXPECT_EQ(letters.find('C', failed), std::string::npos) << letters;
+  EXPECT_EQ(log_.values(), before);
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, ProducerStopTest, ::testing::Range<uint64_t>(0, 12));
+
+TEST_F(ProducerTest, StopAtFailure_CountsARefusalOfTheProducerItself) {
+  Producer producer(*client_, Stopping());
+  Outcomes outcomes;
+  producer.Append(SpecOf("a"), outcomes.Next());
+  producer.Append({kOrders, {}}, outcomes.Next());
+  producer.Append(SpecOf("b"), outcomes.Next());
+  ASSERT_TRUE(producer.Flush(std::chrono::seconds(60)));
+  EXPECT_EQ(outcomes.Letters(), "CRR");
+  EXPECT_THAT(log_.values(), ::testing::ElementsAre("a"));
+}
+
+TEST_F(ProducerTest, StopAtFailure_DoesNotGoOnAfterAnUnknownOutcome) {
+  Producer producer(*client_, Stopping());
+  ASSERT_TRUE(producer.Init(kOrders).ok());
+  // An answer without an offset proves nothing.
+  node_.append.Then([](auto...) { return grpc::Status::OK; });
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("a"))), 'U');
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("b"))), 'R');
+  EXPECT_EQ(LetterOf(producer.AppendAndWait({{"orders", 1}, {RecordOf("other")}})), 'C');
+  EXPECT_THAT(log_.values(), ::testing::ElementsAre("other"));
+}
+
+}  // namespace
+}  // namespace quorum::client
