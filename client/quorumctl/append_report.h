@@ -2,17 +2,19 @@
 // thread of its own, because the reader of the output may be slow and the client's thread must not
 // wait.
 //
-// It can print a line for each append, or one line for all of them at the end. The second is for
-// standard input, which may have many lines. In both cases, a refusal is explained at once.
+// It can print a line for each append, or a line for each partition at the end. The second is for
+// standard input, which may have many lines.
 //
-// Thread: Expect, Finish and Summary on the verb's thread. Outcomes and retries arrive on the
-// client's thread.
+// Thread: the verb's. Outcomes and retries arrive on the client's thread.
 
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
+#include <ostream>
 #include <string>
 #include <thread>
 
@@ -24,6 +26,7 @@
 #include "client/quorumctl/json.h"
 #include "client/quorumctl/session.h"
 #include "service/base/mutex.h"
+#include "service/base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 
@@ -40,24 +43,40 @@ struct CommittedSpan {
   std::string ToString() const;
 };
 
+// The facts about one append.
+struct AppendFacts {
+  uint32_t partition = 0;
+  int64_t records = 0;
+  // An estimate of the memory that the records take until their outcome.
+  size_t memory = 0;
+  // The lines of the first and the last record; 0 if the records are not from lines.
+  int64_t first_line = 0;
+  int64_t last_line = 0;
+};
+
 class AppendReport {
  public:
-  // Prints a line for each append if `each` is true.
-  AppendReport(const Append& command, Session& session, bool each);
+  // Prints a line for each append if `each` is true. A failed append wakes `input`.
+  AppendReport(const Append& command, Session& session, bool each, text::ByteSource& input);
   ~AppendReport() { Finish(); }
   AppendReport(const AppendReport&) = delete;
   AppendReport& operator=(const AppendReport&) = delete;
 
-  // Makes the callback for the next append, which has that many records. Waits while too many
-  // outcomes are not printed.
-  Producer::Done Expect(int64_t records);
+  // Waits at most for `time_max` until there is room for another append, and returns whether there
+  // is. This bounds the memory if the cluster or the reader of the output is slow.
+  bool AwaitRoom(Duration time_max);
+
+  // Makes the callback for the next append.
+  Producer::Done Expect(const AppendFacts& facts);
 
   void NoteRetry(const RetryNotice& notice, const CallOptions& call);
+  void Warn(const std::string& warning);
 
   // True once an append has failed.
   bool failed();
 
-  // Waits until all outcomes are printed. Call it after the last outcome.
+  // Waits until all outcomes are printed, and explains the first failure. Call it after the last
+  // outcome.
   void Finish();
 
   // Valid after Finish.
@@ -66,7 +85,7 @@ class AppendReport {
 
  private:
   struct Slot {
-    int64_t records = 0;
+    AppendFacts facts;
     std::optional<AppendOutcome> outcome;
   };
   // Appends with the same kind of failure.
@@ -75,21 +94,38 @@ class AppendReport {
     // The error of the first of them.
     Json first;
   };
+  // The outcomes of one partition.
+  struct Tally {
+    CommittedSpan committed;
+    Failures refused;
+    Failures unknown;
+  };
+  struct Failure {
+    AppendFacts facts;
+    Error error;
+    ExitCode code = ExitCode::kRefused;
+  };
 
+  PartitionName NameOf(uint32_t partition) const { return {command_.partition.topic, partition}; }
+  bool HasRoom() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Write();
   // Waits for the next outcome; empty after the last one.
   std::optional<Slot> Next();
-  void NoteCommitted(const Committed& committed, int64_t records);
-  void NoteFailed(const char* outcome, const Error& error, ExitCode code, int64_t records,
-                  Failures* failures);
-  void WriteSpan(const CommittedSpan& span, const Committed* committed);
+  void NoteCommitted(const Committed& committed, const AppendFacts& facts);
+  void NoteFailed(const Failure& failure);
+  void WriteSpan(uint32_t partition, const CommittedSpan& span, const Committed* committed);
   void WriteTogether();
-  void Explain(const Error& error, ExitCode code);
+  void Explain(const Failure& failure);
+  // Tells which lines the log has, and how to append the rest.
+  std::string WayOn(const Failure& failure) const;
   void ShowProgress();
 
   const Append& command_;
   Session& session_;
   const bool each_;
+  text::ByteSource& input_;
+  // The stream that standard error flushes before each write, outside of the life of the writer.
+  std::ostream* const tied_;
 
   Mutex mutex_;
   CondVar changed_;
@@ -97,15 +133,21 @@ class AppendReport {
   std::deque<Slot> open_ ABSL_GUARDED_BY(mutex_);
   // The number of the first append in `open_`.
   int64_t first_ ABSL_GUARDED_BY(mutex_) = 0;
+  // The memory of the appends without an outcome.
+  size_t memory_ ABSL_GUARDED_BY(mutex_) = 0;
   bool failed_ ABSL_GUARDED_BY(mutex_) = false;
   bool finished_ ABSL_GUARDED_BY(mutex_) = false;
   // Held while standard error is written.
   Mutex err_mutex_;
 
   // Used only by the writer until it has ended.
-  CommittedSpan committed_;
-  Failures refused_;
-  Failures unknown_;
+  std::map<uint32_t, Tally> tallies_;
+  int64_t committed_ = 0;
+  int64_t refused_ = 0;
+  int64_t unknown_ = 0;
+  // The failure with the lowest line. The later ones of its partition follow from it.
+  std::optional<Failure> first_failure_;
+  int64_t last_committed_line_ = 0;
   int64_t shown_ = 0;
   ExitCode code_ = ExitCode::kDone;
   std::thread writer_;

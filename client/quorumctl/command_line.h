@@ -58,13 +58,21 @@ struct LineFormat {
   bool json = false;
   // The separator between key and value; empty: the whole line is the value.
   std::string key_separator;
+  // A value that stands for a tombstone. It may be the empty one.
+  std::optional<std::string> null_marker = {};
+  // True: only the line feed is removed from a line, and no encoding is refused.
+  bool keep_bytes = false;
 };
 
 struct Append {
   PartitionName partition;
+  // True: the key of each record chooses its partition, and `partition` names only the topic.
+  bool by_key = false;
   std::optional<std::string> key;
   // Empty: read records from standard input, one per line.
   std::vector<std::string> values;
+  // A file whose bytes are the value of one record; "-" is standard input.
+  std::optional<std::string> value_file;
   // True: one record with the key and without a value.
   bool tombstone = false;
   // Names and values of the headers that each record gets.
@@ -80,6 +88,8 @@ struct Append {
   std::string producer;
   // Append only if no record lies at or above this offset.
   std::optional<Offset> expected_offset;
+
+  bool reads_lines() const { return values.empty() && !tombstone && !value_file.has_value(); }
 };
 
 struct Tail {

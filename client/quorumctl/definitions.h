@@ -29,6 +29,7 @@ struct Words {
   std::string key;
   std::string key_separator;
   std::string input = "lines";
+  std::string null_marker;
   std::string producer;
   std::string watch;
   std::string since;
@@ -95,6 +96,7 @@ class Definitions {
 
   void DefineTopicVerbs();
   void DefineAppend();
+  void AddLineOptions(CLI::App* append);
   void DefineReading();
   void DefineClusterVerbs();
   void DefineHelpers();

@@ -23,9 +23,22 @@ CLI::Validator ChecksHeader() {
       "");
 }
 
+// Why the keys do not suffice for the command; empty if they do.
+std::string FaultOfKeys(const Append& command) {
+  const LineFormat& lines = command.lines;
+  if (command.key.has_value() || !lines.key_separator.empty() || lines.json) return "";
+  if (lines.null_marker.has_value()) return "a tombstone needs a key; add --key-separator or --key";
+  if (!command.by_key) return "";
+  return "records without a key need TOPIC:PARTITION, such as orders:0; with --key, "
+         "--key-separator or --input=json, the keys choose the partitions of a TOPIC";
+}
+
 MadeCommand MakeAppend(const Words& words, const CLI::App& verb) {
   Append command;
-  command.partition = *PartitionName::Parse(words.target);
+  const Target target = *ParseTarget(words.target);
+  command.partition = {target.topic, target.partition.value_or(0)};
+  command.by_key = !target.partition.has_value();
+  if (verb.count("--value-file") > 0) command.value_file = words.path;
   command.values = words.values;
   command.tombstone = words.tombstone;
   command.batch = words.batch;
@@ -40,14 +53,21 @@ MadeCommand MakeAppend(const Words& words, const CLI::App& verb) {
   }
   command.lines.json = words.input == "json";
   command.lines.key_separator = SeparatorOf(words.key_separator);
-  const bool reads_lines = words.values.empty() && !words.tombstone;
+  command.lines.keep_bytes = verb.count("--keep-bytes") > 0;
+  if (verb.count("--null-marker") + verb.count("--empty-as-tombstone") > 0) {
+    if (command.lines.json) return "with --input=json, a record without a value is a tombstone";
+    command.lines.null_marker = words.null_marker;
+  }
+  const bool reads_lines = command.reads_lines();
   if (verb.count("--expected-offset") > 0) {
     if (reads_lines) return "--expected-offset needs records on the command line";
     command.expected_offset = Offset(words.expected_offset);
   }
-  const bool shapes_lines = command.lines.json || !command.lines.key_separator.empty();
+  const bool shapes_lines = command.lines.json || !command.lines.key_separator.empty() ||
+                            command.lines.null_marker.has_value();
   if (!reads_lines && shapes_lines) {
-    return "--input and --key-separator say how to read standard input; leave out the records";
+    return "--input, --key-separator, --null-marker and -Z say how to read lines from standard "
+           "input; leave out the records";
   }
   if (command.lines.json && (command.key.has_value() || !command.headers.empty() ||
                              !command.lines.key_separator.empty())) {
@@ -57,6 +77,7 @@ MadeCommand MakeAppend(const Words& words, const CLI::App& verb) {
     return "--key gives all records the same key, --key-separator one per line: use only one of "
            "them";
   }
+  if (std::string fault = FaultOfKeys(command); !fault.empty()) return fault;
   return command;
 }
 
@@ -106,7 +127,8 @@ MadeCommand MakeTable(const Words& words, const CLI::App& verb) {
 
 void Definitions::DefineAppend() {
   CLI::App* append = AddVerb(&app_, "append", kAppendHelp, MakeAppend);
-  AddPartition(append);
+  AddTarget(append)->required()->description(
+      "A partition, such as orders:0, or a topic, whose partitions the keys choose");
   CLI::Option* values =
       append->add_option("VALUE,--value", words_.values,
                          "Records, appended as one batch; default: read standard input");
@@ -114,6 +136,11 @@ void Definitions::DefineAppend() {
   append->add_flag("--tombstone", words_.tombstone, "One record with --key and without a value")
       ->needs(key)
       ->excludes(values);
+  append
+      ->add_option("--value-file", words_.path,
+                   "One record whose value is this file, of at most 8 MiB; - is standard input")
+      ->excludes(values)
+      ->excludes("--tombstone");
   append
       ->add_option("-H,--header", words_.headers,
                    "A header NAME=VALUE for each record; may be repeated")
@@ -131,6 +158,17 @@ void Definitions::DefineAppend() {
       ->add_option("--expected-offset", words_.expected_offset,
                    "Append only if no record is at or above this offset; not with standard input")
       ->check(InRange(int64_t{0}, kOffsetLimit.value()));
+  AddLineOptions(append);
+  append->add_option("--batch", words_.batch, "The largest number of input lines in one batch")
+      ->check(InRange(1, 10000))
+      ->capture_default_str();
+  append->add_flag("-v,--verbose", words_.verbose,
+                   "Print the offsets of each batch, not only a summary");
+  append->add_flag("--summary", words_.summary, "With -o json, print only a summary too")
+      ->envname("QUORUM_APPEND_SUMMARY");
+}
+
+void Definitions::AddLineOptions(CLI::App* append) {
   append
       ->add_option(
           "--input", words_.input,
@@ -141,13 +179,12 @@ void Definitions::DefineAppend() {
       ->add_option("-K,--key-separator", words_.key_separator,
                    "The separator of key and value in each line of standard input; \\t is a tab")
       ->check(ChecksSeparator());
-  append->add_option("--batch", words_.batch, "The largest number of input lines in one batch")
-      ->check(InRange(1, 10000))
-      ->capture_default_str();
-  append->add_flag("-v,--verbose", words_.verbose,
-                   "Print the offsets of each batch, not only a summary");
-  append->add_flag("--summary", words_.summary, "With -o json, print only a summary too")
-      ->envname("QUORUM_APPEND_SUMMARY");
+  CLI::Option* marker = append->add_option("--null-marker", words_.null_marker,
+                                           "A line with this value is a tombstone");
+  append->add_flag("-Z,--empty-as-tombstone", "A line with an empty value is a tombstone")
+      ->excludes(marker);
+  append->add_flag("--keep-bytes",
+                   "Keep carriage returns and byte order marks, and take lines of any encoding");
 }
 
 void Definitions::DefineReading() {

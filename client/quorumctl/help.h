@@ -85,25 +85,41 @@ Examples:
   quorumctl append orders:0 v1 v2 v3
   quorumctl append orders:0 --key=k1 v1
   quorumctl append orders:0 --key=k1 --tombstone
+  quorumctl append orders:0 --key=k1 --value-file=order.pdf
   seq 1000 | quorumctl append orders:0 --batch=100
   quorumctl append orders:0 --expected-offset=17 v1
   quorumctl append orders:0 --producer=controller v1
   quorumctl append orders:0 --header=source=import v1
-  echo k1:v1 | quorumctl append orders:0 --key-separator=:
+  echo k1:v1 | quorumctl append orders --key-separator=:
+  echo k1:NULL | quorumctl append orders:0 --key-separator=: --null-marker=NULL
+  echo '{"keyText":"k1","valueText":"v1"}' | quorumctl append orders:0 --input=json
   quorumctl tail orders:0 --until-end -o json | quorumctl append copy:0 --input=json
 
 Records on the command line are one batch, which is committed as a whole or not at all. Without
-them, each line of standard input is a record, and --batch lines are one batch. A batch is in the
-log only once, even if it has to be sent several times. It is retried until --timeout. The input
-ends at the first batch that is not committed, and at the first line that is not a record.
+them, each line of standard input is a record. A batch ends after --batch lines, when the input
+pauses, or before it is too large. It is in the log only once, even if it has to be sent several
+times. It is retried until --timeout.
 
-With --producer, earlier producers of the same name can no longer append. With --input=json, keys,
-values, headers and times are taken from the records that tail has printed.
+The input ends at the first line that is no record or is not committed, and at Ctrl-C. The message
+names that line. The lines before it are in the log. If it was refused, no later line is.
 
-The command prints the offsets of the records: for standard input in one line for all of them, or
+Without a partition, each record needs a key, which chooses the partition as in Kafka (murmur2).
+If one partition fails, the others may have later lines. An import that continues at the named
+line repeats those, and leaves each key with its right last value.
+
+Lines lose the carriage return and the byte order mark of Windows, and UTF-16 is refused, unless
+--keep-bytes is given. With --key-separator or --input=json, blank lines are skipped. A line may
+have 16 MiB, or 50 MiB of JSON.
+
+With --input=json, each line is an object as tail prints it: key and value in base64, or keyText
+and valueText as text; headers, each with a name and a value or valueText; and timestampMs. A record
+without a value is a tombstone. With --producer, earlier producers of the same name can no longer
+append to the partitions that get records.
+
+The command prints the offsets of the records: for standard input in one line per partition, or
 with --verbose in one line per batch. With -o json it prints one object per batch, or with --summary
-one per kind of outcome. The last line on standard error counts the records: N committed, N refused,
-N unknown.
+one per partition and outcome. The last line on standard error counts the records: N committed,
+N refused, N unknown.
 )";
 
 inline constexpr char kTailHelp[] = R"(Read committed records, and wait for more.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/quorumctl/quorumctl.h"
+#include "service/base/text/byte_source.h"
 
 namespace {
 
@@ -35,6 +36,8 @@ int main(int argc, char** argv) {
   setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
   std::ios::sync_with_stdio(false);
   quorum::client::quorumctl::Streams streams{std::cin, std::cout, std::cerr};
+  quorum::text::DescriptorSource input(STDIN_FILENO);
+  streams.in_source = &input;
   streams.err_is_terminal = isatty(STDERR_FILENO) == 1;
   streams.in_is_terminal = isatty(STDIN_FILENO) == 1;
   streams.out_has_colour = HasColour(STDOUT_FILENO);

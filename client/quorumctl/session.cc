@@ -28,6 +28,8 @@ std::string Verdict(ExitCode code) {
   return "failed";
 }
 
+}  // namespace
+
 std::string Advice(const Error& error, ExitCode code, const std::string& look) {
   if (code == ExitCode::kUnreachable && error.origin == Error::Origin::kNotSent) {
     return "nothing was sent; check --bootstrap, and that the nodes run";
@@ -78,8 +80,6 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
       return absl::StrCat("see the current state: ", look);
   }
 }
-
-}  // namespace
 
 std::string WhyLine(const Error& error) {
   std::string line = error.ToString();

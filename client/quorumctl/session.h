@@ -20,6 +20,7 @@
 #include "client/quorumctl/exit_code.h"
 #include "client/quorumctl/json.h"
 #include "client/retry_policy.h"
+#include "service/base/text/byte_source.h"
 #include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
@@ -39,6 +40,8 @@ struct Streams {
   size_t out_rows = 0;
   // True if a person has typed the command at a prompt, and false in a script.
   bool typed = false;
+  // Replaces `in` in the real program, because a wait for a stream cannot be ended. May be null.
+  text::ByteSource* in_source = nullptr;
 };
 
 struct Session {
@@ -79,5 +82,8 @@ struct Session {
 
 // One line with the reason, the message, the leader if one is named, and the number of attempts.
 std::string WhyLine(const Error& error);
+
+// The advice after a failed call. `look` is the command that shows more.
+std::string Advice(const Error& error, ExitCode code, const std::string& look);
 
 }  // namespace quorum::client::quorumctl

@@ -251,14 +251,15 @@ TEST_F(QuorumctlTest, Append_WithoutAnAnswerIsUnknownAtTheTimeout) {
   const Output output = Run({"append", "orders:0", "--timeout=500ms"}, "a\nb\nc\n");
   EXPECT_EQ(output.code, ExitCode::kUnknown);
   EXPECT_EQ(output.out, "");
-  EXPECT_THAT(output.err,
-              ::testing::StartsWith(
-                  "quorumctl: append to orders:0: outcome unknown, it may have been done\n"
-                  "  why: COMMIT_UNKNOWN: not known to be committed (attempts: "));
+  EXPECT_THAT(output.err, ::testing::StartsWith(
+                              "quorumctl: append to orders:0: line 1: outcome unknown\n"
+                              "  why: COMMIT_UNKNOWN: not known to be committed (attempts: "));
   EXPECT_THAT(
       output.err,
       ::testing::EndsWith(
           "\n  do:  check what happened before you repeat it: quorumctl tail orders:0 --until-end\n"
+          "  log: all lines before line 1 are committed, and perhaps the next ones, in order and "
+          "without a gap\n"
           "0 committed, 0 refused, 3 unknown\n"));
 }
 
