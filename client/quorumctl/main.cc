@@ -10,6 +10,7 @@
 
 #include "client/quorumctl/quorumctl.h"
 #include "client/quorumctl/standard_files.h"
+#include "service/base/text/byte_source.h"
 #include "service/base/text/checked_output.h"
 
 namespace {
@@ -40,6 +41,8 @@ int main(int argc, char** argv) {
   quorum::text::CheckedOutput output(STDOUT_FILENO);
   std::ostream out(&output);
   quorum::client::quorumctl::Streams streams{std::cin, out, std::cerr};
+  quorum::text::DescriptorSource input(STDIN_FILENO);
+  streams.in_source = &input;
   streams.err_is_terminal = isatty(STDERR_FILENO) == 1;
   streams.in_is_terminal = isatty(STDIN_FILENO) == 1;
   streams.out_has_colour = HasColour(STDOUT_FILENO);
