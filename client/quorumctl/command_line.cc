@@ -130,6 +130,7 @@ std::variant<CommandLine, ExitCode> Parser::Finish() {
   line.timeout = *ParseTimeout(words.timeout);
   line.timeout_given = definitions_.app().count("--timeout") > 0;
   if (words.output == "json") line.format = Format::kJson;
+  if (words.output == "json-text") line.format = Format::kJsonText;
   if (words.output == "raw") line.format = Format::kRaw;
   MadeCommand made = definitions_.Make();
   if (const std::string* why = std::get_if<std::string>(&made)) return Mistake(*why);

@@ -83,8 +83,13 @@ struct Append {
 };
 
 struct Tail {
-  PartitionName partition;
+  Target target;
   TailStart from = TailFromEarliest{};
+  // Begin with the last so many records of each partition, instead of at `from`.
+  std::optional<int64_t> last;
+  // End before the first append at or after this time, in milliseconds since 1970 UTC.
+  std::optional<int64_t> until_ms;
+  // Counts the records of all partitions together.
   std::optional<int64_t> max_records;
   bool until_end = false;
   bool print_epoch = false;
@@ -183,7 +188,8 @@ struct ReplicaRefill {
 };
 
 struct ReadRange {
-  // The options that `read` shares with `tail`. The start is an offset, or the earliest one.
+  // The options that `read` shares with `tail`. The target is a partition. The start is an offset,
+  // or the earliest one.
   Tail tail;
   // The exclusive end; empty: the high watermark.
   std::optional<Offset> before;
@@ -263,7 +269,7 @@ using Command =
                  NodeDrain, NodeRemove, Completion, Suggest>;
 
 // The output format.
-enum class Format { kTable, kJson, kRaw };
+enum class Format { kTable, kJson, kJsonText, kRaw };
 
 struct CommandLine {
   std::vector<std::string> bootstrap;

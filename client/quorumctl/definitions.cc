@@ -84,8 +84,9 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
       ->check(Checks(ParseTimeout, "a time of 1ms to 24h, such as 30s"))
       ->capture_default_str();
   app_.add_option("-o,--output", words_.output,
-                  "table for people, json for scripts, raw for bare values or names")
-      ->check(CLI::IsMember({"table", "json", "raw"}))
+                  "table for people, json for scripts, json-text for JSON with readable keys and "
+                  "values, raw for bare values or names")
+      ->check(CLI::IsMember({"table", "json", "json-text", "raw"}))
       ->capture_default_str();
   DefineTopicVerbs();
   DefineAppend();

@@ -32,6 +32,7 @@ struct Words {
   std::string producer;
   std::string watch;
   std::string since;
+  std::string until;
   std::string path;
   std::string base;
   std::string name;
@@ -46,6 +47,7 @@ struct Words {
   uint64_t topic_id = 0;
   uint32_t batch = 1;
   int64_t max_records = 0;
+  int64_t last = 0;
   int64_t expected_offset = 0;
   int64_t before = 0;
   int64_t min_offset = 0;

@@ -60,9 +60,10 @@ MadeCommand MakeAppend(const Words& words, const CLI::App& verb) {
   return command;
 }
 
-MadeCommand MakeTail(const Words& words, const CLI::App&) {
+// The options that `tail` and `read` share.
+MadeCommand MakeReading(const Words& words) {
   Tail command;
-  command.partition = *PartitionName::Parse(words.target);
+  command.target = *ParseTarget(words.target);
   command.from = *ParseStart(words.from);
   if (!words.since.empty()) command.from = TailFromTime{*ParseSince(words.since)};
   command.linearizable = words.linearizable;
@@ -84,9 +85,27 @@ MadeCommand MakeTail(const Words& words, const CLI::App&) {
   return command;
 }
 
+MadeCommand MakeTail(const Words& words, const CLI::App& verb) {
+  if (!ParseTarget(words.target)->partition.has_value() &&
+      verb.count("--min-offset") + verb.count("--last-epoch") > 0) {
+    return "--min-offset and --last-epoch belong to one partition; name it, such as orders:0";
+  }
+  MadeCommand shared = MakeReading(words);
+  if (std::holds_alternative<std::string>(shared)) return shared;
+  Tail command = std::get<Tail>(std::get<Command>(shared));
+  if (verb.count("--last") > 0) command.last = words.last;
+  if (words.until.empty()) return command;
+  command.until_ms = *ParseSince(words.until);
+  const auto* since = std::get_if<TailFromTime>(&command.from);
+  if (since != nullptr && since->timestamp_ms > *command.until_ms) {
+    return "--until lies before --since; an age counts back from now, as in --since=1h --until=10m";
+  }
+  return command;
+}
+
 MadeCommand MakeRead(const Words& words, const CLI::App& verb) {
   if (words.from == "latest") return "read does not wait for new records; use tail --from=latest";
-  const MadeCommand shared = MakeTail(words, verb);
+  const MadeCommand shared = MakeReading(words);
   if (std::holds_alternative<std::string>(shared)) return shared;
   ReadRange command{std::get<Tail>(std::get<Command>(shared)), std::nullopt};
   if (verb.count("--before") > 0) command.before = Offset(words.before);
@@ -152,7 +171,7 @@ void Definitions::DefineAppend() {
 
 void Definitions::DefineReading() {
   CLI::App* tail = AddVerb(&app_, "tail", kTailHelp, MakeTail);
-  AddPartition(tail);
+  AddTarget(tail)->required();
   tail->add_option("--from", words_.from, "earliest, latest or an offset")
       ->check(Checks(ParseStart, "earliest, latest or an offset"))
       ->capture_default_str();
@@ -162,6 +181,11 @@ void Definitions::DefineReading() {
                                     "End after the records that are committed now");
   tail->add_flag("--follow", words_.follow, "Wait for new records (default)")->excludes(end);
   AddSince(tail, "Start at this time, or so long ago")->excludes("--from");
+  tail->add_option("--last", words_.last, "Start with the last so many records of each partition")
+      ->check(InRange(int64_t{0}, std::numeric_limits<int64_t>::max()))
+      ->excludes("--from", "--since");
+  tail->add_option("--until", words_.until, "End at this time, or so long ago")
+      ->check(Checks(ParseSince, "an age such as 10m, or a time such as 2026-01-31T12:00:00Z"));
   AddReadingOptions(tail);
   tail->add_flag("--stale-ok", words_.stale_ok, "Stay at a node that may lack new records");
 

@@ -117,14 +117,26 @@ Examples:
   quorumctl tail orders:0 --follow --print-epoch
   quorumctl tail orders:0 --from=latest --max=1 --timeout=10s
   quorumctl tail orders:0 --since=10m
+  quorumctl tail orders:0 --since=2h --until=1h
+  quorumctl tail orders:0 --last=10 -o json-text
+  quorumctl tail orders --last=1 --until-end
   quorumctl tail orders:0 --until-end --linearizable
 
-The command goes on if a node is lost. Without --max and --until-end it waits for new records until
-Ctrl-C; --follow means the same. With --timeout it ends, with exit code 4, if no record has come for
-that time.
+The command goes on if a node is lost. Without --max, --until and --until-end it waits for new
+records until Ctrl-C; --follow means the same. With --timeout it ends, with exit code 4, if no
+record has come for that time.
+
+A topic stands for all its partitions. Each is printed in order, and each line names its partition,
+except with -o raw. --from and --last apply to each partition, --max and --timeout to all together.
+The command fails if one partition fails.
+
+--since and --until go by the time of the append, not by a timestamp that the writer has set. In a
+snapshot, --until has only those timestamps. Records of the time of --until itself are left out. A
+future time ends the command when this machine's clock reaches it. --last and --until need leaders.
 
 -o raw writes only the bytes of each value and a line feed. Use -o json for values that may contain
 line feeds, and to tell a tombstone from an empty value. There, keys and values are base64.
+-o json-text prints them as keyText and valueText if they are UTF-8, and otherwise as -o json does.
 
 If records are gone, the command says so on standard error, and goes on with the snapshot or the
 first record that is left. With -o json it also prints a line with the member "reset", except at the
@@ -330,6 +342,7 @@ inline constexpr char kReadHelp[] = R"(Read a range of committed records, withou
 Examples:
   quorumctl read orders:0 --from=17 --before=20
   quorumctl read orders:0 --linearizable -o json
+  quorumctl read orders:0 --max=10 -o json-text
 
 The output is that of tail. If records of the range were deleted, the command fails. If a snapshot
 stands for them, it prints all records of the snapshot.
@@ -343,8 +356,8 @@ Examples:
   quorumctl table owners:0 --watch -o json
 
 The rows are sorted by key, and include every append that was acknowledged before the command. With
--o json each row is a line, keys and values are base64, and a deletion has no value. Without
---watch, the exit code is 3 if --key has no value.
+-o json each row is a line, keys and values are base64, and a deletion has no value. -o json-text
+prints UTF-8 as keyText and valueText. Without --watch, the exit code is 3 if --key has no value.
 )";
 
 inline constexpr char kSnapshotHelp[] = R"(Upload or download the state of an application.

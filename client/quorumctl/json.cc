@@ -4,7 +4,9 @@
 
 #include <string>
 
+#include "absl/strings/escaping.h"
 #include "service/base/check.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 
@@ -24,6 +26,14 @@ Json ToJson(const google::protobuf::Message& message) {
 Json Merged(Json first, const Json& second) {
   for (const auto& [name, value] : second.items()) first[name] = value;
   return first;
+}
+
+void AddBytes(const std::string& name, const std::string& bytes, JsonBytes form, Json* object) {
+  if (form == JsonBytes::kText && text::IsUtf8(bytes)) {
+    (*object)[name + "Text"] = bytes;
+  } else {
+    (*object)[name] = absl::Base64Escape(bytes);
+  }
 }
 
 std::string Line(const Json& json) {

@@ -9,6 +9,7 @@
 #include <google/protobuf/message.h>
 
 #include <nlohmann/json.hpp>
+#include <string>
 
 namespace quorum::client::quorumctl {
 
@@ -18,6 +19,12 @@ Json ToJson(const google::protobuf::Message& message);
 
 // Adds the members of `second` to `first`, after its own.
 Json Merged(Json first, const Json& second);
+
+enum class JsonBytes { kBase64, kText };
+
+// Adds the member `name` with the bytes in base64. With kText, bytes that are UTF-8 go unchanged
+// into the member `name` + "Text" instead.
+void AddBytes(const std::string& name, const std::string& bytes, JsonBytes form, Json* object);
 
 // The JSON in one line, with a line feed at the end.
 std::string Line(const Json& json);

@@ -51,6 +51,8 @@ struct Session {
   bool raw = false;
   // How long --wait may take; empty if the user gave no time-out.
   std::optional<Duration> wait_limit = {};
+  // The form of keys and values if `json` is set.
+  JsonBytes json_bytes = JsonBytes::kBase64;
 
   // The options for a call: the time-out, and progress if `err` is a terminal.
   CallOptions Call() const;

@@ -2,7 +2,6 @@
 #include <optional>
 #include <string>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "client/keyed_table.h"
@@ -19,9 +18,10 @@ namespace {
 // A null `row` is a deletion.
 std::string RowLine(const std::string& key, const TableRow* row, const Session& session) {
   if (session.json) {
-    Json json = {{"key", absl::Base64Escape(key)}};
+    Json json;
+    AddBytes("key", key, session.json_bytes, &json);
     if (row != nullptr) {
-      json["value"] = absl::Base64Escape(row->value);
+      AddBytes("value", row->value, session.json_bytes, &json);
       json["offset"] = absl::StrCat(row->offset.value());
     }
     return Line(json);

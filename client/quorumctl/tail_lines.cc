@@ -20,20 +20,24 @@ std::string HeadersOf(const v1::Record& record) {
 
 }  // namespace
 
-std::string JsonLine(const PartitionName& partition, const TailRecord& record) {
+std::string JsonLine(const PartitionName& partition, const TailRecord& record, JsonBytes form) {
   Json json = {{"topic", partition.topic},
                {"partition", partition.index},
                {"offset", absl::StrCat(record.offset.value())},
                {"leaderEpoch", absl::StrCat(record.leader_epoch.value())},
                {"timestampMs", absl::StrCat(record.timestamp_ms)}};
-  const Json fields = ToJson(record.record);
-  for (const char* name : {"key", "value", "headers"}) {
-    if (fields.contains(name)) json[name] = fields[name];
+  if (record.record.has_key()) AddBytes("key", record.record.key(), form, &json);
+  if (record.record.has_value()) AddBytes("value", record.record.value(), form, &json);
+  Json& headers = json["headers"] = Json::array();
+  for (const v1::Header& header : record.record.headers()) {
+    headers.push_back(Json::object({{"name", header.name()}}));
+    if (header.has_value()) AddBytes("value", header.value(), form, &headers.back());
   }
   return Line(json);
 }
 
-std::string TextLine(const Tail& command, const TailRecord& record) {
+std::string TextLine(const Tail& command, const PartitionName& partition,
+                     const TailRecord& record) {
   const std::string key = record.record.has_key() ? Printable(record.record.key()) : "-";
   const std::string value =
       record.record.has_value() ? Printable(record.record.value()) : "(tombstone)";
@@ -44,11 +48,13 @@ std::string TextLine(const Tail& command, const TailRecord& record) {
   std::string line =
       absl::StrFormat("%10d%s  %-12s  %s%s", record.offset.value(), epoch, key, headers, value);
   line.erase(line.find_last_not_of(' ') + 1);
-  return line + "\n";
+  if (command.target.partition.has_value()) return line + "\n";
+  return absl::StrFormat("%9d  %s\n", partition.index, line);
 }
 
 std::string TextTitle(const Tail& command) {
-  return absl::StrCat("    OFFSET  ", command.print_epoch ? "EPOCH  " : "", "KEY           ",
+  return absl::StrCat(command.target.partition.has_value() ? "" : "PARTITION  ", "    OFFSET  ",
+                      command.print_epoch ? "EPOCH  " : "", "KEY           ",
                       command.print_headers ? "HEADERS       " : "", "VALUE\n");
 }
 

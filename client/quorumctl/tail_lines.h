@@ -8,15 +8,16 @@
 #include <string>
 
 #include "client/quorumctl/command_line.h"
+#include "client/quorumctl/json.h"
 #include "client/tail_event.h"
 
 namespace quorum::client::quorumctl {
 
 // One JSON object in a line. `quorumctl append --input=json` reads it.
-std::string JsonLine(const PartitionName& partition, const TailRecord& record);
+std::string JsonLine(const PartitionName& partition, const TailRecord& record, JsonBytes form);
 
-// Offset, epoch and headers if wanted, key and value.
-std::string TextLine(const Tail& command, const TailRecord& record);
+// The partition if the command reads a topic, offset, epoch and headers if wanted, key and value.
+std::string TextLine(const Tail& command, const PartitionName& partition, const TailRecord& record);
 
 // The titles of the columns of TextLine.
 std::string TextTitle(const Tail& command);

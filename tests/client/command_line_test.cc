@@ -188,9 +188,10 @@ TEST_F(CommandLineTest, Suggestions_AreTheWordsThatCanComeNext) {
 
 TEST_F(CommandLineTest, Suggestions_AfterAnOptionAreItsValues) {
   for (const char* option : {"-o", "--output"}) {
-    EXPECT_THAT(Offered({option, ""}), ElementsAre("table", "json", "raw")) << option;
+    EXPECT_THAT(Offered({option, ""}), ElementsAre("table", "json", "json-text", "raw")) << option;
   }
-  EXPECT_THAT(Offered({"topic", "list", "--output=j"}), ElementsAre("--output=json"));
+  EXPECT_THAT(Offered({"topic", "list", "--output=j"}),
+              ElementsAre("--output=json", "--output=json-text"));
   EXPECT_THAT(Offered({"--timeout", ""}), ElementsAre()) << "a time is no verb";
   EXPECT_THAT(Offered({"append", "orders:0", "--key", "t"}), ElementsAre());
 }
@@ -200,7 +201,7 @@ TEST_F(CommandLineTest, Suggestions_AskTheClusterForNames) {
   const auto names = [](const std::vector<std::string>& words) {
     return CommandOf<Suggest>(words).suggestions.names;
   };
-  EXPECT_EQ(names({"__complete", "tail", "or"}), Names::kPartitions);
+  EXPECT_EQ(names({"__complete", "read", "or"}), Names::kPartitions);
   EXPECT_EQ(names({"__complete", "topic", "delete", ""}), Names::kTopics);
   EXPECT_EQ(names({"__complete", "elect", ""}), Names::kTopicsAndPartitions);
   EXPECT_EQ(names({"__complete", "topic", "create", ""}), Names::kNone) << "a new name";

@@ -36,14 +36,14 @@ expect "--timeout=" "quorumctl topic list --ti"
 expect "" "quorumctl topic create orders "
 expect "" "quorumctl tail "
 # After an option, its values are suggested, not verbs.
-expect "table json raw" "quorumctl -o "
-expect "table json raw" "quorumctl topic list --output "
+expect "table json json-text raw" "quorumctl -o "
+expect "table json json-text raw" "quorumctl topic list --output "
 expect "" "quorumctl --timeout "
 # Bash replaces only the text after the "=".
-expect "json" "quorumctl topic list --output=j"
-expect "table json raw" "quorumctl topic list --output="
+expect "json json-text" "quorumctl topic list --output=j"
+expect "table json json-text raw" "quorumctl topic list --output="
 COMP_WORDBREAKS="${COMP_WORDBREAKS//=/}"
-expect "--output=json" "quorumctl topic list --output=j"
+expect "--output=json --output=json-text" "quorumctl topic list --output=j"
 complete -p quorumctl >/dev/null || failed=1
 
 # The script for zsh is only parsed, and only if zsh is installed.
