@@ -13,7 +13,7 @@ namespace quorum::server {
 struct FormattedCluster {
   bool formatted = false;
   // Absent if the directory is not formatted, or is in use or damaged.
-  std::optional<std::string> id;
+  std::optional<std::string> id = {};
 };
 
 // Changes nothing. It opens the database, so only unusual flags should lead here.
