@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup_folder.h"
 #include "client/quorumctl/file.h"
+#include "client/quorumctl/messages.h"
 #include "client/read.h"
 #include "service/base/digest.h"
 #include "service/base/record_image.h"
@@ -113,7 +114,7 @@ class BaseSurvey {
 
 void TellWholeCopy(const std::string& subject, const std::string& why, const Session& session) {
   session.ClearProgress();
-  session.streams.err << subject << " is copied whole: " << why << "\n";
+  session.streams.err << subject << " is copied whole: " << MessageLine(why) << "\n";
 }
 
 // Takes one partition from the base.

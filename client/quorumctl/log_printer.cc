@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/json.h"
+#include "client/quorumctl/messages.h"
 #include "client/quorumctl/tail_lines.h"
 
 namespace quorum::client::quorumctl {
@@ -52,7 +53,7 @@ void LogPrinter::NotePiece() {
 void LogPrinter::Note(const std::string& text) const {
   session_.ClearProgress();
   if (!command_.target.partition.has_value()) session_.streams.err << partition_.ToString() << ": ";
-  session_.streams.err << text << "\n";
+  session_.streams.err << MessageLine(text) << "\n";
 }
 
 std::string LogPrinter::LineOf(const TailRecord& record) const {

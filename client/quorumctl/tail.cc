@@ -15,6 +15,7 @@
 #include "client/consumer.h"
 #include "client/quorumctl/entries.h"
 #include "client/quorumctl/log_printer.h"
+#include "client/quorumctl/messages.h"
 #include "client/quorumctl/stall_notices.h"
 #include "client/quorumctl/tail_cut.h"
 #include "client/quorumctl/tail_last.h"
@@ -304,7 +305,7 @@ class TailRun {
     } else {
       session_.streams.err << "partitions being read: " << parts_.size();
     }
-    if (!event.stalled.empty()) session_.streams.err << " (" << event.stalled << ")";
+    if (!event.stalled.empty()) session_.streams.err << " (" << MessageLine(event.stalled) << ")";
     session_.streams.err << std::flush;
   }
 
