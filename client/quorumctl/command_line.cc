@@ -22,7 +22,7 @@ constexpr char kSuggestVerb[] = "__complete";
 
 // The message of CLI11 for words that nothing takes would show their marks.
 std::string ReasonOf(const CLI::App& app, const CLI::Error& mistake) {
-  if (mistake.get_name() != "ExtrasError") return mistake.what();
+  if (dynamic_cast<const CLI::ExtrasError*>(&mistake) == nullptr) return mistake.what();
   std::string reason = "the command has no place for";
   for (const std::string& word : app.remaining(/*recurse=*/true)) {
     if (word != "--") absl::StrAppend(&reason, " \"", text::Shown(Unmarked(word)), "\"");
