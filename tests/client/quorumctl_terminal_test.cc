@@ -54,7 +54,7 @@ TEST_F(QuorumctlTest, SuggestionsKnowTheTopics) {
     return RunAsGiven(words).out;
   };
   EXPECT_EQ(suggested({"topic", "delete", "or"}), "orders\t\norigin\t\n");
-  EXPECT_EQ(suggested({"tail", "or"}), "orders:\t\norigin:0\t\n");
+  EXPECT_EQ(suggested({"read", "or"}), "orders:\t\norigin:0\t\n");
   EXPECT_EQ(suggested({"tail", "orders:1"}), "orders:1\t\norders:10\t\n");
   EXPECT_EQ(suggested({"offsets", "st"}), "stock\t\n");
   EXPECT_EQ(suggested({"offsets", "stock:"}), "stock:0\t\nstock:1\t\n");
