@@ -266,12 +266,34 @@ TEST_F(BackupBaseTest, RestoredSnapshot_IsReused) {
   ExpectNext("1a 4d 5e 6");
 }
 
+TEST_F(BackupBaseTest, RecoveredLog_IsNeverMixedWithTheLostRecords) {
+  Save("0");
+  log_.batches.erase(4);
+  log_.end = 4;
+  ExpectNext("1a 2b 3c 4", "lacks the last record");
+  log_.end = 2;
+  ++log_.epoch;
+  for (const char* value : {"x", "c", "y"}) log_.Append(value);
+  ExpectNext("1a 2x 3c 4y 5", "lacks the last record");
+}
+
 TEST_F(BackupBaseTest, RecordsInThePlaceOfLostControlRecords_AreCopied) {
   log_.end = 7;
   Save("0");
   log_.end = 5;
   for (const char* value : {"x", "y", "z"}) log_.Append(value);
   ExpectNext("1a 2b 3c 4d 5x 6y 7z 8");
+}
+
+TEST_F(BackupBaseTest, OtherTopicOrCluster_IsCopiedWhole) {
+  Save("0");
+  ++log_.id;
+  ExpectNext("1a 2b 3c 4d 5", "created again");
+  cluster_ = "other";
+  ExpectNext("1a 2b 3c 4d 5", "another cluster");
+  log_.end = 3;
+  for (const char* value : {"x", "y"}) log_.Append(value);
+  ExpectNext("1a 2b 3x 4y 5", "lacks the last record");
 }
 
 TEST_F(BackupBaseTest, DamagedPart_IsNeitherRestoredNorInherited) {

@@ -446,6 +446,22 @@ TEST_F(SnapshotReadTest, ATimeFindsItsFirstBatch) {
   EXPECT_EQ(Tail(&two_), "30 ");
 }
 
+TEST_F(SnapshotReadTest, ATimeThatMayLieInASnapshotLeadsToThatSnapshot) {
+  v1::ListOffsetsRequest request;
+  const auto offset_at = [&](int64_t time) {
+    request.set_timestamp_ms(time);
+    return Offsets(request).partitions(0).timestamp_offset();
+  };
+  for (const ImageKind kind : {ImageKind::kRestored, ImageKind::kFold, ImageKind::kUpload}) {
+    leader_.Adopt(kind, 10, ImageOf({2, 6}));
+    EXPECT_EQ(offset_at(60), 0);
+    EXPECT_EQ(offset_at(100), 0) << "the batch before this one may have the same time";
+    EXPECT_EQ(offset_at(101), 12);
+    leader_.Adopt(kind, 22, ImageOf({2, 6}));
+    EXPECT_EQ(offset_at(60), 0) << "the log above the snapshot is empty";
+  }
+}
+
 TEST_F(SnapshotReadTest, AMalformedReadIsRefused) {
   const std::vector<std::function<void()>> cases = {
       [&] { read_.clear_topic(); },
