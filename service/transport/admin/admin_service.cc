@@ -5,28 +5,18 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
 #include "service/base/format_level.h"
 #include "service/controller/api/topic_config.h"
-#include "service/transport/admin/alter_quorum.h"
-#include "service/transport/admin/describe_cluster.h"
 #include "service/transport/admin/describe_quorum.h"
-#include "service/transport/admin/elect_leader.h"
-#include "service/transport/admin/node_changes.h"
-#include "service/transport/admin/quorum_pages.h"
-#include "service/transport/admin/refill_replica.h"
-#include "service/transport/admin/trim_topic.h"
-#include "service/transport/common/call_deadline.h"
+#include "service/transport/admin/handlers.h"
 #include "service/transport/log/init_producer.h"
 #include "service/transport/routing/await_catalog.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/catalog_change.h"
-#include "service/transport/routing/entry_countdown.h"
 #include "service/transport/routing/partition_lookup.h"
-#include "service/transport/routing/partition_read.h"
 
 namespace quorum::transport {
 namespace {
@@ -112,18 +102,6 @@ std::optional<CallError> DecodeAlteration(const v1::AlterTopicRequest& request,
   return std::nullopt;
 }
 
-// As CheckTopics, for calls that must name each of their partitions.
-template <typename Request>
-std::optional<CallError> CheckNamedPartitions(const ClientParts& parts, const Request& request) {
-  if (std::optional<CallError> error = CheckTopics(parts, request)) return error;
-  for (const auto& topic : request.topics()) {
-    if (topic.partitions().empty()) {
-      return InvalidField("topics.partitions", "at least one is required");
-    }
-  }
-  return std::nullopt;
-}
-
 // The page token is the last name of the page before.
 void ListPage(const controller::CatalogView& catalog, const v1::ListTopicsRequest& request,
               v1::ListTopicsResponse* response) {
@@ -162,19 +140,15 @@ void ServeCreateTopic(const ClientCall<v1::CreateTopicRequest, v1::CreateTopicRe
   controller::TopicCreation creation;
   if (const auto error = DecodeCreation(call.request, &creation)) return call.Fail(*error);
   creation.deadline = call.options.deadline;
-  using Change = CatalogChange<v1::CreateTopicRequest, v1::CreateTopicResponse>;
-  Change::Steps steps;
+  ChangeSteps<v1::CreateTopicResponse> steps;
   steps.topic = call.request.name();
-  steps.method = "/quorum.v1.AdminService/CreateTopic";
   if (!creation.config.empty() || !creation.origins.empty() || creation.replaces.has_value()) {
     steps.level = kLevelOfPoints;
   }
-  steps.ask = [&parts = call.parts, creation](controller::ControllerDone done) {
-    parts.controller.CreateTopic(creation, std::move(done));
-  };
+  steps.ask = Asking(call.parts, &controller::ControllerApi::CreateTopic, creation);
   steps.encode = TopicEncoder<v1::CreateTopicResponse>(call.parts.hints);
   steps.done = call.Reply();
-  Change::Run(call.parts, call.request, call.options, std::move(steps));
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
 }
 
 void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicResponse>& call) {
@@ -182,40 +156,27 @@ void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicRe
   removal.name = call.request.name();
   if (call.request.has_topic_id()) removal.id = TopicId(call.request.topic_id());
   removal.deadline = call.options.deadline;
-  using Change = CatalogChange<v1::DeleteTopicRequest, v1::DeleteTopicResponse>;
-  Change::Steps steps;
+  ChangeSteps<v1::DeleteTopicResponse> steps;
   steps.topic = call.request.name();
-  steps.method = "/quorum.v1.AdminService/DeleteTopic";
-  steps.ask = [&parts = call.parts, removal](controller::ControllerDone done) {
-    parts.controller.DeleteTopic(removal, std::move(done));
-  };
+  steps.ask = Asking(call.parts, &controller::ControllerApi::DeleteTopic, removal);
   steps.encode = [](const controller::ControllerResult& result, v1::DeleteTopicResponse* made) {
     made->set_topic_id(result.deleted.value());
   };
   steps.done = call.Reply();
-  Change::Run(call.parts, call.request, call.options, std::move(steps));
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
 }
 
 void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicResponse>& call) {
   controller::TopicAlteration alteration;
   if (const auto error = DecodeAlteration(call.request, &alteration)) return call.Fail(*error);
   alteration.deadline = call.options.deadline;
-  using Change = CatalogChange<v1::AlterTopicRequest, v1::AlterTopicResponse>;
-  Change::Steps steps;
+  ChangeSteps<v1::AlterTopicResponse> steps;
   steps.topic = call.request.name();
-  steps.method = "/quorum.v1.AdminService/AlterTopic";
   steps.level = kLevelOfPoints;
-  steps.ask = [&parts = call.parts, alteration](controller::ControllerDone done) {
-    parts.controller.AlterTopic(alteration, std::move(done));
-  };
+  steps.ask = Asking(call.parts, &controller::ControllerApi::AlterTopic, alteration);
   steps.encode = TopicEncoder<v1::AlterTopicResponse>(call.parts.hints);
   steps.done = call.Reply();
-  Change::Run(call.parts, call.request, call.options, std::move(steps));
-}
-
-void ServeTrimTopic(const ClientCall<v1::TrimTopicRequest, v1::TrimTopicResponse>& call) {
-  if (const auto error = CheckNamedPartitions(call.parts, call.request)) return call.Fail(*error);
-  TrimTopic(call.parts, call.request, call.options, call.response, call.Filled());
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
 }
 
 void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsResponse>& call) {
@@ -247,66 +208,6 @@ void ServeDescribeTopic(
       });
 }
 
-void ServeDescribeQuorum(
-    const ClientCall<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>& call) {
-  if (const auto error = CheckTopics(call.parts, call.request)) return call.Fail(*error);
-  DescribeQuorumPage(call.parts, call.request, call.options, call.response,
-                     [call](const grpc::Status& status) { call.Finish(status); });
-}
-
-// For AddVoter and RemoveVoter. Their timeout of 0 means that they do not wait for the voters. They
-// still need time to change the catalog.
-template <typename Request, typename Response, typename Change>
-void ServeVoters(const ClientCall<Request, Response>& call, Change change) {
-  const Request& request = call.request;
-  const bool wait = !request.has_timeout() || DecodeDuration(request.timeout()) != Duration::zero();
-  CallOptions options = call.options;
-  if (!wait) options.deadline = LongestWait(call.parts, options);
-  change(call.parts, request, options, wait, call.Reply());
-}
-
-void ServeAddVoter(const ClientCall<v1::AddVoterRequest, v1::AddVoterResponse>& call) {
-  ServeVoters(call, AddVoter);
-}
-
-void ServeRemoveVoter(const ClientCall<v1::RemoveVoterRequest, v1::RemoveVoterResponse>& call) {
-  ServeVoters(call, RemoveVoter);
-}
-
-void ServeElectLeader(const ClientCall<v1::ElectLeaderRequest, v1::ElectLeaderResponse>& call) {
-  ClientParts& parts = call.parts;
-  const v1::ElectLeaderRequest& request = call.request;
-  if (const auto error = CheckNamedPartitions(parts, request)) return call.Fail(*error);
-  // All entries are added to the response before the first one can be filled. Other threads fill
-  // them, and a message must not grow meanwhile.
-  for (const v1::ElectLeaderRequest::Topic& asked : request.topics()) {
-    v1::ElectLeaderResponse::Topic* topic = call.response->add_topics();
-    topic->set_topic(asked.topic());
-    for (int i = 0; i < asked.partitions_size(); ++i) topic->add_partitions();
-  }
-  const auto forwarder = std::make_shared<ElectLeader::Forwarder>(
-      parts, "/quorum.v1.AdminService/ElectLeader", call.options.deadline);
-  const ElectLeader::Forwarder::Gathering gathering(forwarder);
-  const auto countdown = std::make_shared<EntryCountdown>(
-      [&parts, filled = call.Filled()] { parts.workers.Post(filled); });
-  for (int i = 0; i < request.topics_size(); ++i) {
-    const v1::ElectLeaderRequest::Topic& asked = request.topics(i);
-    for (int j = 0; j < asked.partitions_size(); ++j) {
-      countdown->Add();
-      ElectLeader::Run(parts, asked.topic(), asked.partitions(j), call.options, forwarder,
-                       call.response->mutable_topics(i)->mutable_partitions(j),
-                       [countdown] { countdown->End(); });
-    }
-  }
-  countdown->End();
-}
-
-void ServeDescribeCluster(
-    const ClientCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>& call) {
-  DescribeCluster(call.parts, call.options.may_forward, call.options.deadline, call.response,
-                  call.Filled());
-}
-
 void ServeUpgradeCluster(
     const ClientCall<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>& call) {
   const v1::UpgradeClusterRequest& request = call.request;
@@ -319,25 +220,15 @@ void ServeUpgradeCluster(
   for (const int32_t node : request.without_node_ids()) upgrade.without.emplace_back(node);
   upgrade.deadline = call.options.deadline;
 
-  using Change = CatalogChange<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>;
-  Change::Steps steps;
-  steps.method = "/quorum.v1.AdminService/UpgradeCluster";
+  ChangeSteps<v1::UpgradeClusterResponse> steps;
   steps.level = kLevelOfPoints;
-  steps.ask = [&parts = call.parts, upgrade](controller::ControllerDone done) {
-    parts.controller.UpgradeCluster(upgrade, std::move(done));
-  };
+  steps.ask = Asking(call.parts, &controller::ControllerApi::UpgradeCluster, upgrade);
   steps.encode = [](const controller::ControllerResult& result, v1::UpgradeClusterResponse* made) {
     made->set_format_level(result.format_level);
     made->set_previous_format_level(result.previous_format_level);
   };
   steps.done = call.Reply();
-  Change::Run(call.parts, request, call.options, std::move(steps));
-}
-
-void ServeRefillReplica(
-    const ClientCall<v1::RefillReplicaRequest, v1::RefillReplicaResponse>& call) {
-  RefillReplica(call.parts, call.request, call.options,
-                [call](const grpc::Status& status) { call.Finish(status); });
+  ChangeCatalog(call.parts, request, call.options, std::move(steps));
 }
 
 }  // namespace
@@ -350,11 +241,11 @@ AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminS
   Add("ListTopics", ServeListTopics);
   Add("DescribeTopic", ServeDescribeTopic);
   Add("DescribeQuorum", ServeDescribeQuorum);
-  Add("AlterQuorum", AlterQuorum);
+  Add("AlterQuorum", ServeAlterQuorum);
   Add("AddVoter", ServeAddVoter);
   Add("RemoveVoter", ServeRemoveVoter);
-  Add("DrainNode", DrainNode);
-  Add("RemoveNode", RemoveNode);
+  Add("DrainNode", ServeDrainNode);
+  Add("RemoveNode", ServeRemoveNode);
   Add("ElectLeader", ServeElectLeader);
   Add("DescribeCluster", ServeDescribeCluster);
   Add("UpgradeCluster", ServeUpgradeCluster);

@@ -1,5 +1,5 @@
-#include "service/transport/admin/alter_quorum.h"
-
+// AlterQuorum, AddVoter and RemoveVoter change the assignments of partitions in the catalog. The
+// leaders of the partitions then change their voters by themselves (docs/internals/voters.md).
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -11,10 +11,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "quorum/v1/admin.pb.h"
 #include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/transport/admin/await_voters.h"
 #include "service/transport/admin/describe_quorum.h"
+#include "service/transport/admin/handlers.h"
+#include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/routing/catalog_change.h"
 
@@ -160,11 +163,11 @@ void Ask(ClientParts& parts, const NamedChanges& changes, controller::QuorumAlte
 }
 
 // The steps that all three calls share.
-template <typename Request, typename Response>
-typename CatalogChange<Request, Response>::Steps StepsOf(
-    ClientParts& parts, const std::shared_ptr<const NamedChanges>& changes, bool validate_only,
-    MonoTime deadline) {
-  typename CatalogChange<Request, Response>::Steps steps;
+template <typename Response>
+ChangeSteps<Response> StepsOf(ClientParts& parts,
+                              const std::shared_ptr<const NamedChanges>& changes,
+                              bool validate_only, MonoTime deadline) {
+  ChangeSteps<Response> steps;
   const std::string& topic = changes->front().topic;
   const auto same = [&topic](const NamedChange& named) { return named.topic == topic; };
   if (std::all_of(changes->begin(), changes->end(), same)) steps.topic = topic;
@@ -229,71 +232,60 @@ Response ResponseOf(VoterResults results, bool batch) {
   return response;
 }
 
-// How AddVoter and RemoveVoter differ, and whether the call waits.
-struct VoterCall {
-  const char* method;
-  ChangeKind kind;
-  bool wait;
-};
-
+// Answers when the voter sets are committed. A timeout of 0 means that the call waits only for the
+// assignments; it still needs time to change the catalog.
 template <typename Request, typename Response>
-void ChangeVoters(ClientParts& parts, const Request& request, const CallOptions& options,
-                  VoterCall call, std::function<void(const grpc::Status&, Response)> done) {
+void ChangeVoters(const ClientCall<Request, Response>& call, ChangeKind kind) {
+  ClientParts& parts = call.parts;
+  const Request& request = call.request;
   const auto changes = std::make_shared<NamedChanges>();
-  if (auto error = DecodeVoters(request, call.kind, changes.get())) {
-    return done(error->ToGrpc(), {});
-  }
-  auto steps =
-      StepsOf<Request, Response>(parts, changes, request.validate_only(), options.deadline);
-  steps.method = call.method;
+  if (auto error = DecodeVoters(request, kind, changes.get())) return call.Fail(*error);
+  const bool patient =
+      !request.has_timeout() || DecodeDuration(request.timeout()) != Duration::zero();
+  CallOptions options = call.options;
+  if (!patient) options.deadline = LongestWait(parts, options);
+
+  auto steps = StepsOf<Response>(parts, changes, request.validate_only(), options.deadline);
   steps.encode = [changes](const controller::ControllerResult& result, Response* made) {
     EncodeResults(*changes, result, made->mutable_results());
   };
-  const VotersDone answer = [done, batch = !request.changes().empty()](const grpc::Status& status,
-                                                                       VoterResults results) {
+  const VotersDone answer = [done = call.Reply(), batch = !request.changes().empty()](
+                                const grpc::Status& status, VoterResults results) {
     done(status, ResponseOf<Response>(std::move(results), batch));
   };
   // The node that the client has called waits, so that a new controller does not end the wait.
-  const bool wait = call.wait && !options.forwarded && !request.validate_only();
+  const bool wait = patient && !options.forwarded && !request.validate_only();
   steps.done = [&parts, options, changes, wait, answer](const grpc::Status& status, Response made) {
     if (!status.ok() || !wait) return answer(status, std::move(*made.mutable_results()));
     VoterGoal goal{changes->front().change.kind == ChangeKind::kAdd, {}};
     for (const NamedChange& named : *changes) goal.nodes.push_back(named.change.replicas[0].id);
     AwaitVoters(parts, options, std::move(goal), std::move(*made.mutable_results()), answer);
   };
-  CatalogChange<Request, Response>::Run(parts, AsBatch(request), options, std::move(steps));
+  ChangeCatalog(parts, AsBatch(request), options, std::move(steps));
 }
 
 }  // namespace
 
-void AlterQuorum(ClientParts& parts, const v1::AlterQuorumRequest& request,
-                 const CallOptions& options,
-                 std::function<void(const grpc::Status&, v1::AlterQuorumResponse)> done) {
-  using Request = v1::AlterQuorumRequest;
-  using Response = v1::AlterQuorumResponse;
+// Answers when the assignments are committed.
+void ServeAlterQuorum(const ClientCall<v1::AlterQuorumRequest, v1::AlterQuorumResponse>& call) {
   const auto changes = std::make_shared<NamedChanges>();
-  if (auto error = Decode(request, changes.get())) return done(error->ToGrpc(), {});
-  auto steps =
-      StepsOf<Request, Response>(parts, changes, request.validate_only(), options.deadline);
-  steps.method = "/quorum.v1.AdminService/AlterQuorum";
-  steps.encode = [request](const controller::ControllerResult& result, Response* made) {
+  if (auto error = Decode(call.request, changes.get())) return call.Fail(*error);
+  auto steps = StepsOf<v1::AlterQuorumResponse>(call.parts, changes, call.request.validate_only(),
+                                                call.options.deadline);
+  steps.encode = [request = call.request](const controller::ControllerResult& result,
+                                          v1::AlterQuorumResponse* made) {
     EncodeAltered(request, result, made);
   };
-  steps.done = std::move(done);
-  CatalogChange<Request, Response>::Run(parts, request, options, std::move(steps));
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
 }
 
-void AddVoter(ClientParts& parts, const v1::AddVoterRequest& request, const CallOptions& options,
-              bool wait, std::function<void(const grpc::Status&, v1::AddVoterResponse)> done) {
-  ChangeVoters(parts, request, options,
-               {"/quorum.v1.AdminService/AddVoter", ChangeKind::kAdd, wait}, std::move(done));
+void ServeAddVoter(const ClientCall<v1::AddVoterRequest, v1::AddVoterResponse>& call) {
+  ChangeVoters(call, ChangeKind::kAdd);
 }
 
-void RemoveVoter(ClientParts& parts, const v1::RemoveVoterRequest& request,
-                 const CallOptions& options, bool wait,
-                 std::function<void(const grpc::Status&, v1::RemoveVoterResponse)> done) {
-  ChangeVoters(parts, request, options,
-               {"/quorum.v1.AdminService/RemoveVoter", ChangeKind::kRemove, wait}, std::move(done));
+void ServeRemoveVoter(const ClientCall<v1::RemoveVoterRequest, v1::RemoveVoterResponse>& call) {
+  ChangeVoters(call, ChangeKind::kRemove);
 }
 
 }  // namespace quorum::transport

@@ -1,5 +1,6 @@
-#include "service/transport/admin/describe_cluster.h"
-
+// DescribeCluster describes the cluster as the controller sees it, because only the controller
+// knows which nodes are alive. If the call may not be forwarded, or if the controller does not
+// answer soon, it describes the cluster from this node's own catalog.
 #include <grpcpp/grpcpp.h>
 
 #include <algorithm>
@@ -7,6 +8,8 @@
 #include <memory>
 #include <utility>
 
+#include "quorum/v1/admin.pb.h"
+#include "service/transport/admin/handlers.h"
 #include "service/transport/common/endpoint_codec.h"
 #include "service/transport/routing/forward_call.h"
 
@@ -55,30 +58,30 @@ void DescribeHere(const ClientParts& parts, v1::DescribeClusterResponse* respons
 
 }  // namespace
 
-void DescribeCluster(ClientParts& parts, bool may_forward, MonoTime deadline,
-                     v1::DescribeClusterResponse* response, std::function<void()> done) {
+void ServeDescribeCluster(
+    const ClientCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>& call) {
+  ClientParts& parts = call.parts;
   const shard::LeaderHint hint = parts.hints.Find(kMetadataPartition);
   const bool elsewhere = hint.leader.has_value() && hint.leader->id != parts.self.self.id;
-  const Duration left = std::min<Duration>(deadline - parts.clock.Now(), kForwardTimeout);
+  const Duration left =
+      std::min<Duration>(call.options.deadline - parts.clock.Now(), kForwardTimeout);
   const std::shared_ptr<grpc::Channel> channel =
-      may_forward && elsewhere ? parts.channels.Get(hint.leader->id, ChannelUse::kForward)
-                               : nullptr;
+      call.options.may_forward && elsewhere
+          ? parts.channels.Get(hint.leader->id, ChannelUse::kForward)
+          : nullptr;
   if (channel == nullptr || left <= Duration::zero()) {
-    DescribeHere(parts, response);
-    done();
-    return;
+    DescribeHere(parts, call.response);
+    return call.Finish(grpc::Status::OK);
   }
   ForwardCall<v1::DescribeClusterResponse>(
-      parts, channel, "/quorum.v1.AdminService/DescribeCluster", v1::DescribeClusterRequest(),
-      parts.clock.Now() + left,
-      [&parts, response, done = std::move(done)](const grpc::Status& status,
-                                                 v1::DescribeClusterResponse theirs) {
+      parts, channel, v1::DescribeClusterRequest(), parts.clock.Now() + left,
+      [call](const grpc::Status& status, v1::DescribeClusterResponse theirs) {
         if (status.ok()) {
-          *response = std::move(theirs);
+          *call.response = std::move(theirs);
         } else {
-          DescribeHere(parts, response);
+          DescribeHere(call.parts, call.response);
         }
-        done();
+        call.Finish(grpc::Status::OK);
       });
 }
 

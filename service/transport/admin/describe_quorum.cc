@@ -182,10 +182,6 @@ void EncodeName(const ReplicaKey& key, v1::ReplicaName* name) {
   name->set_directory_id(key.directory.ToString());
 }
 
-void DescribeQuorumTraits::FillTopic(const controller::TopicView& view, Response::Topic* topic) {
-  topic->set_topic_id(view.id.value());
-}
-
 bool DescribeQuorumTraits::Fill(const ClientParts& parts, const shard::PartitionDescription& own,
                                 bool stale, Response::Partition* answer) {
   if (own.quarantine.has_value()) return false;

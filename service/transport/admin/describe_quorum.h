@@ -15,14 +15,12 @@ struct DescribeQuorumTraits {
   using Response = v1::DescribeQuorumResponse;
   static constexpr bool kForCursors = false;
 
-  static const char* Method() { return "/quorum.v1.AdminService/DescribeQuorum"; }
   static bool IsLinearizable(const Request& /*request*/) { return false; }
   static Request Forwarded(const Request& request) {
     Request common;
     common.set_stale_ok(request.stale_ok());
     return common;
   }
-  static void FillTopic(const controller::TopicView& view, Response::Topic* topic);
   static bool Fill(const ClientParts& parts, const shard::PartitionDescription& own, bool stale,
                    Response::Partition* answer);
   // Adds the addresses of the nodes.

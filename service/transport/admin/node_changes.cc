@@ -1,62 +1,51 @@
-#include "service/transport/admin/node_changes.h"
-
+// DrainNode and RemoveNode: the changes of the catalog that concern a whole node.
 #include <utility>
 
+#include "quorum/v1/admin.pb.h"
 #include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/transport/admin/handlers.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/routing/catalog_change.h"
 
 namespace quorum::transport {
 namespace {
 
-grpc::Status NoNodeId() {
-  return InvalidField("node_id", "is required, and must be in [1, 2^31)").ToGrpc();
-}
+CallError NoNodeId() { return InvalidField("node_id", "is required, and must be in [1, 2^31)"); }
 
 }  // namespace
 
-void DrainNode(ClientParts& parts, const v1::DrainNodeRequest& request, const CallOptions& options,
-               std::function<void(const grpc::Status&, v1::DrainNodeResponse)> done) {
+void ServeDrainNode(const ClientCall<v1::DrainNodeRequest, v1::DrainNodeResponse>& call) {
   using Kind = controller::DrainRequest::Kind;
-  if (request.node_id() < 1) return done(NoNodeId(), {});
-  if (request.cancel() && request.reduce()) {
-    return done(InvalidField("reduce", "cannot stand together with cancel").ToGrpc(), {});
+  if (call.request.node_id() < 1) return call.Fail(NoNodeId());
+  if (call.request.cancel() && call.request.reduce()) {
+    return call.Fail(InvalidField("reduce", "cannot stand together with cancel"));
   }
-  controller::DrainRequest drain{NodeId(request.node_id()), Kind::kMove, options.deadline};
-  if (request.reduce()) drain.kind = Kind::kMoveOrReduce;
-  if (request.cancel()) drain.kind = Kind::kCancel;
+  controller::DrainRequest drain{NodeId(call.request.node_id()), Kind::kMove,
+                                 call.options.deadline};
+  if (call.request.reduce()) drain.kind = Kind::kMoveOrReduce;
+  if (call.request.cancel()) drain.kind = Kind::kCancel;
 
-  using Change = CatalogChange<v1::DrainNodeRequest, v1::DrainNodeResponse>;
-  Change::Steps steps;
-  steps.method = "/quorum.v1.AdminService/DrainNode";
+  ChangeSteps<v1::DrainNodeResponse> steps;
   steps.level = kLevelOfVoterChanges;
-  steps.ask = [&parts, drain](controller::ControllerDone answered) {
-    parts.controller.DrainNode(drain, std::move(answered));
-  };
+  steps.ask = Asking(call.parts, &controller::ControllerApi::DrainNode, drain);
   steps.encode = [](const controller::ControllerResult& result, v1::DrainNodeResponse* made) {
     made->set_replica_count(result.replicas_left);
   };
-  steps.done = std::move(done);
-  Change::Run(parts, request, options, std::move(steps));
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
 }
 
-void RemoveNode(ClientParts& parts, const v1::RemoveNodeRequest& request,
-                const CallOptions& options,
-                std::function<void(const grpc::Status&, v1::RemoveNodeResponse)> done) {
-  if (request.node_id() < 1) return done(NoNodeId(), {});
-  const controller::RemovalRequest removal{NodeId(request.node_id()), request.lost(),
-                                           options.deadline};
-  using Change = CatalogChange<v1::RemoveNodeRequest, v1::RemoveNodeResponse>;
-  Change::Steps steps;
-  steps.method = "/quorum.v1.AdminService/RemoveNode";
+void ServeRemoveNode(const ClientCall<v1::RemoveNodeRequest, v1::RemoveNodeResponse>& call) {
+  if (call.request.node_id() < 1) return call.Fail(NoNodeId());
+  const controller::RemovalRequest removal{NodeId(call.request.node_id()), call.request.lost(),
+                                           call.options.deadline};
+  ChangeSteps<v1::RemoveNodeResponse> steps;
   steps.level = kLevelOfVoterChanges;
-  steps.ask = [&parts, removal](controller::ControllerDone answered) {
-    parts.controller.RemoveNode(removal, std::move(answered));
-  };
+  steps.ask = Asking(call.parts, &controller::ControllerApi::RemoveNode, removal);
   steps.encode = [](const controller::ControllerResult&, v1::RemoveNodeResponse*) {};
-  steps.done = std::move(done);
-  Change::Run(parts, request, options, std::move(steps));
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
 }
 
 }  // namespace quorum::transport

@@ -1,21 +1,24 @@
-#include "service/transport/admin/quorum_pages.h"
-
+// Answers DescribeQuorum page by page, because the quorums of 10,000 partitions exceed the 4 MiB
+// that a stock client takes. A request without `page_size` gets the whole answer.
+//
+// A token names a place in the request: the index of a topic, and how many of its partitions the
+// caller has. So the server keeps no state, and any node can give the next page.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "quorum/v1/admin.pb.h"
 #include "service/transport/admin/describe_quorum.h"
+#include "service/transport/admin/handlers.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/wire_limits.h"
-#include "service/transport/routing/await_catalog.h"
 #include "service/transport/routing/partition_read.h"
 
 namespace quorum::transport {
@@ -119,37 +122,32 @@ void FinishQuorumPage(const QuorumPage& page, v1::DescribeQuorumResponse* respon
 
 }  // namespace
 
-void DescribeQuorumPage(ClientParts& parts, const v1::DescribeQuorumRequest& request,
-                        const CallOptions& options, v1::DescribeQuorumResponse* response,
-                        std::function<void(const grpc::Status&)> done) {
-  if (request.page_size() < 0) {
-    return done(InvalidField("page_size", "must not be negative").ToGrpc());
-  }
+void ServeDescribeQuorum(
+    const ClientCall<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>& call) {
+  const v1::DescribeQuorumRequest& request = call.request;
+  if (const auto error = CheckTopics(call.parts, request)) return call.Fail(*error);
+  if (request.page_size() < 0) return call.Fail(InvalidField("page_size", "must not be negative"));
   if (request.page_size() == 0) {
     if (!request.page_token().empty()) {
-      return done(InvalidField("page_size", "is required with a page_token").ToGrpc());
+      return call.Fail(InvalidField("page_size", "is required with a page_token"));
     }
-    return ReadPartitions<DescribeQuorumTraits>(parts, request, options, response,
-                                                [done] { done(grpc::Status::OK); });
+    return ReadPartitions<DescribeQuorumTraits>(call.parts, request, call.options, call.response,
+                                                call.Filled());
   }
   const std::optional<PagePlace> first = PlaceOfToken(request);
   if (!first.has_value()) {
-    return done(
-        InvalidField("page_token", "must be the next_page_token of a call with the same topics")
-            .ToGrpc());
+    return call.Fail(
+        InvalidField("page_token", "must be the next_page_token of a call with the same topics"));
   }
-  const auto known = [&parts, &request] {
-    return std::all_of(request.topics().begin(), request.topics().end(), [&](const auto& topic) {
-      return parts.catalog.FindTopic(topic.topic()) != nullptr;
-    });
-  };
-  AwaitCatalog(parts, options, known, [&parts, &request, options, response, first, done] {
-    const auto page = std::make_shared<QuorumPage>(PlanQuorumPage(parts, request, *first));
-    ReadPartitions<DescribeQuorumTraits>(parts, page->request, options, response,
-                                         [page, response, done] {
-                                           FinishQuorumPage(*page, response);
-                                           done(grpc::Status::OK);
-                                         });
+  AwaitTopics(call.parts, request, call.options, [call, first] {
+    const auto page =
+        std::make_shared<QuorumPage>(PlanQuorumPage(call.parts, call.request, *first));
+    const auto finish = [call, page] {
+      FinishQuorumPage(*page, call.response);
+      call.Finish(grpc::Status::OK);
+    };
+    ReadPartitions<DescribeQuorumTraits>(call.parts, page->request, call.options, call.response,
+                                         finish);
   });
 }
 

@@ -1,12 +1,13 @@
-#include "service/transport/admin/refill_replica.h"
-
-#include <functional>
+// RefillReplica passes an operator's command to a quarantined replica. The call goes to the node
+// that the request names, and not to the leader.
 #include <memory>
 #include <utility>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "quorum/v1/admin.pb.h"
 #include "service/shard/api/client_calls.h"
+#include "service/transport/admin/handlers.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/routing/forward_call.h"
 #include "service/transport/routing/partition_lookup.h"
@@ -55,11 +56,10 @@ grpc::Status StatusOfVerdict(shard::RefillVerdict verdict,
 
 class Refill : public RoutedCall {
  public:
-  Refill(ClientParts& parts, const v1::RefillReplicaRequest& request, const CallOptions& options,
-         std::function<void(const grpc::Status&)> done)
-      : RoutedCall(parts, options, RouteRules{{}, true, /*may_wait=*/options.may_forward}),
-        request_(request),
-        done_(std::move(done)) {}
+  explicit Refill(const ClientCall<v1::RefillReplicaRequest, v1::RefillReplicaResponse>& call)
+      : RoutedCall(call.parts, call.options, {/*may_wait=*/call.options.may_forward}),
+        request_(call.request),
+        reactor_(*call.reactor) {}
 
  private:
   NodeId node() const { return NodeId(request_.node_id()); }
@@ -96,7 +96,7 @@ class Refill : public RoutedCall {
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
     ForwardCall<v1::RefillReplicaResponse>(
-        parts_, channel, "/quorum.v1.AdminService/RefillReplica", request_, options().deadline,
+        parts_, channel, request_, options().deadline,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           const v1::RefillReplicaResponse&) {
           const bool older = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
@@ -110,29 +110,29 @@ class Refill : public RoutedCall {
     Ended(AttemptResult::kDone);
   }
 
-  void Answer() override { done_(status_); }
+  void Answer() override { reactor_.Finish(status_); }
 
   void Refuse(const CallError& error) override {
     const bool tried = !partition().replicas.empty();
     if (!tried || error.reason() != v1::ERROR_REASON_LEADER_NOT_AVAILABLE) {
-      return done_(error.ToGrpc());
+      return reactor_.Finish(error.ToGrpc());
     }
-    done_(
+    reactor_.Finish(
         CallError(error.reason(), absl::StrCat("node ", node().value(),
                                                " was not reached in time: start it, and ask again"))
             .ToGrpc());
   }
 
   const v1::RefillReplicaRequest& request_;
-  const std::function<void(const grpc::Status&)> done_;
+  grpc::ServerUnaryReactor& reactor_;
   grpc::Status status_;
 };
 
 }  // namespace
 
-void RefillReplica(ClientParts& parts, const v1::RefillReplicaRequest& request,
-                   const CallOptions& options, std::function<void(const grpc::Status&)> done) {
-  std::make_shared<Refill>(parts, request, options, std::move(done))->Start();
+void ServeRefillReplica(
+    const ClientCall<v1::RefillReplicaRequest, v1::RefillReplicaResponse>& call) {
+  std::make_shared<Refill>(call)->Start();
 }
 
 }  // namespace quorum::transport

@@ -14,8 +14,11 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "service/base/time.h"
 #include "service/transport/common/outstanding_calls.h"
 
@@ -24,14 +27,23 @@ namespace quorum::transport {
 template <typename Response>
 using UnaryDone = std::function<void(const grpc::Status&, Response)>;
 
-// `method` is a literal, "/package.Service/Method". A response of type grpc::ByteBuffer is not
-// parsed. `calls` must outlive the call. If `channel` is null, the call fails with UNAVAILABLE and
-// nothing is sent. `context` must not have been used before; a caller that passes its own can ask
-// it for the address of the peer in `done`.
-template <typename Request, typename Response>
+// Returns "/package.Service/Method" for a request of quorum.v1. Each schema has one service, and
+// the request of a method is named after it.
+template <typename Request>
+const std::string& PathOf() {
+  static const auto* const path =
+      new std::string(absl::StrCat("/", Request::descriptor()->file()->service(0)->full_name(), "/",
+                                   absl::StripSuffix(Request::descriptor()->name(), "Request")));
+  return *path;
+}
+
+// A response of type grpc::ByteBuffer is not parsed. `calls` must outlive the call. If `channel` is
+// null, the call fails with UNAVAILABLE and nothing is sent. `context` must not have been used
+// before; a caller that passes its own can ask it for the address of the peer in `done`.
+template <typename Response, typename Request>
 void StartUnary(
-    OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel, const char* method,
-    Request request, Duration timeout, UnaryDone<Response> done,
+    OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel, Request request,
+    Duration timeout, UnaryDone<Response> done,
     std::shared_ptr<grpc::ClientContext> context = std::make_shared<grpc::ClientContext>()) {
   if (channel == nullptr) {
     done(grpc::Status(grpc::StatusCode::UNAVAILABLE, "the node's address is not known"), {});
@@ -53,8 +65,8 @@ void StartUnary(
     return;
   }
   grpc::TemplatedGenericStub<Request, Response> stub(channel);
-  stub.UnaryCall(call->context.get(), method, grpc::StubOptions(), &call->request, &call->response,
-                 [call, &calls](const grpc::Status& status) {
+  stub.UnaryCall(call->context.get(), PathOf<Request>(), grpc::StubOptions(), &call->request,
+                 &call->response, [call, &calls](const grpc::Status& status) {
                    call->done(status, std::move(call->response));
                    call->done = nullptr;
                    calls.Remove(call->context);

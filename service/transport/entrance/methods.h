@@ -65,9 +65,4 @@ const Method& MethodAt(absl::string_view path);
 // Returns the full names of all services, in alphabetical order.
 std::vector<std::string> ServiceNames();
 
-// Whether a request may be repeated. `marked` is the condition of Repeat::kIfMarked.
-inline bool MayRepeat(const Method& method, bool marked = false) {
-  return method.repeat == Repeat::kAlways || (method.repeat == Repeat::kIfMarked && marked);
-}
-
 }  // namespace quorum::transport

@@ -12,16 +12,6 @@
 #include "service/transport/routing/topic_ids.h"
 
 namespace quorum::transport {
-namespace {
-
-// A single append is forwarded as a batch too.
-constexpr char kForwardedAppend[] = "/quorum.v1.LogService/AppendBatch";
-
-}  // namespace
-
-std::shared_ptr<AppendForwarder> MakeAppendForwarder(ClientParts& parts, MonoTime deadline) {
-  return std::make_shared<AppendForwarder>(parts, kForwardedAppend, deadline);
-}
 
 void AppendFlow::Run(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
                      std::shared_ptr<AppendForwarder> forwarder, Done done) {
@@ -35,10 +25,8 @@ void AppendFlow::Run(ClientParts& parts, const AppendEntry& entry, const CallOpt
 AppendFlow::AppendFlow(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
                        std::shared_ptr<AppendForwarder> forwarder, Done done)
     : RoutedCall(parts, options,
-                 RouteRules{{},
-                            true,
-                            /*may_wait=*/!options.forwarded,
-                            MayRepeat(MethodAt(kForwardedAppend), entry.producer != nullptr)}),
+                 {/*may_wait=*/!options.forwarded,
+                  MayRepeat<v1::AppendBatchRequest>(entry.producer != nullptr)}),
       entry_(entry),
       forwarder_(std::move(forwarder)),
       done_(std::move(done)) {}
@@ -61,35 +49,31 @@ void AppendFlow::TryHere() {
   call.done = [this, self = shared_from_this()](const shard::AppendResult& result) {
     OnAppended(result);
   };
-  if (!parts_.shards.ForPartition(partition().id).Post(std::move(call))) {
-    Refuse(Throttled("this node has too much to do"));
-  }
+  PostOrRefuse(std::move(call));
 }
 
 void AppendFlow::OnAppended(const shard::AppendResult& result) {
   Note(result.hint);
-  if (result.outcome == shard::AppendResult::Outcome::kCommitted) {
-    outcome_.kind = AppendOutcome::Kind::kCommitted;
-    outcome_.committed.set_base_offset(result.base_offset.value());
-    outcome_.committed.set_leader_epoch(result.epoch.value());
-    outcome_.committed.set_duplicate(result.duplicate);
-    outcome_.committed.set_topic_id(partition().id.topic.value());
-    if (result.hint.leader.has_value()) {
-      outcome_.committed.set_leader_id(result.hint.leader->id.value());
-    }
-  } else {
-    const bool unknown = result.outcome == shard::AppendResult::Outcome::kUnknown;
-    outcome_.kind = unknown ? AppendOutcome::Kind::kUnknown : AppendOutcome::Kind::kRefused;
-    outcome_.error = ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline);
+  if (result.outcome != shard::AppendResult::Outcome::kCommitted) {
+    return Fail(ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline),
+                result.outcome == shard::AppendResult::Outcome::kRefused,
+                transport::ResultOf(result));
   }
-  After(transport::ResultOf(result));
+  v1::AppendBatchResponse::Committed& committed = *outcome_.mutable_committed();
+  committed.set_base_offset(result.base_offset.value());
+  committed.set_leader_epoch(result.epoch.value());
+  committed.set_duplicate(result.duplicate);
+  committed.set_topic_id(partition().id.topic.value());
+  if (result.hint.leader.has_value()) committed.set_leader_id(result.hint.leader->id.value());
+  Ended(AttemptResult::kDone);
 }
 
 void AppendFlow::TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) {
-  // A single append has no other entries to wait for. `alone` is destroyed at the end of this
-  // function, and the forwarder then sends the batch at once.
-  const auto forwarder =
-      forwarder_ != nullptr ? forwarder_ : MakeAppendForwarder(parts_, options().deadline);
+  // A single append is forwarded as a batch too, but has no other entries to wait for. `alone` is
+  // destroyed at the end of this function, and the forwarder then sends the batch at once.
+  const auto forwarder = forwarder_ != nullptr
+                             ? forwarder_
+                             : std::make_shared<AppendForwarder>(parts_, options().deadline);
   std::optional<AppendForwarder::Gathering> alone;
   if (forwarder_ == nullptr) alone.emplace(forwarder);
   forwarder->Add(
@@ -106,43 +90,40 @@ void AppendFlow::TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& chan
 void AppendFlow::OnForwarded(const google::rpc::Status& status,
                              const v1::AppendBatchResponse::Partition& answer) {
   if (answer.has_committed()) {
-    outcome_.kind = AppendOutcome::Kind::kCommitted;
-    outcome_.committed = answer.committed();
+    *outcome_.mutable_committed() = answer.committed();
     // The epoch of a duplicate is that of the first attempt, perhaps under another leader.
     if (!answer.committed().duplicate()) {
       NoteAnswered(NodeId(answer.committed().leader_id()),
                    Epoch(answer.committed().leader_epoch()));
     }
-    return After(AttemptResult::kDone);
+    return Ended(AttemptResult::kDone);
   }
-  outcome_.error = status;
-  if (answer.has_refused()) outcome_.error = answer.refused();
-  if (answer.has_unknown()) outcome_.error = answer.unknown();
-  const bool ok = outcome_.error.code() == static_cast<int>(grpc::StatusCode::OK);
-  const bool promised = IsRefused(outcome_.error);
+  google::rpc::Status error = status;
+  if (answer.has_refused()) error = answer.refused();
+  if (answer.has_unknown()) error = answer.unknown();
+  const bool ok = error.code() == static_cast<int>(grpc::StatusCode::OK);
+  const bool promised = IsRefused(error);
   const bool refused = !ok && promised && !answer.has_unknown();
   if (ok || promised != refused) {
-    outcome_.error.Clear();
-    outcome_.error.set_code(static_cast<int>(grpc::StatusCode::UNAVAILABLE));
-    outcome_.error.set_message("the leader's answer does not say whether it appended the batch");
+    error.Clear();
+    error.set_code(static_cast<int>(grpc::StatusCode::UNAVAILABLE));
+    error.set_message("the leader's answer does not say whether it appended the batch");
   }
-  outcome_.kind = refused ? AppendOutcome::Kind::kRefused : AppendOutcome::Kind::kUnknown;
-  After(RoutedCall::ResultOf(outcome_.error, refused));
+  Fail(error, refused, RoutedCall::ResultOf(error, refused));
 }
 
-void AppendFlow::After(AttemptResult result) {
+void AppendFlow::Fail(const google::rpc::Status& error, bool refused, AttemptResult result) {
+  *(refused ? outcome_.mutable_refused() : outcome_.mutable_unknown()) = error;
   if (result == AttemptResult::kUnknown && !unknown_.has_value()) unknown_ = outcome_;
   Ended(result);
 }
 
 void AppendFlow::Answer() {
-  const bool refused = outcome_.kind == AppendOutcome::Kind::kRefused;
-  done_(refused && unknown_.has_value() ? *std::move(unknown_) : std::move(outcome_));
+  done_(outcome_.has_refused() && unknown_.has_value() ? *unknown_ : outcome_);
 }
 
 void AppendFlow::Refuse(const CallError& error) {
-  outcome_.kind = AppendOutcome::Kind::kRefused;
-  outcome_.error = CallError(error).Refused().ToRpc();
+  *outcome_.mutable_refused() = CallError(error).Refused().ToRpc();
   Answer();
 }
 

@@ -32,21 +32,14 @@
 
 namespace quorum::transport {
 
-struct AppendOutcome {
-  enum class Kind { kCommitted, kRefused, kUnknown };
-  Kind kind = Kind::kUnknown;
-  // Valid with kCommitted.
-  v1::AppendBatchResponse::Committed committed;
-  // Valid with the other two: the status that Append fails with.
-  google::rpc::Status error;
-};
+// Has one of `committed`, `refused` and `unknown`, and no other field.
+using AppendOutcome = v1::AppendBatchResponse::Partition;
 
 using AppendForwarder = EntryForwarder<v1::AppendBatchRequest, v1::AppendBatchResponse>;
-std::shared_ptr<AppendForwarder> MakeAppendForwarder(ClientParts& parts, MonoTime deadline);
 
 class AppendFlow : public RoutedCall {
  public:
-  using Done = std::function<void(AppendOutcome)>;
+  using Done = std::function<void(const AppendOutcome&)>;
 
   // `parts`, and the request that `entry` points into, must live until `done` has run. `done` may
   // run before Run returns. The entries of one AppendBatch share the forwarder; it is null for a
@@ -67,7 +60,8 @@ class AppendFlow : public RoutedCall {
   void OnAppended(const shard::AppendResult& result);
   void OnForwarded(const google::rpc::Status& status,
                    const v1::AppendBatchResponse::Partition& answer);
-  void After(AttemptResult result);
+  // Ends an attempt that has not committed the batch.
+  void Fail(const google::rpc::Status& error, bool refused, AttemptResult result);
 
   const AppendEntry entry_;
   const std::shared_ptr<AppendForwarder> forwarder_;

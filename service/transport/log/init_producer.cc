@@ -53,7 +53,7 @@ class NamedInit : public RoutedCall {
  public:
   NamedInit(ClientParts& parts, v1::InitProducerRequest request, const CallOptions& options,
             InitProducerDone done)
-      : RoutedCall(parts, options, RouteRules{{}, true, /*may_wait=*/!options.forwarded}),
+      : RoutedCall(parts, options, {/*may_wait=*/!options.forwarded}),
         request_(std::move(request)),
         done_(std::move(done)) {}
 
@@ -71,9 +71,7 @@ class NamedInit : public RoutedCall {
     call.done = [this, self = shared_from_this()](const shard::BindProducerResult& result) {
       OnBound(result);
     };
-    if (!parts_.shards.ForPartition(partition().id).Post(std::move(call))) {
-      Refuse(Throttled("this node has too much to do"));
-    }
+    PostOrRefuse(std::move(call));
   }
 
   void OnBound(const shard::BindProducerResult& result) {
@@ -96,7 +94,7 @@ class NamedInit : public RoutedCall {
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
     ForwardCall<v1::InitProducerResponse>(
-        parts_, channel, "/quorum.v1.LogService/InitProducer", request_, options().deadline,
+        parts_, channel, request_, options().deadline,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           v1::InitProducerResponse response) {
           status_ = status;
@@ -166,20 +164,16 @@ void AllocateProducerIds(ClientParts& parts, const v1::AllocateProducerIdsReques
   controller::ProducerIdAllocation allocation;
   allocation.count = request.count();
   allocation.deadline = options.deadline;
-  using Change = CatalogChange<v1::AllocateProducerIdsRequest, v1::AllocateProducerIdsResponse>;
-  Change::Steps steps;
+  ChangeSteps<v1::AllocateProducerIdsResponse> steps;
   steps.visible = false;
-  steps.method = "/quorum.v1.AdminService/AllocateProducerIds";
-  steps.ask = [&parts, allocation](controller::ControllerDone answered) {
-    parts.controller.AllocateProducerIds(allocation, std::move(answered));
-  };
+  steps.ask = Asking(parts, &controller::ControllerApi::AllocateProducerIds, allocation);
   steps.encode = [allocation](const controller::ControllerResult& result,
                               v1::AllocateProducerIdsResponse* given) {
     given->set_first_producer_id(result.first_producer_id);
     given->set_count(allocation.count);
   };
   steps.done = std::move(done);
-  Change::Run(parts, request, options, std::move(steps));
+  ChangeCatalog(parts, request, options, std::move(steps));
 }
 
 }  // namespace quorum::transport

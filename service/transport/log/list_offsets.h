@@ -17,8 +17,6 @@ struct ListOffsetsTraits {
   using Response = v1::ListOffsetsResponse;
   static constexpr bool kForCursors = true;
 
-  static const char* Method() { return "/quorum.v1.LogService/ListOffsets"; }
-
   static bool IsLinearizable(const Request& request) { return request.linearizable(); }
   // The request without its topics, as another node gets it.
   static Request Forwarded(const Request& request) {
@@ -27,10 +25,6 @@ struct ListOffsetsTraits {
     common.set_linearizable(request.linearizable());
     if (request.has_timestamp_ms()) common.set_timestamp_ms(request.timestamp_ms());
     return common;
-  }
-
-  static void FillTopic(const controller::TopicView& view, Response::Topic* topic) {
-    topic->set_topic_id(view.id.value());
   }
 
   // A new leader does not know the latest offset before it has committed a record in its epoch.

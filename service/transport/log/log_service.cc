@@ -12,6 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/check.h"
+#include "service/transport/common/entry_countdown.h"
 #include "service/transport/log/append_flow.h"
 #include "service/transport/log/init_producer.h"
 #include "service/transport/log/list_offsets.h"
@@ -23,7 +24,6 @@
 #include "service/transport/routing/budgeted_call.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/current_catalog.h"
-#include "service/transport/routing/entry_countdown.h"
 #include "service/transport/routing/partition_lookup.h"
 #include "service/transport/routing/partition_read.h"
 #include "service/transport/routing/topic_ids.h"
@@ -53,20 +53,6 @@ void EncodeCommitted(const BatchResponse::Committed& from, v1::AppendResponse* r
   if (from.has_leader_id()) response->set_leader_id(from.leader_id());
   response->set_duplicate(from.duplicate());
   if (from.has_topic_id()) response->set_topic_id(from.topic_id());
-}
-
-void EncodeOutcome(AppendOutcome outcome, BatchResponse::Partition* entry) {
-  switch (outcome.kind) {
-    case AppendOutcome::Kind::kCommitted:
-      *entry->mutable_committed() = std::move(outcome.committed);
-      return;
-    case AppendOutcome::Kind::kRefused:
-      *entry->mutable_refused() = std::move(outcome.error);
-      return;
-    case AppendOutcome::Kind::kUnknown:
-      *entry->mutable_unknown() = std::move(outcome.error);
-      return;
-  }
 }
 
 // How often each partition is named.
@@ -116,8 +102,9 @@ void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& reque
                  const CallOptions& options, v1::AppendResponse* response, const Answer& answer) {
   if (WantsWarnings(*options.context)) AddWarning(request.records[0], response);
   auto done = [answer, response](const AppendOutcome& outcome) {
-    if (outcome.kind != AppendOutcome::Kind::kCommitted) return answer(StatusOf(outcome.error));
-    EncodeCommitted(outcome.committed, response);
+    if (outcome.has_refused()) return answer(StatusOf(outcome.refused()));
+    if (!outcome.has_committed()) return answer(StatusOf(outcome.unknown()));
+    EncodeCommitted(outcome.committed(), response);
     answer(grpc::Status::OK);
   };
   const AppendEntry entry = EntryOf(request.message, request.records[0]);
@@ -139,7 +126,7 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
   const std::vector<BatchEntry> entries = MirrorEntries(request, response);
   const auto named = CountNames(request.message);
   const bool warns = WantsWarnings(*options.context);
-  const auto forwarder = MakeAppendForwarder(parts, options.deadline);
+  const auto forwarder = std::make_shared<AppendForwarder>(parts, options.deadline);
   const AppendForwarder::Gathering gathering(forwarder);
   const auto countdown = std::make_shared<EntryCountdown>([&parts, count = entries.size(), answer] {
     parts.workers.Run(count, [answer] { answer(grpc::Status::OK); });
@@ -154,8 +141,8 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
     if (warns) AddWarning(*entry.records, entry.answer);
     countdown->Add();
     AppendFlow::Run(parts, EntryOf(*entry.topic, *entry.partition, *entry.records), options,
-                    forwarder, [countdown, into = entry.answer](AppendOutcome outcome) {
-                      EncodeOutcome(std::move(outcome), into);
+                    forwarder, [countdown, into = entry.answer](const AppendOutcome& outcome) {
+                      into->MergeFrom(outcome);
                       countdown->End();
                     });
   }

@@ -72,11 +72,8 @@ class RangeRead : public RoutedCall {
   // `start` names the id of the topic.
   RangeRead(ClientParts& parts, const CallOptions& options, Call call, const TailStart& start)
       : RoutedCall(parts, options,
-                   RouteRules{{},
-                              true,
-                              /*may_wait=*/options.may_forward,
-                              MayRepeat(MethodAt("/quorum.v1.LogService/Read")),
-                              /*any_replica=*/true}),
+                   {/*may_wait=*/options.may_forward, MayRepeat<v1::ReadRequest>(),
+                    /*any_replica=*/true}),
         call_(call),
         start_(start) {}
 
@@ -293,7 +290,7 @@ class RangeRead : public RoutedCall {
     // The attempt is short, so that time is left for another one if the node hangs.
     const MonoTime deadline = std::min(options().deadline, parts_.clock.Now() + 2 * kReadMax);
     ForwardCall<v1::ReadResponse>(
-        parts_, channel, "/quorum.v1.LogService/Read", std::move(request), deadline,
+        parts_, channel, std::move(request), deadline,
         [this, self = shared_from_this()](const grpc::Status& status, v1::ReadResponse response) {
           status_ = status;
           call_.response = std::move(response);

@@ -154,7 +154,7 @@ TailRelay::TailRelay(ClientParts& parts, v1::TailRequest request, shard::Stall s
           parts,
           CallOptions{true, false, parts.clock.Now() + parts.limits.wait_max,
                       [this] { return IsCancelled() || parts_.clock.Now() >= search_until_; }},
-          RouteRules{{}, true, /*may_wait=*/true, /*may_repeat=*/true, /*any_replica=*/true}),
+          {/*may_wait=*/true, /*may_repeat=*/true, /*any_replica=*/true}),
       request_(std::move(request)),
       progress_interval_(ProgressIntervalOf(request_)),
       watch_(std::make_shared<AnswerWatch>(parts.clock)),

@@ -22,10 +22,7 @@ class PieceUpload : public RoutedCall {
   PieceUpload(ClientParts& parts, RestoreChecks& checks, const CallOptions& options,
               v1::UploadSnapshotRequest piece, PieceDone done)
       : RoutedCall(parts, options,
-                   RouteRules{{},
-                              true,
-                              /*may_wait=*/!options.forwarded,
-                              MayRepeat(MethodAt("/quorum.v1.LogService/UploadSnapshot"))}),
+                   {/*may_wait=*/!options.forwarded, MayRepeat<v1::UploadSnapshotRequest>()}),
         checks_(checks),
         piece_(std::move(piece)),
         done_(std::move(done)) {}
@@ -124,9 +121,8 @@ class PieceUpload : public RoutedCall {
     forwarded.set_topic_id(partition().id.topic.value());
     const Duration left = std::max<Duration>(options().deadline - parts_.clock.Now(), Duration(1));
     EncodeDuration(left, forwarded.mutable_timeout());
-    StartUnary<v1::UploadSnapshotRequest, v1::UploadSnapshotResponse>(
-        parts_.calls, channel, "/quorum.v1.LogService/UploadSnapshot", std::move(request),
-        left + kHopSlack,
+    StartUnary<v1::UploadSnapshotResponse>(
+        parts_.calls, channel, std::move(request), left + kHopSlack,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           v1::UploadSnapshotResponse response) {
           status_ = status;

@@ -40,9 +40,8 @@ void DialBackClient::Ask(const ReplicaKey& voter, v1::DiscoverBrokersRequest req
   }
   const std::shared_ptr<PeerRoute> route = channels_.Find(voter, ChannelUse::kControl);
   const uint64_t answers = channels_.addresses().Answers(voter.id);
-  StartUnary<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>(
-      calls_, route == nullptr ? nullptr : route->channel,
-      "/quorum.v1.ObserverService/DiscoverBrokers", std::move(request), timeout,
+  StartUnary<v1::DiscoverBrokersResponse>(
+      calls_, route == nullptr ? nullptr : route->channel, std::move(request), timeout,
       [this, voter, route, answers](const grpc::Status& status,
                                     const v1::DiscoverBrokersResponse& response) {
         if (route != nullptr) channels_.OnDone(voter.id, *route, status, answers);
@@ -84,9 +83,8 @@ void DialBackServer::Answer(const v1::DiscoverBrokersRequest& request,
   v1::MetadataRequest question;
   question.mutable_envelope()->set_cluster_id(cluster_id_);
   // With the scheme, the address cannot name a local socket or a list of hosts.
-  StartUnary<v1::MetadataRequest, v1::MetadataResponse>(
-      calls_, ConnectAgain(absl::StrCat("dns:///", claimed.address)),
-      "/quorum.v1.ObserverService/Metadata", std::move(question), kTimeout,
+  StartUnary<v1::MetadataResponse>(
+      calls_, ConnectAgain(absl::StrCat("dns:///", claimed.address)), std::move(question), kTimeout,
       [this, claimed, reactor, response](const grpc::Status& status,
                                          const v1::MetadataResponse& answer) {
         response->set_dial_back_failure(FindFault(claimed, status, answer));

@@ -199,9 +199,8 @@ MonoTime Discovery::Round() {
     asking_ = true;
   }
   // A new connection, because the name may lead to another machine by now.
-  StartUnary<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>(
-      calls_, ConnectAgain(*address), "/quorum.v1.ObserverService/DiscoverBrokers", MakeRequest(),
-      kTimeout,
+  StartUnary<v1::DiscoverBrokersResponse>(
+      calls_, ConnectAgain(*address), MakeRequest(), kTimeout,
       [this, asked = *address](const grpc::Status& status,
                                const v1::DiscoverBrokersResponse& response) {
         OnStatus(status, asked);

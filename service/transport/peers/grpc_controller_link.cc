@@ -33,9 +33,8 @@ void GrpcControllerLink::AskController(
     envelope->set_founding(self_.founding->id());
   }
   EncodeIdentity({leader, std::nullopt}, envelope->mutable_to());
-  StartUnary<v1::RegisterBrokerRequest, v1::RegisterBrokerResponse>(
-      calls_, parts_.channels.Get(leader, ChannelUse::kControl),
-      "/quorum.v1.ObserverService/RegisterBroker", std::move(request), timeout,
+  StartUnary<v1::RegisterBrokerResponse>(
+      calls_, parts_.channels.Get(leader, ChannelUse::kControl), std::move(request), timeout,
       [done = std::move(done)](const grpc::Status& status,
                                const v1::RegisterBrokerResponse& response) {
         if (status.ok()) {
@@ -55,9 +54,8 @@ void GrpcControllerLink::ConfirmCatalog(const ReplicaKey& leader, Duration timeo
   v1::ListOffsetsRequest::Topic* topic = request.add_topics();
   topic->set_topic("__metadata");
   topic->add_partitions(kMetadataPartition.index);
-  StartUnary<v1::ListOffsetsRequest, v1::ListOffsetsResponse>(
-      calls_, parts_.channels.Get(leader, ChannelUse::kControl),
-      "/quorum.v1.LogService/ListOffsets", std::move(request), timeout,
+  StartUnary<v1::ListOffsetsResponse>(
+      calls_, parts_.channels.Get(leader, ChannelUse::kControl), std::move(request), timeout,
       [done = std::move(done)](const grpc::Status& status,
                                const v1::ListOffsetsResponse& response) {
         done(status.ok() ? ConfirmedOffset(response) : std::nullopt);
@@ -66,10 +64,9 @@ void GrpcControllerLink::ConfirmCatalog(const ReplicaKey& leader, Duration timeo
 
 void GrpcControllerLink::Report(const ReplicaKey& to, const controller::NodeReport& report,
                                 Duration timeout) {
-  StartUnary<v1::ReportPlansRequest, v1::ReportPlansResponse>(
-      calls_, parts_.channels.Get(to.id, ChannelUse::kControl),
-      "/quorum.v1.NodeService/ReportPlans", EncodeNodeReport(self_.cluster_id, report), timeout,
-      [](const grpc::Status&, const v1::ReportPlansResponse&) {});
+  StartUnary<v1::ReportPlansResponse>(calls_, parts_.channels.Get(to.id, ChannelUse::kControl),
+                                      EncodeNodeReport(self_.cluster_id, report), timeout,
+                                      [](const grpc::Status&, const v1::ReportPlansResponse&) {});
 }
 
 void GrpcControllerLink::OnNode(const controller::NodeView& node) {

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <optional>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -171,37 +172,31 @@ void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard
   };
   const auto context = std::make_shared<grpc::ClientContext>();
   if (use == ChannelUse::kFetch) done = Explain(to.id, context, std::move(done));
-  const auto vote = [&](v1::VoteRequest message) {
-    StartUnary<v1::VoteRequest, v1::VoteResponse>(
-        calls_, channel, "/quorum.v1.VoterService/Vote", Signed(std::move(message)), timeout,
-        Answer<v1::VoteResponse>(to, std::move(route), std::move(done)));
+  // `response` only names the type of the answer.
+  const auto send = [&](auto message, const auto& response) {
+    using Response = std::decay_t<decltype(response)>;
+    StartUnary<Response>(calls_, channel, Signed(std::move(message)), timeout,
+                         Answer<Response>(to, std::move(route), std::move(done)), context);
   };
   std::visit(Overloaded{
-                 [&](const shard::VoteBatch& batch) { vote(EncodeVote(envelope, batch)); },
-                 [&](const shard::StartQuestion&) { vote(EncodeStartQuestion(envelope)); },
+                 [&](const shard::VoteBatch& batch) {
+                   send(EncodeVote(envelope, batch), v1::VoteResponse());
+                 },
+                 [&](const shard::StartQuestion&) {
+                   send(EncodeStartQuestion(envelope), v1::VoteResponse());
+                 },
                  [&](const shard::BeginBatch& batch) {
-                   StartUnary<v1::BeginQuorumEpochRequest, v1::BeginQuorumEpochResponse>(
-                       calls_, channel, "/quorum.v1.VoterService/BeginQuorumEpoch",
-                       Signed(EncodeBegin(envelope, batch, own_address())), timeout,
-                       Answer<v1::BeginQuorumEpochResponse>(to, std::move(route), std::move(done)));
+                   send(EncodeBegin(envelope, batch, own_address()),
+                        v1::BeginQuorumEpochResponse());
                  },
                  [&](const shard::EndBatch& batch) {
-                   StartUnary<v1::EndQuorumEpochRequest, v1::EndQuorumEpochResponse>(
-                       calls_, channel, "/quorum.v1.VoterService/EndQuorumEpoch",
-                       Signed(EncodeEnd(envelope, batch, own_address())), timeout,
-                       Answer<v1::EndQuorumEpochResponse>(to, std::move(route), std::move(done)));
+                   send(EncodeEnd(envelope, batch, own_address()), v1::EndQuorumEpochResponse());
                  },
                  [&](const shard::FetchBatch& batch) {
-                   StartUnary<v1::FetchRequest, grpc::ByteBuffer>(
-                       calls_, channel, "/quorum.v1.ObserverService/Fetch",
-                       Signed(EncodeFetch(envelope, batch)), timeout,
-                       Answer<grpc::ByteBuffer>(to, std::move(route), std::move(done)), context);
+                   send(EncodeFetch(envelope, batch), grpc::ByteBuffer());
                  },
                  [&](const shard::SnapshotBatch& batch) {
-                   StartUnary<v1::FetchSnapshotRequest, v1::FetchSnapshotResponse>(
-                       calls_, channel, "/quorum.v1.ObserverService/FetchSnapshot",
-                       Signed(EncodeFetchSnapshot(envelope, batch)), timeout,
-                       Answer<v1::FetchSnapshotResponse>(to, std::move(route), std::move(done)));
+                   send(EncodeFetchSnapshot(envelope, batch), v1::FetchSnapshotResponse());
                  },
              },
              request.body);

@@ -47,9 +47,8 @@ void MarginPoll::AskOne(NodeId node, bool count_again) {
   // attempts to connect.
   auto context = std::make_shared<grpc::ClientContext>();
   context->set_wait_for_ready(true);
-  StartUnary<v1::DescribeVoterMarginRequest, v1::DescribeVoterMarginResponse>(
-      calls_, route == nullptr ? nullptr : route->channel,
-      "/quorum.v1.NodeService/DescribeVoterMargin", std::move(request), kPollTimeout,
+  StartUnary<v1::DescribeVoterMarginResponse>(
+      calls_, route == nullptr ? nullptr : route->channel, std::move(request), kPollTimeout,
       [this, node, route, answers](const grpc::Status& status,
                                    const v1::DescribeVoterMarginResponse& response) {
         // The address may belong to another node by now.

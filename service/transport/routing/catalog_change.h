@@ -3,7 +3,7 @@
 // after this node's own copy of the catalog shows it, so that the client's next call to this node
 // finds the new topic (shown_change.h).
 //
-// Lifecycle: Run makes one, which lives until `done` has run. Thread: as RoutedCall.
+// Lifecycle: ChangeCatalog makes one, which lives until `done` has run. Thread: as RoutedCall.
 
 #pragma once
 
@@ -17,7 +17,6 @@
 #include <vector>
 
 #include "service/transport/common/call_error.h"
-#include "service/transport/entrance/methods.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/controller_error.h"
 #include "service/transport/routing/forward_call.h"
@@ -27,45 +26,44 @@
 
 namespace quorum::transport {
 
+template <typename Response>
+struct ChangeSteps {
+  // The name of the topic, for error messages.
+  std::string topic;
+  // The request changes nothing, and only asks whether the change would be made.
+  bool validate_only = false;
+  // The format level that the program of the controller must support. An older one would ignore
+  // the fields that it does not know, and make another change than the client has asked for.
+  uint32_t level = 0;
+  // Asks this node's controller.
+  std::function<void(controller::ControllerDone)> ask;
+  // False for a change that no client can see in the catalog, so that no call waits for it.
+  bool visible = true;
+  // Fills the response after the change was made.
+  std::function<void(const controller::ControllerResult&, Response*)> encode;
+  // Runs once. The response is valid only if the status is OK.
+  std::function<void(const grpc::Status&, Response)> done;
+};
+
+// Returns a ChangeSteps::ask that calls a function of ControllerApi with `change`.
+template <typename Function, typename Change>
+auto Asking(ClientParts& parts, Function function, Change change) {
+  return [&parts, function, change = std::move(change)](controller::ControllerDone done) {
+    (parts.controller.*function)(change, std::move(done));
+  };
+}
+
 template <typename Request, typename Response>
 class CatalogChange : public RoutedCall {
  public:
-  struct Steps {
-    // The name of the topic, for error messages.
-    std::string topic;
-    // "/quorum.v1.AdminService/...".
-    const char* method;
-    // The request changes nothing, and only asks whether the change would be made.
-    bool validate_only = false;
-    // The format level that the program of the controller must support. An older one would ignore
-    // the fields that it does not know, and make another change than the client has asked for.
-    uint32_t level = 0;
-    // Asks this node's controller.
-    std::function<void(controller::ControllerDone)> ask;
-    // False for a change that no client can see in the catalog, so that no call waits for it.
-    bool visible = true;
-    // Fills the response after the change was made.
-    std::function<void(const controller::ControllerResult&, Response*)> encode;
-    // Runs once. The response is valid only if the status is OK.
-    std::function<void(const grpc::Status&, Response)> done;
-  };
-
-  static void Run(ClientParts& parts, Request request, const CallOptions& options, Steps steps) {
-    const std::shared_ptr<CatalogChange> change(
-        new CatalogChange(parts, std::move(request), options, std::move(steps)));
-    change->Start();
-  }
-
- private:
-  CatalogChange(ClientParts& parts, Request request, const CallOptions& options, Steps steps)
+  CatalogChange(ClientParts& parts, Request request, const CallOptions& options,
+                ChangeSteps<Response> steps)
       : RoutedCall(parts, options,
-                   RouteRules{{},
-                              true,
-                              /*may_wait=*/!options.forwarded,
-                              MayRepeat(MethodAt(steps.method), steps.validate_only)}),
+                   {/*may_wait=*/!options.forwarded, MayRepeat<Request>(steps.validate_only)}),
         request_(std::move(request)),
         steps_(std::move(steps)) {}
 
+ private:
   // Any node may know the controller, because all nodes replicate the catalog.
   std::variant<FoundPartition, CallError> Find() const override {
     FoundPartition catalog{kMetadataPartition, {}};
@@ -114,7 +112,7 @@ class CatalogChange : public RoutedCall {
     }
     const auto context = std::make_shared<grpc::ClientContext>();
     ForwardCall<Response>(
-        parts_, channel, steps_.method, request_, options().deadline,
+        parts_, channel, request_, options().deadline,
         [this, self = shared_from_this(), context](const grpc::Status& status, Response response) {
           OnForwarded(*context, status, std::move(response));
         },
@@ -142,10 +140,17 @@ class CatalogChange : public RoutedCall {
   void Refuse(const CallError& error) override { steps_.done(error.ToGrpc(), {}); }
 
   const Request request_;
-  const Steps steps_;
+  const ChangeSteps<Response> steps_;
   // The outcome of the last attempt.
   grpc::Status status_;
   Response response_;
 };
+
+template <typename Request, typename Response>
+void ChangeCatalog(ClientParts& parts, const Request& request, const CallOptions& options,
+                   ChangeSteps<Response> steps) {
+  std::make_shared<CatalogChange<Request, Response>>(parts, request, options, std::move(steps))
+      ->Start();
+}
 
 }  // namespace quorum::transport

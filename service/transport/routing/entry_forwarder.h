@@ -5,7 +5,7 @@
 // gets its own outcome.
 //
 //   using Forwarder = EntryForwarder<v1::AppendBatchRequest, v1::AppendBatchResponse>;
-//   auto forwarder = std::make_shared<Forwarder>(parts, "/quorum.v1...", deadline);
+//   auto forwarder = std::make_shared<Forwarder>(parts, deadline);
 //   {
 //     const Forwarder::Gathering gathering(forwarder);
 //     ...                     // Entries are added.
@@ -69,16 +69,12 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
     const std::shared_ptr<EntryForwarder> forwarder_;
   };
 
-  // `method` is a literal. `parts` must outlive every call. `common` holds the fields that every
-  // call carries in addition to its entries. No call takes longer than `hop_max`, so that time is
-  // left for another attempt if a node hangs.
-  EntryForwarder(ClientParts& parts, const char* method, MonoTime deadline, Request common = {},
+  // `parts` must outlive every call. `common` holds the fields that every call carries in addition
+  // to its entries. No call takes longer than `hop_max`, so that time is left for another attempt
+  // if a node hangs.
+  EntryForwarder(ClientParts& parts, MonoTime deadline, Request common = {},
                  Duration hop_max = std::chrono::hours(1))
-      : parts_(parts),
-        method_(method),
-        deadline_(deadline),
-        common_(std::move(common)),
-        hop_max_(hop_max) {}
+      : parts_(parts), deadline_(deadline), common_(std::move(common)), hop_max_(hop_max) {}
 
   // `channel` leads to `target` and is connected. `add` adds one partition to the message; it runs
   // before this returns.
@@ -135,7 +131,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       topic->set_topic(name);
     }
     const auto topics = std::make_shared<Topics>(std::move(group.topics));
-    ForwardCall<Response>(parts_, group.channel, method_, std::move(request),
+    ForwardCall<Response>(parts_, group.channel, std::move(request),
                           std::min(deadline_, parts_.clock.Now() + hop_max_),
                           [self = this->shared_from_this(), topics](const grpc::Status& status,
                                                                     const Response& response) {
@@ -173,7 +169,6 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   static constexpr Duration kGatherTime = std::chrono::milliseconds(1);
 
   ClientParts& parts_;
-  const char* const method_;
   const MonoTime deadline_;
   const Request common_;
   const Duration hop_max_;

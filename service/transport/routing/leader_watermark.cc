@@ -23,8 +23,7 @@ class WatermarkQuestion : public RoutedCall {
  public:
   WatermarkQuestion(ClientParts& parts, CallOptions options, std::string topic, PartitionId id,
                     WatermarkDone done)
-      : RoutedCall(parts, std::move(options),
-                   RouteRules{{}, true, /*may_wait=*/true, /*may_repeat=*/true}),
+      : RoutedCall(parts, std::move(options), {/*may_wait=*/true, /*may_repeat=*/true}),
         topic_(std::move(topic)),
         id_(id),
         done_(std::move(done)) {}
@@ -52,9 +51,7 @@ class WatermarkQuestion : public RoutedCall {
       watermark_ = *own.high_watermark;
       Ended(AttemptResult::kDone);
     };
-    if (!parts_.shards.ForPartition(id_).Post(std::move(call))) {
-      Refuse(Throttled("this node has too much to do"));
-    }
+    PostOrRefuse(std::move(call));
   }
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
@@ -65,7 +62,7 @@ class WatermarkQuestion : public RoutedCall {
     topic->set_topic_id(id_.topic.value());
     topic->add_partitions(id_.index);
     ForwardCall<v1::ListOffsetsResponse>(
-        parts_, channel, "/quorum.v1.LogService/ListOffsets", std::move(request), AttemptDeadline(),
+        parts_, channel, std::move(request), AttemptDeadline(),
         [this, self = shared_from_this()](const grpc::Status& status,
                                           const v1::ListOffsetsResponse& response) {
           OnForwarded(status, response);

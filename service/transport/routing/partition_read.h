@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "service/transport/common/call_error.h"
+#include "service/transport/common/entry_countdown.h"
 #include "service/transport/routing/await_catalog.h"
 #include "service/transport/routing/client_parts.h"
-#include "service/transport/routing/entry_countdown.h"
 #include "service/transport/routing/entry_forwarder.h"
 #include "service/transport/routing/partition_lookup.h"
 #include "service/transport/routing/routed_call.h"
@@ -31,14 +31,12 @@ namespace quorum::transport {
 
 // `Traits` names the messages and says how an entry is filled:
 //   using Request, Response;
-//   static const char* Method();
 //   // Whether the leader must prove that it still leads.
 //   static bool IsLinearizable(const Request&);
 //   // The request without its topics, as another node gets it.
 //   static Request Forwarded(const Request&);
 //   // True if topics have `topic_id`, and the request has `timestamp_ms`.
 //   static constexpr bool kForCursors;
-//   static void FillTopic(const controller::TopicView&, Response::Topic*);
 //   // Completes the response after all partitions have been answered.
 //   static void Finish(const ClientParts&, Response*);
 //   // Returns false, and fills nothing, if the replica cannot answer, or not yet.
@@ -65,11 +63,8 @@ class PartitionRead : public RoutedCall {
   PartitionRead(ClientParts& parts, const CallOptions& options, Shared shared, std::string topic,
                 TopicId topic_id, Partition* answer)
       : RoutedCall(parts, options,
-                   RouteRules{{},
-                              true,
-                              /*may_wait=*/options.may_forward,
-                              MayRepeat(MethodAt(Traits::Method())),
-                              /*any_replica=*/shared.stale_ok}),
+                   {/*may_wait=*/options.may_forward, MayRepeat<Request>(),
+                    /*any_replica=*/shared.stale_ok}),
         shared_(std::move(shared)),
         topic_(std::move(topic)),
         topic_id_(topic_id),
@@ -193,8 +188,7 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
   constexpr Duration kHopMax = std::chrono::seconds(2);
   const typename Read::Shared shared{
       request.stale_ok(), Traits::IsLinearizable(request),
-      std::make_shared<Forwarder>(parts, Traits::Method(), options.deadline,
-                                  Traits::Forwarded(request), kHopMax),
+      std::make_shared<Forwarder>(parts, options.deadline, Traits::Forwarded(request), kHopMax),
       std::make_shared<EntryCountdown>([&parts, response, done = std::move(done)] {
         // The last entry may have been filled on the thread of a shard, which must not do the rest.
         parts.workers.Post([&parts, response, done] {
@@ -221,7 +215,7 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
         continue;
       }
     }
-    Traits::FillTopic(*view, topic);
+    topic->set_topic_id(view->id.value());
     std::vector<uint32_t> indexes(asked.partitions().begin(), asked.partitions().end());
     for (uint32_t i = 0; asked.partitions().empty() && i < view->partitions.size(); ++i) {
       indexes.push_back(i);
@@ -238,20 +232,27 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
   shared.countdown->End();
 }
 
-// Fills `response`. `request` and `response` must live until `done` has run.
-template <typename Traits>
-void ReadPartitions(ClientParts& parts, const typename Traits::Request& request,
-                    const CallOptions& options, typename Traits::Response* response,
-                    std::function<void()> done) {
+// AwaitCatalog for all topics of `request`, which must live until `run` has run.
+template <typename Request>
+void AwaitTopics(ClientParts& parts, const Request& request, const CallOptions& options,
+                 std::function<void()> run) {
   const auto known = [&parts, &request] {
     return std::all_of(request.topics().begin(), request.topics().end(), [&](const auto& topic) {
       return parts.catalog.FindTopic(topic.topic()) != nullptr;
     });
   };
-  AwaitCatalog(parts, options, known,
-               [&parts, &request, options, response, done = std::move(done)] {
-                 ReadKnownPartitions<Traits>(parts, request, options, response, done);
-               });
+  AwaitCatalog(parts, options, known, std::move(run));
+}
+
+// Fills `response`. `request` and `response` must live until `done` has run.
+template <typename Traits>
+void ReadPartitions(ClientParts& parts, const typename Traits::Request& request,
+                    const CallOptions& options, typename Traits::Response* response,
+                    std::function<void()> done) {
+  AwaitTopics(parts, request, options,
+              [&parts, &request, options, response, done = std::move(done)] {
+                ReadKnownPartitions<Traits>(parts, request, options, response, done);
+              });
 }
 
 }  // namespace quorum::transport

@@ -5,18 +5,12 @@
 #include "service/transport/routing/await_catalog.h"
 
 namespace quorum::transport {
-namespace {
 
-RouteRules Complete(RouteRules rules, const ClientParts& parts, const CallOptions& options) {
-  rules.self = parts.self.self.id;
-  rules.may_forward = options.may_forward;
-  return rules;
-}
-
-}  // namespace
-
-RoutedCall::RoutedCall(ClientParts& parts, CallOptions options, RouteRules rules)
-    : parts_(parts), options_(std::move(options)), rules_(Complete(rules, parts, options_)) {}
+RoutedCall::RoutedCall(ClientParts& parts, CallOptions options, Rules rules)
+    : parts_(parts),
+      options_(std::move(options)),
+      rules_{parts.self.self.id, options_.may_forward, rules.may_wait, rules.may_repeat,
+             rules.any_replica} {}
 
 void RoutedCall::Start() {
   const auto known = [this] {
@@ -79,6 +73,11 @@ void RoutedCall::Ended(AttemptResult result) {
   } else {
     Do(next);
   }
+}
+
+void RoutedCall::PostOrRefuse(shard::ShardCall call) {
+  if (parts_.shards.ForPartition(partition_.id).Post(std::move(call))) return;
+  Refuse(Throttled("this node has too much to do"));
 }
 
 void RoutedCall::Note(const shard::LeaderHint& hint) {

@@ -26,7 +26,9 @@
 #include <optional>
 #include <variant>
 
+#include "service/shard/api/client_calls.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/common/unary_client.h"
 #include "service/transport/entrance/methods.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/call_route.h"
@@ -34,6 +36,14 @@
 #include "service/transport/routing/partition_lookup.h"
 
 namespace quorum::transport {
+
+// Whether the table of methods allows to repeat a request. `marked` is the condition of
+// Repeat::kIfMarked.
+template <typename Request>
+bool MayRepeat(bool marked = false) {
+  const Repeat repeat = MethodAt(PathOf<Request>()).repeat;
+  return repeat == Repeat::kAlways || (repeat == Repeat::kIfMarked && marked);
+}
 
 class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
  public:
@@ -45,9 +55,14 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   void Start();
 
  protected:
-  // `rules` without `self` and `may_forward`, which this class fills. `may_repeat` comes from
-  // the row of the method, by MayRepeat.
-  RoutedCall(ClientParts& parts, CallOptions options, RouteRules rules);
+  // The part of RouteRules that depends on the kind of call. `may_repeat` comes from MayRepeat.
+  struct Rules {
+    bool may_wait = true;
+    bool may_repeat = false;
+    bool any_replica = false;
+  };
+
+  RoutedCall(ClientParts& parts, CallOptions options, Rules rules);
 
   // Returns the partition whose leader must execute the call, or an error if there is no such
   // partition. Called again after each wait, because the topic may have been deleted meanwhile. The
@@ -63,6 +78,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   virtual void Refuse(const CallError& error) = 0;
 
   void Ended(AttemptResult result);
+  // Gives the call to the shard of the partition, or refuses the client if the shard has no room.
+  void PostOrRefuse(shard::ShardCall call);
   // Remembers what a replica or another node says about the leader.
   void Note(const shard::LeaderHint& hint);
   // Remembers the leader that a successful answer names. Otherwise a node without a replica would
