@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "service/transport/common/call_deadline.h"
 
 namespace quorum::transport {
 namespace {
@@ -134,17 +135,13 @@ google::rpc::Status CallError::ToRpc() const {
   }
   if (retry_after_.has_value()) {
     google::rpc::RetryInfo retry;
-    const int64_t nanos = retry_after_->count();
-    retry.mutable_retry_delay()->set_seconds(nanos / 1'000'000'000);
-    retry.mutable_retry_delay()->set_nanos(static_cast<int32_t>(nanos % 1'000'000'000));
+    EncodeDuration(*retry_after_, retry.mutable_retry_delay());
     status.add_details()->PackFrom(retry);
   }
   return status;
 }
 
-grpc::Status CallError::ToGrpc() const {
-  return grpc::Status(code_, message_, ToRpc().SerializeAsString());
-}
+grpc::Status CallError::ToGrpc() const { return StatusOf(ToRpc()); }
 
 CallError InvalidField(const std::string& field, const std::string& why) {
   return std::move(CallError(v1::ERROR_REASON_INVALID_REQUEST, absl::StrCat(field, ": ", why))
@@ -202,20 +199,19 @@ bool HasReason(const google::rpc::Status& status, v1::ErrorReason reason) {
 }
 
 bool IsRefused(const google::rpc::Status& status) {
+  return MetadataText(status, kOutcomeKey) == kOutcomeRefused;
+}
+
+std::optional<std::string> MetadataText(const google::rpc::Status& status, const std::string& key) {
   const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(status);
-  if (!info.has_value()) return false;
-  const auto outcome = info->metadata().find(kOutcomeKey);
-  return outcome != info->metadata().end() && outcome->second == kOutcomeRefused;
+  if (!info.has_value() || !info->metadata().contains(key)) return std::nullopt;
+  return info->metadata().at(key);
 }
 
 std::optional<int64_t> MetadataNumber(const google::rpc::Status& status, absl::string_view key) {
-  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(status);
-  if (!info.has_value()) return std::nullopt;
-  const auto found = info->metadata().find(std::string(key));
   int64_t number = 0;
-  if (found == info->metadata().end() || !absl::SimpleAtoi(found->second, &number)) {
+  if (!absl::SimpleAtoi(MetadataText(status, std::string(key)).value_or(""), &number))
     return std::nullopt;
-  }
   return number;
 }
 

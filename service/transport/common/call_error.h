@@ -94,7 +94,9 @@ bool HasReason(const google::rpc::Status& status, v1::ErrorReason reason);
 // True if the status promises that the append is not in the log and never will be.
 bool IsRefused(const google::rpc::Status& status);
 
-// Returns the value of a metadata key of our ErrorInfo, or nothing if it is not a number.
+// Returns the value of a metadata key of our ErrorInfo, or nothing if it is missing.
+std::optional<std::string> MetadataText(const google::rpc::Status& status, const std::string& key);
+// The same for a value that must be a number.
 std::optional<int64_t> MetadataNumber(const google::rpc::Status& status, absl::string_view key);
 
 }  // namespace quorum::transport

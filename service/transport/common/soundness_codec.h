@@ -10,6 +10,7 @@
 
 #include "quorum/v1/common.pb.h"
 #include "service/raft/soundness.h"
+#include "service/transport/common/enum_table.h"
 
 namespace quorum::transport {
 
@@ -26,18 +27,12 @@ inline constexpr std::array<std::pair<raft::Soundness, v1::Soundness>, 9> kSound
 }};
 
 inline v1::Soundness EncodeSoundness(raft::Soundness soundness) {
-  for (const auto& [own, wire] : kSoundnessOnTheWire) {
-    if (own == soundness) return wire;
-  }
-  return v1::SOUNDNESS_UNSPECIFIED;
+  return ToWire(kSoundnessOnTheWire, soundness).value_or(v1::SOUNDNESS_UNSPECIFIED);
 }
 
 // Absent for a value that this version does not know.
 inline std::optional<raft::Soundness> DecodeSoundness(v1::Soundness soundness) {
-  for (const auto& [own, wire] : kSoundnessOnTheWire) {
-    if (wire == soundness) return own;
-  }
-  return std::nullopt;
+  return FromWire(kSoundnessOnTheWire, soundness);
 }
 
 }  // namespace quorum::transport

@@ -1,5 +1,7 @@
 #include "service/transport/common/wire_rope.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include "service/base/check.h"
 
 namespace quorum::transport {
@@ -9,20 +11,26 @@ namespace {
 // entry in the system call that writes the message, which costs more than a small copy.
 constexpr size_t kReferredSizeMin = 4096;
 
-size_t VarintSize(size_t value) {
-  size_t size = 1;
-  while (value >= 0x80) {
-    value >>= 7;
-    ++size;
-  }
-  return size;
-}
-
 void Release(void* batch) { delete static_cast<RecordBatch*>(batch); }
 
 }  // namespace
 
-size_t DelimitedSize(size_t content) { return 1 + VarintSize(content) + content; }
+size_t DelimitedSize(size_t content) {
+  return 1 + google::protobuf::io::CodedOutputStream::VarintSize64(content) + content;
+}
+
+void CopyField(const wire::Field& field, std::string* out) {
+  switch (field.type) {
+    case wire::Type::kVarint:
+      return wire::AddVarint(field.number, field.value, out);
+    case wire::Type::kFixed64:
+      return wire::AddFixed64(field.number, field.value, out);
+    case wire::Type::kLengthDelimited:
+      return wire::AddBytes(field.number, field.content, out);
+    case wire::Type::kFixed32:
+      return wire::AddFixed32(field.number, static_cast<uint32_t>(field.value), out);
+  }
+}
 
 void WireRope::AddPrefix(uint32_t number, size_t size) {
   CHECK_LT(number, 16u);

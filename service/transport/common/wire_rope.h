@@ -16,11 +16,15 @@
 
 #include "absl/strings/string_view.h"
 #include "service/base/record_batch.h"
+#include "service/base/wire.h"
 
 namespace quorum::transport {
 
 // Returns the size of a length-delimited field of `content` bytes. Its number must be below 16.
 size_t DelimitedSize(size_t content);
+
+// Appends a field to `out` in the form in which it was read.
+void CopyField(const wire::Field& field, std::string* out);
 
 class WireRope {
  public:

@@ -29,6 +29,7 @@
 #include <grpcpp/support/server_callback.h>
 
 #include <cstddef>
+#include <functional>
 #include <list>
 #include <memory>
 #include <optional>
@@ -85,6 +86,25 @@ Reactor* Refusing(const CallError& error) {
   return reactor;
 }
 
+// One unary call whose request is parsed. A completion may keep a copy. The references and the
+// pointers are valid until the call is finished.
+template <typename Request, typename Response>
+struct ServedCall {
+  // One of these must be called, once.
+  void Finish(const grpc::Status& status) const { reactor->Finish(status); }
+  void Fail(const CallError& error) const { reactor->Finish(error.ToGrpc()); }
+
+  // Returns a completion that finishes the call, after `response` has been filled.
+  std::function<void()> Filled() const {
+    return [to = reactor] { to->Finish(grpc::Status::OK); };
+  }
+
+  grpc::CallbackServerContext& context;
+  const Request& request;
+  Response* response;
+  grpc::ServerUnaryReactor* reactor;
+};
+
 class Service : public grpc::Service {
  protected:
   using Context = grpc::CallbackServerContext;
@@ -113,10 +133,12 @@ class Service : public grpc::Service {
   // The same for a member function of `self`.
   template <typename Self, typename Request, typename Response>
   void AddUnary(const char* name, Self* self,
-                grpc::ServerUnaryReactor* (Self::*serve)(Context*, const Request*, Response*)) {
+                void (Self::*serve)(const ServedCall<Request, Response>&)) {
     AddUnary<Request, Response>(
         name, [self, serve](Context* context, Arrival<Request>& arrival, Response* response) {
-          return (self->*serve)(context, &arrival.request, response);
+          grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+          (self->*serve)({*context, arrival.request, response, reactor});
+          return reactor;
         });
   }
 

@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "service/transport/common/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
 #include "service/transport/listener/callback_threads.h"
 
@@ -17,9 +18,9 @@ namespace quorum::transport {
 namespace {
 
 void Bound(const GrpcServerOptions& options, grpc::ServerBuilder* builder) {
-  builder->SetMaxReceiveMessageSize(options.receive_bytes_max);
+  builder->SetMaxReceiveMessageSize(kClientMessageBytesMax);
   builder->SetMaxSendMessageSize(kPeerMessageBytesMax);
-  builder->AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, options.streams_max);
+  builder->AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, 10'000);
   builder->AddChannelArgument(GRPC_ARG_MAX_METADATA_SIZE, 16 << 10);
   // The entrance decompresses requests, with a limit (entrance/flat_message.cc).
   builder->AddChannelArgument(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);

@@ -23,10 +23,6 @@ namespace quorum::transport {
 struct GrpcServerOptions {
   // `host:port`. With port 0 the system chooses a free port.
   std::string address;
-  // The largest message that the server accepts, in bytes.
-  int receive_bytes_max = kClientMessageBytesMax;
-  // Calls at the same time on one connection.
-  int streams_max = 10'000;
   // The memory for the buffers of all connections together, in bytes. This is only the last
   // defence: above the limit gRPC ends any call, even those of other nodes. So MemoryBudget must
   // refuse calls of clients long before.

@@ -85,18 +85,14 @@ void HealthService::Set(const std::string& name, bool serving) {
   for (const std::shared_ptr<Watcher>& watcher : WatchersOf(name)) watcher->Refresh();
 }
 
-grpc::ServerUnaryReactor* HealthService::Check(grpc::CallbackServerContext* context,
-                                               const HealthCheckRequest* request,
-                                               HealthCheckResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  const ServingStatus status = Find(request->service());
+void HealthService::Check(const ServedCall<HealthCheckRequest, HealthCheckResponse>& call) {
+  const ServingStatus status = Find(call.request.service());
   if (status == HealthCheckResponse::SERVICE_UNKNOWN) {
-    reactor->Finish(grpc::Status(grpc::StatusCode::NOT_FOUND, "this server has no such service"));
-    return reactor;
+    return call.Finish(
+        grpc::Status(grpc::StatusCode::NOT_FOUND, "this server has no such service"));
   }
-  response->set_status(status);
-  reactor->Finish(grpc::Status::OK);
-  return reactor;
+  call.response->set_status(status);
+  call.Finish(grpc::Status::OK);
 }
 
 grpc::ServerWriteReactor<HealthCheckResponse>* HealthService::Watch(

@@ -30,9 +30,8 @@ class HealthService : public Service {
   void Set(const std::string& name, bool serving);
 
   // Answers NOT_FOUND for an unknown name.
-  grpc::ServerUnaryReactor* Check(grpc::CallbackServerContext* context,
-                                  const grpc::health::v1::HealthCheckRequest* request,
-                                  grpc::health::v1::HealthCheckResponse* response);
+  void Check(const ServedCall<grpc::health::v1::HealthCheckRequest,
+                              grpc::health::v1::HealthCheckResponse>& call);
   // Sends the status now and after each change; SERVICE_UNKNOWN for an unknown name.
   grpc::ServerWriteReactor<grpc::health::v1::HealthCheckResponse>* Watch(
       grpc::CallbackServerContext* context, const grpc::health::v1::HealthCheckRequest* request);

@@ -115,7 +115,8 @@ void Answer(const std::vector<std::string>& services, const Request& request, Re
   response->mutable_error_response()->set_error_message("message_request is required");
 }
 
-// Answers one request after the other, until the caller closes the stream.
+// Answers one request after the other, until the caller closes the stream. No lock is needed:
+// reads and writes take turns, so only one of them can end the call.
 template <typename Request, typename Response>
 class Reactor : public grpc::ServerBidiReactor<grpc::ByteBuffer, Response> {
  public:
@@ -126,11 +127,11 @@ class Reactor : public grpc::ServerBidiReactor<grpc::ByteBuffer, Response> {
 
   void OnReadDone(bool ok) override {
     if (!ok) {
-      End(grpc::Status::OK);
+      this->Finish(grpc::Status::OK);
       return;
     }
     Request request;
-    if (const auto error = parser_.Parse(&wire_, &request)) return End(error->ToGrpc());
+    if (const auto error = parser_.Parse(&wire_, &request)) return this->Finish(error->ToGrpc());
     Answer(services_, request, &response_);
     this->StartWrite(&response_);
   }
@@ -138,15 +139,12 @@ class Reactor : public grpc::ServerBidiReactor<grpc::ByteBuffer, Response> {
     if (ok) {
       this->StartRead(&wire_);
     } else {
-      End(grpc::Status::CANCELLED);
+      this->Finish(grpc::Status::CANCELLED);
     }
   }
   void OnDone() override { delete this; }
 
  private:
-  // No lock is needed: reads and writes take turns, so only one of them can end the call.
-  void End(const grpc::Status& status) { this->Finish(status); }
-
   const std::vector<std::string>& services_;
   const RequestParser& parser_;
   grpc::ByteBuffer wire_;

@@ -35,28 +35,6 @@ std::optional<CallError> CheckProducer(const v1::ProducerStamp& producer, size_t
 
 }  // namespace
 
-AppendEntry EntryOf(const v1::AppendRequest& request, const WireRecords& records) {
-  AppendEntry entry{request.topic(), {}, records, {}, {}};
-  if (request.has_partition()) entry.partition = request.partition();
-  if (request.has_leader_epoch()) entry.leader_epoch = request.leader_epoch();
-  if (request.has_expected_offset()) entry.expected_offset = request.expected_offset();
-  if (request.has_producer()) entry.producer = &request.producer();
-  entry.topic_id = TopicIdIn(request);
-  return entry;
-}
-
-AppendEntry EntryOf(const v1::AppendBatchRequest::Topic& topic,
-                    const v1::AppendBatchRequest::Partition& partition,
-                    const WireRecords& records) {
-  AppendEntry entry{topic.topic(), {}, records, {}, {}};
-  if (partition.has_partition()) entry.partition = partition.partition();
-  if (partition.has_leader_epoch()) entry.leader_epoch = partition.leader_epoch();
-  if (partition.has_expected_offset()) entry.expected_offset = partition.expected_offset();
-  if (partition.has_producer()) entry.producer = &partition.producer();
-  entry.topic_id = TopicIdIn(topic);
-  return entry;
-}
-
 void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic) {
   // Entries of one name differ in their ids only if the topic was replaced during the call. The
   // older id wins, so that no entry for the old topic reaches the new one.

@@ -17,6 +17,7 @@
 #include "service/transport/common/call_error.h"
 #include "service/transport/log/wire_records.h"
 #include "service/transport/routing/client_parts.h"
+#include "service/transport/routing/topic_ids.h"
 
 namespace quorum::transport {
 
@@ -32,9 +33,17 @@ struct AppendEntry {
   std::optional<TopicId> topic_id = std::nullopt;
 };
 
-AppendEntry EntryOf(const v1::AppendRequest& request, const WireRecords& records);
-AppendEntry EntryOf(const v1::AppendBatchRequest::Topic& topic,
-                    const v1::AppendBatchRequest::Partition& partition, const WireRecords& records);
+// Takes a topic of an AppendBatchRequest and one of its partitions, or an AppendRequest as both.
+template <typename Topic, typename Partition>
+AppendEntry EntryOf(const Topic& topic, const Partition& partition, const WireRecords& records) {
+  AppendEntry entry{topic.topic(), {}, records, {}, {}};
+  if (partition.has_partition()) entry.partition = partition.partition();
+  if (partition.has_leader_epoch()) entry.leader_epoch = partition.leader_epoch();
+  if (partition.has_expected_offset()) entry.expected_offset = partition.expected_offset();
+  if (partition.has_producer()) entry.producer = &partition.producer();
+  entry.topic_id = TopicIdIn(topic);
+  return entry;
+}
 
 // Writes the entry into a request to another node.
 void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic);

@@ -12,6 +12,7 @@
 #include "service/base/little_endian.h"
 #include "service/base/snapshot_codec.h"
 #include "service/base/wire.h"
+#include "service/transport/common/wire_rope.h"
 
 namespace quorum::transport {
 
@@ -24,19 +25,6 @@ namespace {
 // with an older program refuses it, instead of sending these bytes again.
 constexpr size_t kTokenHeadBytes = 28;
 constexpr size_t kReadBytesMin = 4 << 10;
-
-void AddField(const wire::Field& field, std::string* out) {
-  switch (field.type) {
-    case wire::Type::kVarint:
-      return wire::AddVarint(field.number, field.value, out);
-    case wire::Type::kFixed64:
-      return wire::AddFixed64(field.number, field.value, out);
-    case wire::Type::kLengthDelimited:
-      return wire::AddBytes(field.number, field.content, out);
-    case wire::Type::kFixed32:
-      return wire::AddFixed32(field.number, static_cast<uint32_t>(field.value), out);
-  }
-}
 
 v1::SnapshotKind KindOf(ImageKind kind) {
   switch (kind) {
@@ -102,11 +90,11 @@ std::string CutBatch(absl::string_view batch, int64_t first, int64_t count) {
         wire::AddVarint(field.number, static_cast<uint64_t>(count), &cut);
         break;
       case v1::RecordBatch::kRecordsFieldNumber:
-        if (index >= first && index - first < count) AddField(field, &cut);
+        if (index >= first && index - first < count) CopyField(field, &cut);
         ++index;
         break;
       default:
-        AddField(field, &cut);
+        CopyField(field, &cut);
     }
   }
   return cut;

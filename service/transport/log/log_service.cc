@@ -107,7 +107,7 @@ void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& reque
     EncodeCommitted(outcome.committed(), response);
     answer(grpc::Status::OK);
   };
-  const AppendEntry entry = EntryOf(request.message, request.records[0]);
+  const AppendEntry entry = EntryOf(request.message, request.message, request.records[0]);
   SettleTopicIds(parts, options, IsAheadOfCatalog(parts, entry.topic, entry.topic_id),
                  [&parts, entry, done = std::move(done)](const CallOptions& settled) {
                    AppendFlow::Run(parts, entry, settled, /*forwarder=*/nullptr, done);

@@ -52,8 +52,7 @@ CallError StallError(shard::Stall stall) {
 }
 
 bool IsStallError(const google::rpc::Status& status) {
-  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(status);
-  return info.has_value() && info->metadata().count(kStalledKey) > 0;
+  return MetadataText(status, kStalledKey).has_value();
 }
 
 }  // namespace quorum::transport

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/record_check.h"
+#include "service/base/wire.h"
 #include "service/transport/entrance/wire_reader.h"
 
 namespace quorum::transport {
@@ -107,18 +108,6 @@ std::optional<CallError> DecodeWireRecord(absl::string_view wire, const RecordSc
   return std::nullopt;
 }
 
-void PutWireVarint(uint64_t value, std::string* out) {
-  for (; value >= 0x80; value >>= 7) out->push_back(static_cast<char>(value | 0x80));
-  out->push_back(static_cast<char>(value));
-}
-
-void PutWireDelimited(int number, absl::string_view content, std::string* out) {
-  PutWireVarint((static_cast<uint64_t>(number) << 3) | static_cast<uint64_t>(WireType::kDelimited),
-                out);
-  PutWireVarint(content.size(), out);
-  out->append(content.data(), content.size());
-}
-
 // Copies a message without the records of the messages at the end of `way`. A way is a list of
 // field numbers that ends with 0. Returns false if the message is malformed.
 bool CopyWithoutRecords(absl::string_view wire, const int* way, WireRecords::Numbers numbers,
@@ -129,7 +118,7 @@ bool CopyWithoutRecords(absl::string_view wire, const int* way, WireRecords::Num
     if (field.IsDelimited(*way)) {
       inner.clear();
       if (!CopyWithoutRecords(field.content, way + 1, numbers, &inner)) return false;
-      PutWireDelimited(field.number, inner, out);
+      wire::AddBytes(static_cast<uint32_t>(field.number), inner, out);
     } else if (*way != 0 ||
                !(field.IsDelimited(numbers.records) || field.IsDelimited(numbers.text_records))) {
       out->append(field.bytes.data(), field.bytes.size());
@@ -182,9 +171,9 @@ void WireRecords::AppendTo(std::string* partition) const {
   WireReader reader(entry_);
   for (WireField field; reader.Next(&field);) {
     if (field.IsDelimited(numbers_.records)) {
-      PutWireDelimited(kInPartition.records, field.content, partition);
+      wire::AddBytes(kInPartition.records, field.content, partition);
     } else if (field.IsDelimited(numbers_.text_records)) {
-      PutWireDelimited(kInPartition.text_records, field.content, partition);
+      wire::AddBytes(kInPartition.text_records, field.content, partition);
     }
   }
 }

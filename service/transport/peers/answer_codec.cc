@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -17,20 +18,19 @@ using shard::HeaderEntry;
 using shard::LaneResponse;
 using shard::PeerIdentity;
 
-template <typename Partition>
-void EncodeHeader(const HeaderEntry& entry, Partition* partition) {
-  partition->set_error(ToErrorCode(entry.header.error));
-  EncodeLeader(entry.header.leader, partition);
-  if (entry.has_epoch) partition->set_leader_epoch(entry.header.epoch.value());
-}
+// Only the answer to a Vote says whether it grants anything.
+template <typename Message>
+constexpr bool kGrants = std::is_same_v<Message, v1::VoteResponse>;
 
 template <typename Message>
 void EncodeHeaders(const PeerIdentity& responder, const HeaderAnswer& answer, Message* message) {
   EncodeIdentity(responder, message->mutable_responder());
-  EncodeEntries(answer.entries, message,
-                [](const HeaderEntry& entry, typename Message::Partition* partition) {
-                  EncodeHeader(entry, partition);
-                });
+  EncodeEntries(answer.entries, message, [](const HeaderEntry& entry, auto* partition) {
+    partition->set_error(ToErrorCode(entry.header.error));
+    EncodeLeader(entry.header.leader, partition);
+    if (entry.has_epoch) partition->set_leader_epoch(entry.header.epoch.value());
+    if constexpr (kGrants<Message>) partition->set_vote_granted(entry.granted);
+  });
 }
 
 absl::Status DecodePiece(const v1::FetchSnapshotResponse::Partition& message,
@@ -53,10 +53,6 @@ absl::Status DecodePiece(const v1::FetchSnapshotResponse::Partition& message,
   return absl::OkStatus();
 }
 
-bool IsGranted(const v1::VoteResponse::Partition& partition) { return partition.vote_granted(); }
-bool IsGranted(const v1::BeginQuorumEpochResponse::Partition&) { return false; }
-bool IsGranted(const v1::EndQuorumEpochResponse::Partition&) { return false; }
-
 template <typename Message>
 absl::StatusOr<LaneResponse> DecodeHeaders(const Message& message) {
   absl::StatusOr<PeerIdentity> responder = DecodeIdentity(message.responder());
@@ -72,7 +68,7 @@ absl::StatusOr<LaneResponse> DecodeHeaders(const Message& message) {
         entry.header.leader = *leader;
         entry.header.epoch = Epoch(partition.leader_epoch());
         entry.has_epoch = partition.has_leader_epoch();
-        entry.granted = IsGranted(partition);
+        if constexpr (kGrants<Message>) entry.granted = partition.vote_granted();
         answer.entries.push_back(std::move(entry));
         return absl::OkStatus();
       });
@@ -83,12 +79,7 @@ absl::StatusOr<LaneResponse> DecodeHeaders(const Message& message) {
 }  // namespace
 
 void Encode(const PeerIdentity& responder, const HeaderAnswer& answer, v1::VoteResponse* message) {
-  EncodeIdentity(responder, message->mutable_responder());
-  EncodeEntries(answer.entries, message,
-                [](const HeaderEntry& entry, v1::VoteResponse::Partition* partition) {
-                  EncodeHeader(entry, partition);
-                  partition->set_vote_granted(entry.granted);
-                });
+  EncodeHeaders(responder, answer, message);
 }
 
 void Encode(const PeerIdentity& responder, const HeaderAnswer& answer,

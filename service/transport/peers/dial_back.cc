@@ -65,33 +65,30 @@ void DialBackClient::Finish(const ReplicaKey& voter, bool reached) {
   for (const std::function<void(bool)>& done : waiting) done(reached);
 }
 
-void DialBackServer::Answer(const v1::DiscoverBrokersRequest& request,
-                            const shard::PeerIdentity& from, grpc::ServerUnaryReactor* reactor,
-                            v1::DiscoverBrokersResponse* response) {
+void DialBackServer::Answer(
+    const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call,
+    const shard::PeerIdentity& from) {
+  const v1::DiscoverBrokersRequest& request = call.request;
   const KnownAddress claimed{from.key, from.incarnation.value_or(Incarnation(0)),
                              PeerAddressOf(request.self().endpoints()), request.self().version()};
   if (claimed.address.empty() || !request.known().empty() || !request.topics().empty()) {
-    reactor->Finish(
-        InvalidField("dial_back", "needs an address in self, and neither known nor topics")
-            .ToGrpc());
-    return;
+    return call.Fail(
+        InvalidField("dial_back", "needs an address in self, and neither known nor topics"));
   }
   if (!Begin(claimed.key)) {
-    reactor->Finish(Throttled("too many addresses are being tested").ToGrpc());
-    return;
+    return call.Fail(Throttled("too many addresses are being tested"));
   }
   v1::MetadataRequest question;
   question.mutable_envelope()->set_cluster_id(cluster_id_);
   // With the scheme, the address cannot name a local socket or a list of hosts.
   StartUnary<v1::MetadataResponse>(
       calls_, ConnectAgain(absl::StrCat("dns:///", claimed.address)), std::move(question), kTimeout,
-      [this, claimed, reactor, response](const grpc::Status& status,
-                                         const v1::MetadataResponse& answer) {
-        response->set_dial_back_failure(FindFault(claimed, status, answer));
-        response->set_dialed_back(response->dial_back_failure().empty());
-        if (response->dialed_back()) addresses_.Learn(claimed);
+      [this, claimed, call](const grpc::Status& status, const v1::MetadataResponse& answer) {
+        call.response->set_dial_back_failure(FindFault(claimed, status, answer));
+        call.response->set_dialed_back(call.response->dial_back_failure().empty());
+        if (call.response->dialed_back()) addresses_.Learn(claimed);
         End(claimed.key);
-        reactor->Finish(grpc::Status::OK);
+        call.Finish(grpc::Status::OK);
       });
 }
 

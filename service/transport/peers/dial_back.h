@@ -30,6 +30,7 @@
 #include "service/transport/common/address_book.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/peer_channels.h"
+#include "service/transport/entrance/service.h"
 
 namespace quorum::transport {
 
@@ -67,8 +68,8 @@ class DialBackServer {
 
   // Tests the address of the sender `from`, and finishes the call. Errors: INVALID_REQUEST,
   // THROTTLED.
-  void Answer(const v1::DiscoverBrokersRequest& request, const shard::PeerIdentity& from,
-              grpc::ServerUnaryReactor* reactor, v1::DiscoverBrokersResponse* response);
+  void Answer(const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call,
+              const shard::PeerIdentity& from);
 
  private:
   // False if a limit is reached.

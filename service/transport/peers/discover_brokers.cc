@@ -1,6 +1,5 @@
 #include "service/transport/peers/discover_brokers.h"
 
-#include <atomic>
 #include <map>
 #include <memory>
 #include <optional>
@@ -8,30 +7,19 @@
 #include <utility>
 
 #include "service/shard/api/client_calls.h"
+#include "service/transport/common/entry_countdown.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/error_code.h"
 
 namespace quorum::transport {
 namespace {
 
-// A call that waits for the answers of replicas. Each replica writes only its own entry.
-struct Search {
-  explicit Search(grpc::ServerUnaryReactor* call) : reactor(call) {}
-
-  grpc::ServerUnaryReactor* const reactor;
-  // One more than the open questions, so that the call cannot finish before all have been asked.
-  std::atomic<size_t> left{1};
-
-  void Finish() {
-    if (--left == 0) reactor->Finish(grpc::Status::OK);
-  }
-};
-
 // Writes the leader and the epoch into `entry`. If the replica exists, `judge` gives the error.
+// Each replica writes only its own entry.
 template <typename Entry, typename Judge>
-void Ask(PartitionId id, shard::ShardDirectory& shards, const std::shared_ptr<Search>& search,
-         Entry* entry, Judge judge) {
-  ++search->left;
+void Ask(PartitionId id, shard::ShardDirectory& shards,
+         const std::shared_ptr<EntryCountdown>& search, Entry* entry, Judge judge) {
+  search->Add();
   const auto done = [search, entry, judge](const shard::PartitionDescription& found) {
     entry->set_error(ToErrorCode(found.error));
     if (found.error == raft::RaftError::kNone) {
@@ -39,11 +27,11 @@ void Ask(PartitionId id, shard::ShardDirectory& shards, const std::shared_ptr<Se
       EncodeLeader(found.hint.leader, entry);
       entry->set_leader_epoch(found.hint.epoch.value());
     }
-    search->Finish();
+    search->End();
   };
   if (shards.ForPartition(id).Post(shard::DescribeCall{id, done})) return;
   entry->set_error(v1::ERROR_CODE_THROTTLING_QUOTA_EXCEEDED);
-  search->Finish();
+  search->End();
 }
 
 v1::ErrorCode JudgeUpdate(const shard::PartitionDescription& found, const ReplicaKey& voter,
@@ -78,20 +66,12 @@ std::vector<KnownAddress> DecodeBrokers(
 
 void EncodeFounders(const VoterSet& founders,
                     google::protobuf::RepeatedPtrField<v1::ReplicaKey>* message) {
-  for (const Voter& founder : founders) {
-    v1::ReplicaKey* key = message->Add();
-    key->set_node_id(founder.key.id.value());
-    key->set_directory_id(founder.key.directory.ToBytes());
-  }
+  for (const Voter& founder : founders) EncodeKey(founder.key, message->Add());
 }
 
 VoterSet DecodeFounders(const google::protobuf::RepeatedPtrField<v1::ReplicaKey>& message) {
   std::vector<Voter> founders;
-  for (const v1::ReplicaKey& key : message) {
-    const DirectoryId directory =
-        DirectoryId::FromBytes(key.directory_id()).value_or(DirectoryId());
-    founders.push_back(Voter{ReplicaKey{NodeId(key.node_id()), directory}, ""});
-  }
+  for (const v1::ReplicaKey& key : message) founders.push_back(Voter{UncheckedKey(key), ""});
   return VoterSet::IsValid(founders) ? VoterSet(std::move(founders)) : VoterSet();
 }
 
@@ -113,11 +93,11 @@ void ExchangeAddresses(const v1::DiscoverBrokersRequest& request, const shard::P
   }
 }
 
-void FindLeaders(const v1::DiscoverBrokersRequest& request, shard::ShardDirectory& shards,
-                 grpc::ServerUnaryReactor* reactor, v1::DiscoverBrokersResponse* response) {
-  const auto search = std::make_shared<Search>(reactor);
-  for (const v1::DiscoverBrokersRequest::Topic& topic : request.topics()) {
-    v1::DiscoverBrokersResponse::Topic* answer = response->add_topics();
+void FindLeaders(const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call,
+                 shard::ShardDirectory& shards) {
+  const auto search = std::make_shared<EntryCountdown>(call.Filled());
+  for (const v1::DiscoverBrokersRequest::Topic& topic : call.request.topics()) {
+    v1::DiscoverBrokersResponse::Topic* answer = call.response->add_topics();
     answer->set_topic_id(topic.topic_id());
     for (const uint32_t partition : topic.partitions()) {
       v1::DiscoverBrokersResponse::Partition* entry = answer->add_partitions();
@@ -126,15 +106,15 @@ void FindLeaders(const v1::DiscoverBrokersRequest& request, shard::ShardDirector
           [](const shard::PartitionDescription&) { return v1::ERROR_CODE_NONE; });
     }
   }
-  search->Finish();
+  search->End();
 }
 
-void AnswerUpdates(const v1::UpdateVoterRequest& request, const ReplicaKey& voter,
-                   bool meant_for_this_node, shard::ShardDirectory& shards,
-                   grpc::ServerUnaryReactor* reactor, v1::UpdateVoterResponse* response) {
-  const auto search = std::make_shared<Search>(reactor);
-  for (const v1::UpdateVoterRequest::Topic& topic : request.topics()) {
-    v1::UpdateVoterResponse::Topic* answer = response->add_topics();
+void AnswerUpdates(const ServedCall<v1::UpdateVoterRequest, v1::UpdateVoterResponse>& call,
+                   const ReplicaKey& voter, bool meant_for_this_node,
+                   shard::ShardDirectory& shards) {
+  const auto search = std::make_shared<EntryCountdown>(call.Filled());
+  for (const v1::UpdateVoterRequest::Topic& topic : call.request.topics()) {
+    v1::UpdateVoterResponse::Topic* answer = call.response->add_topics();
     answer->set_topic_id(topic.topic_id());
     for (const v1::UpdateVoterRequest::Partition& partition : topic.partitions()) {
       v1::UpdateVoterResponse::Partition* entry = answer->add_partitions();
@@ -150,7 +130,7 @@ void AnswerUpdates(const v1::UpdateVoterRequest& request, const ReplicaKey& vote
           });
     }
   }
-  search->Finish();
+  search->End();
 }
 
 }  // namespace quorum::transport

@@ -21,6 +21,7 @@
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/common/address_book.h"
+#include "service/transport/entrance/service.h"
 
 namespace quorum::transport {
 
@@ -47,13 +48,13 @@ void ExchangeAddresses(const v1::DiscoverBrokersRequest& request, const shard::P
 
 // Asks this node's replicas for the leaders of the requested partitions. Finishes the call when all
 // have answered.
-void FindLeaders(const v1::DiscoverBrokersRequest& request, shard::ShardDirectory& shards,
-                 grpc::ServerUnaryReactor* reactor, v1::DiscoverBrokersResponse* response);
+void FindLeaders(const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call,
+                 shard::ShardDirectory& shards);
 
 // Answers each entry by this node's replica, and finishes the call when all have answered. `voter`
 // is the sender. Without `meant_for_this_node`, each entry fails with INVALID_VOTER_KEY.
-void AnswerUpdates(const v1::UpdateVoterRequest& request, const ReplicaKey& voter,
-                   bool meant_for_this_node, shard::ShardDirectory& shards,
-                   grpc::ServerUnaryReactor* reactor, v1::UpdateVoterResponse* response);
+void AnswerUpdates(const ServedCall<v1::UpdateVoterRequest, v1::UpdateVoterResponse>& call,
+                   const ReplicaKey& voter, bool meant_for_this_node,
+                   shard::ShardDirectory& shards);
 
 }  // namespace quorum::transport

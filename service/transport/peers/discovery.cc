@@ -29,25 +29,9 @@ constexpr size_t kKnownPerPass = 8;
 // After so many passes the pause has reached its maximum.
 constexpr int kDoublings = 6;
 
-std::optional<ReplicaKey> KeyOf(int32_t node, const std::string& directory_bytes) {
-  const std::optional<DirectoryId> directory = DirectoryId::FromBytes(directory_bytes);
-  if (node < 1 || !directory.has_value()) return std::nullopt;
-  return ReplicaKey{NodeId(node), *directory};
-}
-
 void AddPeer(const std::optional<ReplicaKey>& key, std::vector<ReplicaKey>* peers) {
-  if (!key.has_value()) return;
-  for (const ReplicaKey& peer : *peers) {
-    if (peer == *key) return;
-  }
+  if (!key.has_value() || std::count(peers->begin(), peers->end(), *key) > 0) return;
   peers->push_back(*key);
-}
-
-std::string FoundersNamedIn(const google::rpc::Status& refusal) {
-  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(refusal);
-  if (!info.has_value()) return "";
-  const auto voters = info->metadata().find("voters");
-  return voters == info->metadata().end() ? std::string() : voters->second;
 }
 
 // The best address of each node, and then the older ones.
@@ -69,12 +53,12 @@ Discovered ReadDiscovered(const v1::DiscoverBrokersResponse& response, const std
   for (const v1::DiscoverBrokersResponse::Topic& topic : response.topics()) {
     if (topic.topic_id() != kMetadataPartition.topic.value()) continue;
     for (const v1::DiscoverBrokersResponse::Partition& partition : topic.partitions()) {
-      AddPeer(KeyOf(partition.leader_id(), partition.leader_directory_id()), &found.peers);
+      AddPeer(CheckedKey(partition.leader_id(), partition.leader_directory_id()), &found.peers);
     }
   }
   found.addresses = DecodeBrokers(response.known());
   const v1::PeerIdentity& responder = response.responder();
-  const std::optional<ReplicaKey> key = KeyOf(responder.node_id(), responder.directory_id());
+  const std::optional<ReplicaKey> key = CheckedKey(responder.node_id(), responder.directory_id());
   AddPeer(key, &found.peers);
   if (key.has_value()) found.addresses.push_back({*key, Incarnation(0), asked});
   for (const KnownAddress& known : found.addresses) AddPeer(known.key, &found.peers);
@@ -223,7 +207,8 @@ void Discovery::EndQuestion() {
 void Discovery::OnStatus(const grpc::Status& status, const std::string& asked) {
   const google::rpc::Status details = RpcStatusOf(status);
   const bool refused = HasReason(details, v1::ERROR_REASON_INCONSISTENT_FOUNDING);
-  if (refused) parts_.founding.OnRefused(status.error_message(), FoundersNamedIn(details));
+  if (refused)
+    parts_.founding.OnRefused(status.error_message(), MetadataText(details, "voters").value_or(""));
   MutexLock lock(&mutex_);
   const auto unheard = unheard_.find(asked);
   if (unheard == unheard_.end()) return;
@@ -249,7 +234,7 @@ void Discovery::OnAnswer(const v1::DiscoverBrokersResponse& response, const std:
   }
   if (leader.has_value()) {
     const std::vector<ReplicaKey> witnesses = Witnesses(*leader);
-    const std::optional<ReplicaKey> key = KeyOf(responder.node_id(), responder.directory_id());
+    const std::optional<ReplicaKey> key = CheckedKey(responder.node_id(), responder.directory_id());
     if (std::find(witnesses.begin(), witnesses.end(), key) != witnesses.end()) {
       parts_.founding.Learn(DecodeFounders(response.founders()));
     }

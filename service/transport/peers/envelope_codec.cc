@@ -61,17 +61,27 @@ void EncodeEnvelope(const shard::Envelope& envelope, v1::Envelope* message) {
   message->set_lane(envelope.lane.value());
 }
 
+std::optional<ReplicaKey> CheckedKey(int32_t node, const std::string& directory_bytes) {
+  const std::optional<DirectoryId> directory = DirectoryId::FromBytes(directory_bytes);
+  if (node < 1 || !directory.has_value()) return std::nullopt;
+  return ReplicaKey{NodeId(node), *directory};
+}
+
+ReplicaKey UncheckedKey(const v1::ReplicaKey& message) {
+  return ReplicaKey{NodeId(message.node_id()),
+                    DirectoryId::FromBytes(message.directory_id()).value_or(DirectoryId())};
+}
+
 absl::StatusOr<shard::PeerIdentity> DecodeIdentity(const v1::PeerIdentity& message) {
-  const std::optional<DirectoryId> directory = DirectoryId::FromBytes(message.directory_id());
-  if (message.node_id() < 1 || !directory.has_value()) {
+  const std::optional<ReplicaKey> key = CheckedKey(message.node_id(), message.directory_id());
+  if (!key.has_value()) {
     return absl::InvalidArgumentError("an identity needs a node id and a directory id of 16 bytes");
   }
   if (static_cast<size_t>(message.past_starts_size()) > kPastStartsMax) {
     return absl::InvalidArgumentError(
         absl::StrCat("an identity names at most ", kPastStartsMax, " past starts"));
   }
-  shard::PeerIdentity identity{ReplicaKey{NodeId(message.node_id()), *directory},
-                               DecodeIncarnation(message)};
+  shard::PeerIdentity identity{*key, DecodeIncarnation(message)};
   identity.nonce = message.start_nonce();
   identity.write = message.write_number();
   for (const v1::PastStart& past : message.past_starts()) {
@@ -150,13 +160,12 @@ std::vector<KnownAddress> DecodeAddresses(
     const google::protobuf::RepeatedPtrField<v1::NodeEndpoints>& message) {
   std::vector<KnownAddress> addresses;
   for (const v1::NodeEndpoints& node : message) {
-    const std::optional<DirectoryId> directory = DirectoryId::FromBytes(node.directory_id());
+    const std::optional<ReplicaKey> key = CheckedKey(node.node_id(), node.directory_id());
     const Incarnation incarnation(node.incarnation());
     std::string address = PeerAddressOf(node.endpoints());
-    if (node.node_id() < 1 || !directory.has_value() || address.empty()) continue;
+    if (!key.has_value() || address.empty()) continue;
     if (incarnation >= shard::kIncarnationLimit) continue;
-    addresses.push_back(
-        {ReplicaKey{NodeId(node.node_id()), *directory}, incarnation, std::move(address)});
+    addresses.push_back({*key, incarnation, std::move(address)});
   }
   return addresses;
 }

@@ -26,6 +26,11 @@ void EncodeKey(const ReplicaKey& key, v1::ReplicaKey* message);
 void EncodeIdentity(const shard::PeerIdentity& identity, v1::PeerIdentity* message);
 void EncodeEnvelope(const shard::Envelope& envelope, v1::Envelope* message);
 
+// Empty unless the node id is at least 1 and the directory id is valid.
+std::optional<ReplicaKey> CheckedKey(int32_t node, const std::string& directory_bytes);
+// A malformed directory id becomes zero, which the caller must refuse.
+ReplicaKey UncheckedKey(const v1::ReplicaKey& message);
+
 // Requires a node id and a directory id; the incarnation may be missing. Fails with
 // INVALID_ARGUMENT otherwise, and if the message has more past starts than a node remembers.
 absl::StatusOr<shard::PeerIdentity> DecodeIdentity(const v1::PeerIdentity& message);
@@ -61,12 +66,10 @@ absl::StatusOr<std::optional<ReplicaKey>> DecodeLeader(const Partition& partitio
   if (!partition.has_leader_id() && !partition.has_leader_directory_id()) {
     return std::optional<ReplicaKey>();
   }
-  const std::optional<DirectoryId> directory =
-      DirectoryId::FromBytes(partition.leader_directory_id());
-  if (partition.leader_id() < 1 || !directory.has_value()) {
-    return absl::InvalidArgumentError("a leader needs a node id and a directory id");
-  }
-  return std::optional<ReplicaKey>(ReplicaKey{NodeId(partition.leader_id()), *directory});
+  const std::optional<ReplicaKey> leader =
+      CheckedKey(partition.leader_id(), partition.leader_directory_id());
+  if (leader.has_value()) return leader;
+  return absl::InvalidArgumentError("a leader needs a node id and a directory id");
 }
 
 template <typename Partition>

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "service/transport/common/enum_table.h"
+
 namespace quorum::transport {
 namespace {
 
@@ -43,45 +45,27 @@ constexpr std::pair<SessionError, v1::ErrorCode> kSessionErrors[] = {
 }  // namespace
 
 v1::ErrorCode ToErrorCode(RaftError error) {
-  for (const auto& [ours, code] : kRaftErrors) {
-    if (ours == error) return code;
-  }
-  return v1::ERROR_CODE_UNKNOWN_SERVER_ERROR;
+  return ToWire(kRaftErrors, error).value_or(v1::ERROR_CODE_UNKNOWN_SERVER_ERROR);
 }
 
 RaftError ToRaftError(v1::ErrorCode code) {
-  for (const auto& [ours, known] : kRaftErrors) {
-    if (known == code) return ours;
-  }
-  return RaftError::kBrokerNotAvailable;
+  return FromWire(kRaftErrors, code).value_or(RaftError::kBrokerNotAvailable);
 }
 
 v1::ErrorCode ToErrorCode(SessionError error) {
-  for (const auto& [ours, code] : kSessionErrors) {
-    if (ours == error) return code;
-  }
-  return v1::ERROR_CODE_INVALID_REQUEST;
+  return ToWire(kSessionErrors, error).value_or(v1::ERROR_CODE_INVALID_REQUEST);
 }
 
 SessionError ToSessionError(v1::ErrorCode code) {
-  for (const auto& [ours, known] : kSessionErrors) {
-    if (known == code) return ours;
-  }
-  return SessionError::kInvalidRequest;
+  return FromWire(kSessionErrors, code).value_or(SessionError::kInvalidRequest);
 }
 
 v1::ErrorCode ToErrorCode(SnapshotError error) {
-  for (const auto& [ours, code] : kSnapshotErrors) {
-    if (ours == error) return code;
-  }
-  return v1::ERROR_CODE_UNKNOWN_SERVER_ERROR;
+  return ToWire(kSnapshotErrors, error).value_or(v1::ERROR_CODE_UNKNOWN_SERVER_ERROR);
 }
 
 SnapshotError ToSnapshotError(v1::ErrorCode code) {
-  for (const auto& [ours, known] : kSnapshotErrors) {
-    if (known == code) return ours;
-  }
-  return SnapshotError::kSnapshotNotFound;
+  return FromWire(kSnapshotErrors, code).value_or(SnapshotError::kSnapshotNotFound);
 }
 
 }  // namespace quorum::transport

@@ -93,24 +93,6 @@ std::vector<EncodedTopic> EncodeTopics(const FetchAnswer& answer) {
   return topics;
 }
 
-// Writes a field in the form in which it was read.
-void CopyField(const wire::Field& field, std::string* out) {
-  switch (field.type) {
-    case wire::Type::kVarint:
-      wire::AddVarint(field.number, field.value, out);
-      return;
-    case wire::Type::kFixed64:
-      wire::AddFixed64(field.number, field.value, out);
-      return;
-    case wire::Type::kFixed32:
-      wire::AddFixed32(field.number, static_cast<uint32_t>(field.value), out);
-      return;
-    case wire::Type::kLengthDelimited:
-      wire::AddBytes(field.number, field.content, out);
-      return;
-  }
-}
-
 // Splits a message into the contents of its field `number`, and a message with all other fields.
 template <typename Message>
 absl::Status Split(absl::string_view bytes, uint32_t number,

@@ -5,38 +5,32 @@
 
 namespace quorum::transport {
 
-grpc::ServerUnaryReactor* NodeService::DescribeVoterMargin(
-    grpc::CallbackServerContext* context, const v1::DescribeVoterMarginRequest* request,
-    v1::DescribeVoterMarginResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  if (!request->cluster_id().empty() && request->cluster_id() != cluster_id_) {
-    reactor->Finish(OtherCluster(cluster_id_).ToGrpc());
-  } else if (!margins_.Answer(*request, response)) {
-    reactor->Finish(grpc::Status(grpc::StatusCode::UNAVAILABLE,
-                                 "the node has just started and has not counted its partitions "
-                                 "yet: ask again"));
+void NodeService::DescribeVoterMargin(
+    const ServedCall<v1::DescribeVoterMarginRequest, v1::DescribeVoterMarginResponse>& call) {
+  if (!call.request.cluster_id().empty() && call.request.cluster_id() != cluster_id_) {
+    call.Fail(OtherCluster(cluster_id_));
+  } else if (!margins_.Answer(call.request, call.response)) {
+    call.Finish(grpc::Status(grpc::StatusCode::UNAVAILABLE,
+                             "the node has just started and has not counted its partitions "
+                             "yet: ask again"));
   } else {
-    response->set_node_id(self_.value());
-    reactor->Finish(grpc::Status::OK);
+    call.response->set_node_id(self_.value());
+    call.Finish(grpc::Status::OK);
   }
-  return reactor;
 }
 
-grpc::ServerUnaryReactor* NodeService::ReportPlans(grpc::CallbackServerContext* context,
-                                                   const v1::ReportPlansRequest* request,
-                                                   v1::ReportPlansResponse*) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  const auto reports = DecodeNodeReports(*request);
-  if (request->cluster_id() != cluster_id_) {
-    reactor->Finish(OtherCluster(cluster_id_).ToGrpc());
+void NodeService::ReportPlans(
+    const ServedCall<v1::ReportPlansRequest, v1::ReportPlansResponse>& call) {
+  const auto reports = DecodeNodeReports(call.request);
+  if (call.request.cluster_id() != cluster_id_) {
+    call.Fail(OtherCluster(cluster_id_));
   } else if (!reports.ok()) {
-    reactor->Finish(
+    call.Finish(
         grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, std::string(reports.status().message())));
   } else {
     for (const controller::NodeReport& report : *reports) controller_.TakeReport(report);
-    reactor->Finish(grpc::Status::OK);
+    call.Finish(grpc::Status::OK);
   }
-  return reactor;
 }
 
 }  // namespace quorum::transport

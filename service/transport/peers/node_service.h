@@ -32,12 +32,9 @@ class NodeService : public Service {
 
  private:
   // Fails with UNAVAILABLE until this node has counted its partitions for the first time.
-  grpc::ServerUnaryReactor* DescribeVoterMargin(grpc::CallbackServerContext* context,
-                                                const v1::DescribeVoterMarginRequest* request,
-                                                v1::DescribeVoterMarginResponse* response);
-  grpc::ServerUnaryReactor* ReportPlans(grpc::CallbackServerContext* context,
-                                        const v1::ReportPlansRequest* request,
-                                        v1::ReportPlansResponse* response);
+  void DescribeVoterMargin(
+      const ServedCall<v1::DescribeVoterMarginRequest, v1::DescribeVoterMarginResponse>& call);
+  void ReportPlans(const ServedCall<v1::ReportPlansRequest, v1::ReportPlansResponse>& call);
 
   const std::string cluster_id_;
   const NodeId self_;

@@ -30,11 +30,6 @@ constexpr size_t kMetadataTopicsMax = 10'000;
 constexpr size_t kMetadataPartitionsMax = 200'000;
 constexpr Duration kRegistrationTimeout = std::chrono::seconds(30);
 
-grpc::ServerUnaryReactor* Finish(grpc::ServerUnaryReactor* reactor, const grpc::Status& status) {
-  reactor->Finish(status);
-  return reactor;
-}
-
 void EncodeTopic(const controller::TopicView& topic, const LeaderHints& hints,
                  v1::MetadataResponse::Topic* message) {
   message->set_topic_id(topic.id.value());
@@ -126,120 +121,90 @@ ObserverService::ObserverService(Receiver self, Incarnation incarnation, const P
   AddUnary("RegisterBroker", this, &ObserverService::RegisterBroker);
 }
 
-grpc::ServerUnaryReactor* ObserverService::Fetch(grpc::CallbackServerContext* context,
-                                                 const v1::FetchRequest* request,
-                                                 grpc::ByteBuffer* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  absl::StatusOr<shard::LaneRequest> decoded = Decode(*request, self_);
-  if (!decoded.ok()) return Finish(reactor, RefusalOf(decoded.status(), self_));
-  shard::ShardApi& owner = parts_.shards.ForLane(decoded->envelope.lane);
-  const bool taken = owner.Post(*std::move(decoded), [=](shard::LaneResponse answer) {
-    if (const auto* refused = std::get_if<shard::RefusedRequest>(&answer.body)) {
-      reactor->Finish(RefusalOf(refused->error, self_));
-      return;
-    }
-    const size_t entries = CountEntries(answer);
-    workers_.Run(entries, [=, shared = Share(std::move(answer))] {
-      const auto& fetched = std::get<shard::FetchAnswer>(shared->body);
-      *response =
-          EncodeFetchAnswer(shared->responder, fetched, LeaderAddresses(parts_.addresses, *shared));
-      reactor->Finish(grpc::Status::OK);
+void ObserverService::Fetch(const ServedCall<v1::FetchRequest, grpc::ByteBuffer>& call) {
+  absl::StatusOr<shard::LaneRequest> decoded = Decode(call.request, self_);
+  if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
+  PostToLane(parts_.shards, *std::move(decoded), self_, call.reactor, [this, call](auto answer) {
+    workers_.Run(CountEntries(*answer), [this, call, answer] {
+      *call.response =
+          EncodeFetchAnswer(answer->responder, std::get<shard::FetchAnswer>(answer->body),
+                            LeaderAddresses(parts_.addresses, *answer));
+      call.Finish(grpc::Status::OK);
     });
   });
-  if (!taken) return Finish(reactor, RefusalOf(shard::EnvelopeError::kThrottled, self_));
-  return reactor;
 }
 
-grpc::ServerUnaryReactor* ObserverService::FetchSnapshot(grpc::CallbackServerContext* context,
-                                                         const v1::FetchSnapshotRequest* request,
-                                                         v1::FetchSnapshotResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  absl::StatusOr<shard::LaneRequest> decoded = Decode(*request, self_);
-  if (!decoded.ok()) return Finish(reactor, RefusalOf(decoded.status(), self_));
+void ObserverService::FetchSnapshot(
+    const ServedCall<v1::FetchSnapshotRequest, v1::FetchSnapshotResponse>& call) {
+  absl::StatusOr<shard::LaneRequest> decoded = Decode(call.request, self_);
+  if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
 
-  shard::ShardApi& owner = parts_.shards.ForLane(decoded->envelope.lane);
-  const bool taken = owner.Post(*std::move(decoded), [=](shard::LaneResponse answer) {
-    if (const auto* refused = std::get_if<shard::RefusedRequest>(&answer.body)) {
-      reactor->Finish(RefusalOf(refused->error, self_));
-      return;
-    }
-    snapshot_workers_.Post([=, shared = Share(std::move(answer))] {
-      Encode(shared->responder, std::get<shard::SnapshotAnswer>(shared->body), *request, response);
-      reactor->Finish(grpc::Status::OK);
+  PostToLane(parts_.shards, *std::move(decoded), self_, call.reactor, [this, call](auto answer) {
+    snapshot_workers_.Post([call, answer] {
+      Encode(answer->responder, std::get<shard::SnapshotAnswer>(answer->body), call.request,
+             call.response);
+      call.Finish(grpc::Status::OK);
     });
   });
-  if (!taken) return Finish(reactor, RefusalOf(shard::EnvelopeError::kThrottled, self_));
-  return reactor;
 }
 
-grpc::ServerUnaryReactor* ObserverService::Metadata(grpc::CallbackServerContext* context,
-                                                    const v1::MetadataRequest* request,
-                                                    v1::MetadataResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  const std::string& cluster_id = request->envelope().cluster_id();
+void ObserverService::Metadata(const ServedCall<v1::MetadataRequest, v1::MetadataResponse>& call) {
+  const std::string& cluster_id = call.request.envelope().cluster_id();
   if (!cluster_id.empty() && cluster_id != self_.cluster_id) {
-    return Finish(reactor, OtherCluster(self_.cluster_id).ToGrpc());
+    return call.Fail(OtherCluster(self_.cluster_id));
   }
-  if (const auto stray = RefuseAsStray(self_.founding)) return Finish(reactor, stray->ToGrpc());
-  EncodeIdentity({self_.self, incarnation_}, response->mutable_responder());
-  response->set_cluster_id(self_.cluster_id);
+  if (const auto stray = RefuseAsStray(self_.founding)) return call.Fail(*stray);
+  EncodeIdentity({self_.self, incarnation_}, call.response->mutable_responder());
+  call.response->set_cluster_id(self_.cluster_id);
   const shard::LeaderHint hint = parts_.hints.Find(kMetadataPartition);
-  if (hint.leader.has_value()) response->set_controller_id(hint.leader->id.value());
-  if (hint.epoch > Epoch(0)) response->set_controller_epoch(hint.epoch.value());
-  EncodeBrokers(parts_.catalog, response);
-  const bool complete = EncodeMetadataTopics(parts_.catalog, parts_.hints, *request, response);
+  if (hint.leader.has_value()) call.response->set_controller_id(hint.leader->id.value());
+  if (hint.epoch > Epoch(0)) call.response->set_controller_epoch(hint.epoch.value());
+  EncodeBrokers(parts_.catalog, call.response);
+  const bool complete =
+      EncodeMetadataTopics(parts_.catalog, parts_.hints, call.request, call.response);
   if (!complete) {
-    return Finish(reactor, InvalidField("topics", "too many for one answer: name fewer").ToGrpc());
+    return call.Fail(InvalidField("topics", "too many for one answer: name fewer"));
   }
-  return Finish(reactor, grpc::Status::OK);
+  call.Finish(grpc::Status::OK);
 }
 
-grpc::ServerUnaryReactor* ObserverService::DiscoverBrokers(
-    grpc::CallbackServerContext* context, const v1::DiscoverBrokersRequest* request,
-    v1::DiscoverBrokersResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+void ObserverService::DiscoverBrokers(
+    const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call) {
   const absl::StatusOr<shard::Envelope> envelope =
-      DecodeLanelessEnvelope(request->envelope(), self_);
-  if (!envelope.ok()) return Finish(reactor, RefusalOf(envelope.status(), self_));
-  if (request->known_size() > static_cast<int>(AddressBook::kNodesMax)) {
-    return Finish(reactor, InvalidField("known", "more nodes than a cluster has").ToGrpc());
+      DecodeLanelessEnvelope(call.request.envelope(), self_);
+  if (!envelope.ok()) return call.Finish(RefusalOf(envelope.status(), self_));
+  if (call.request.known_size() > static_cast<int>(AddressBook::kNodesMax)) {
+    return call.Fail(InvalidField("known", "more nodes than a cluster has"));
   }
   int sought = 0;
-  for (const auto& topic : request->topics()) sought += topic.partitions_size();
+  for (const auto& topic : call.request.topics()) sought += topic.partitions_size();
   if (sought > kSoughtPartitionsMax) {
-    return Finish(reactor, InvalidField("topics", "too many for one answer: name fewer").ToGrpc());
+    return call.Fail(InvalidField("topics", "too many for one answer: name fewer"));
   }
-  EncodeIdentity({self_.self, incarnation_}, response->mutable_responder());
-  if (request->dial_back()) {
-    dial_backs_.Answer(*request, envelope->from, reactor, response);
-    return reactor;
+  EncodeIdentity({self_.self, incarnation_}, call.response->mutable_responder());
+  if (call.request.dial_back()) return dial_backs_.Answer(call, envelope->from);
+  if (self_.founding != nullptr && call.request.envelope().founding() == 0) {
+    EncodeFounders(self_.founding->founders(), call.response->mutable_founders());
   }
-  if (self_.founding != nullptr && request->envelope().founding() == 0) {
-    EncodeFounders(self_.founding->founders(), response->mutable_founders());
-  }
-  ExchangeAddresses(*request, envelope->from, parts_.addresses, response);
-  FindLeaders(*request, parts_.shards, reactor, response);
-  return reactor;
+  ExchangeAddresses(call.request, envelope->from, parts_.addresses, call.response);
+  FindLeaders(call, parts_.shards);
 }
 
-grpc::ServerUnaryReactor* ObserverService::RegisterBroker(grpc::CallbackServerContext* context,
-                                                          const v1::RegisterBrokerRequest* request,
-                                                          v1::RegisterBrokerResponse* response) {
-  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  absl::StatusOr<controller::NodeRequest> asked = DecodeNodeRequest(*request, self_);
-  if (!asked.ok()) return Finish(reactor, RefusalOf(asked.status(), self_));
+void ObserverService::RegisterBroker(
+    const ServedCall<v1::RegisterBrokerRequest, v1::RegisterBrokerResponse>& call) {
+  absl::StatusOr<controller::NodeRequest> asked = DecodeNodeRequest(call.request, self_);
+  if (!asked.ok()) return call.Finish(RefusalOf(asked.status(), self_));
   controller::DeadlineOf(*asked) =
-      parts_.clock.Now() + std::min(kRegistrationTimeout, TimeLeft(*context));
-  parts_.controller.ServeNode(*std::move(asked), [this, reactor, response](const auto& result) {
-    EncodeIdentity({self_.self, incarnation_}, response->mutable_responder());
-    EncodeResult(result, response);
+      parts_.clock.Now() + std::min(kRegistrationTimeout, TimeLeft(call.context));
+  parts_.controller.ServeNode(*std::move(asked), [this, call](const auto& result) {
+    EncodeIdentity({self_.self, incarnation_}, call.response->mutable_responder());
+    EncodeResult(result, call.response);
     if (result.hint.leader.has_value()) {
       const std::optional<KnownAddress> leader = parts_.addresses.Describe(*result.hint.leader);
-      if (leader.has_value()) EncodeAddresses({*leader}, response->mutable_node_endpoints());
+      if (leader.has_value()) EncodeAddresses({*leader}, call.response->mutable_node_endpoints());
     }
-    reactor->Finish(grpc::Status::OK);
+    call.Finish(grpc::Status::OK);
   });
-  return reactor;
 }
 
 }  // namespace quorum::transport

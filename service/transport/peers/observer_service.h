@@ -41,20 +41,13 @@ class ObserverService : public Service {
                   size_t memory_max = kMemoryMaxDefault);
 
  private:
-  grpc::ServerUnaryReactor* Fetch(grpc::CallbackServerContext* context,
-                                  const v1::FetchRequest* request, grpc::ByteBuffer* response);
-  grpc::ServerUnaryReactor* FetchSnapshot(grpc::CallbackServerContext* context,
-                                          const v1::FetchSnapshotRequest* request,
-                                          v1::FetchSnapshotResponse* response);
-  grpc::ServerUnaryReactor* Metadata(grpc::CallbackServerContext* context,
-                                     const v1::MetadataRequest* request,
-                                     v1::MetadataResponse* response);
-  grpc::ServerUnaryReactor* DiscoverBrokers(grpc::CallbackServerContext* context,
-                                            const v1::DiscoverBrokersRequest* request,
-                                            v1::DiscoverBrokersResponse* response);
-  grpc::ServerUnaryReactor* RegisterBroker(grpc::CallbackServerContext* context,
-                                           const v1::RegisterBrokerRequest* request,
-                                           v1::RegisterBrokerResponse* response);
+  void Fetch(const ServedCall<v1::FetchRequest, grpc::ByteBuffer>& call);
+  void FetchSnapshot(const ServedCall<v1::FetchSnapshotRequest, v1::FetchSnapshotResponse>& call);
+  void Metadata(const ServedCall<v1::MetadataRequest, v1::MetadataResponse>& call);
+  void DiscoverBrokers(
+      const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call);
+  void RegisterBroker(
+      const ServedCall<v1::RegisterBrokerRequest, v1::RegisterBrokerResponse>& call);
 
   const Receiver self_;
   const Incarnation incarnation_;

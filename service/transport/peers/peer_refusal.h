@@ -4,12 +4,18 @@
 
 #pragma once
 
+#include <grpcpp/support/server_callback.h>
 #include <grpcpp/support/status.h>
+
+#include <utility>
+#include <variant>
 
 #include "absl/status/status.h"
 #include "service/shard/api/peer_messages.h"
+#include "service/shard/api/shard_api.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/receiver.h"
+#include "service/transport/common/workers.h"
 
 namespace quorum::transport {
 
@@ -20,5 +26,20 @@ CallError OtherFounding(const Receiver& receiver);
 grpc::Status RefusalOf(const absl::Status& status, const Receiver& receiver);
 // The refusal of a request whose envelope the shard does not accept.
 grpc::Status RefusalOf(shard::EnvelopeError error, const Receiver& receiver);
+
+// Gives the request to the shard of its lane, and ends the call if that shard refuses it. Otherwise
+// `done` gets the answer, on the shard's thread, and must finish the call.
+template <typename Done>
+void PostToLane(shard::ShardDirectory& shards, shard::LaneRequest request, const Receiver& receiver,
+                grpc::ServerUnaryReactor* reactor, Done done) {
+  shard::ShardApi& owner = shards.ForLane(request.envelope.lane);
+  const bool taken =
+      owner.Post(std::move(request), [&receiver, reactor, done](shard::LaneResponse answer) {
+        const auto* refused = std::get_if<shard::RefusedRequest>(&answer.body);
+        if (refused != nullptr) return reactor->Finish(RefusalOf(refused->error, receiver));
+        done(Share(std::move(answer)));
+      });
+  if (!taken) reactor->Finish(RefusalOf(shard::EnvelopeError::kThrottled, receiver));
+}
 
 }  // namespace quorum::transport

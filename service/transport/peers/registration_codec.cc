@@ -6,6 +6,7 @@
 
 #include "absl/status/status.h"
 #include "service/transport/common/endpoint_codec.h"
+#include "service/transport/common/enum_table.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/old_forms.h"
 
@@ -26,12 +27,6 @@ constexpr std::pair<ControllerError, v1::ErrorCode> kCodes[] = {
     {ControllerError::kInconsistentLaneCount, v1::ERROR_CODE_INCONSISTENT_LANE_COUNT},
     {ControllerError::kUnsupportedLevel, v1::ERROR_CODE_UNSUPPORTED_VERSION},
 };
-
-// A malformed directory id becomes zero, which the controller refuses.
-ReplicaKey Read(const v1::ReplicaKey& message) {
-  return ReplicaKey{NodeId(message.node_id()),
-                    DirectoryId::FromBytes(message.directory_id()).value_or(DirectoryId())};
-}
 
 void FillSubject(const controller::BrokerRegistration& registration,
                  v1::RegisterBrokerRequest* request) {
@@ -72,12 +67,13 @@ void FillSubject(const controller::RecoveryNotice& notice, v1::RegisterBrokerReq
 
 RecoveryReport Read(const v1::RecoveryReport& message) {
   RecoveryReport report;
-  for (const v1::ReplicaKey& lost : message.lost()) report.lost.push_back(Read(lost));
+  for (const v1::ReplicaKey& lost : message.lost()) report.lost.push_back(UncheckedKey(lost));
   for (const v1::RecoveryReport::Partition& entry : message.partitions()) {
     ReportedPartition& reported = report.partitions.emplace_back();
     reported.partition = PartitionId{TopicId(entry.topic_id()), entry.index()};
     reported.recovered_in = Epoch(entry.recovered_epoch());
-    for (const v1::ReplicaKey& voter : entry.voters()) reported.voters.push_back(Read(voter));
+    for (const v1::ReplicaKey& voter : entry.voters())
+      reported.voters.push_back(UncheckedKey(voter));
   }
   return report;
 }
@@ -85,17 +81,11 @@ RecoveryReport Read(const v1::RecoveryReport& message) {
 }  // namespace
 
 v1::ErrorCode ToErrorCode(ControllerError error) {
-  for (const auto& [ours, code] : kCodes) {
-    if (ours == error) return code;
-  }
-  return v1::ERROR_CODE_UNKNOWN_SERVER_ERROR;
+  return ToWire(kCodes, error).value_or(v1::ERROR_CODE_UNKNOWN_SERVER_ERROR);
 }
 
 ControllerError ToControllerError(v1::ErrorCode code) {
-  for (const auto& [ours, known] : kCodes) {
-    if (known == code) return ours;
-  }
-  return ControllerError::kOutcomeUnknown;
+  return FromWire(kCodes, code).value_or(ControllerError::kOutcomeUnknown);
 }
 
 v1::RegisterBrokerRequest EncodeNodeRequest(const controller::NodeRequest& request) {

@@ -19,16 +19,12 @@ using raft::KnownHighWatermark;
 
 // Limits a value to the range of int32. The receiver limits these values further anyway.
 int32_t ToInt32(int64_t value) {
-  return static_cast<int32_t>(
-      std::min<int64_t>(std::max<int64_t>(value, 0), std::numeric_limits<int32_t>::max()));
+  return static_cast<int32_t>(std::clamp<int64_t>(value, 0, std::numeric_limits<int32_t>::max()));
 }
 
 absl::StatusOr<ReplicaKey> DecodeKey(const v1::ReplicaKey& message) {
-  const std::optional<DirectoryId> directory = DirectoryId::FromBytes(message.directory_id());
-  if (message.node_id() < 1 || !directory.has_value()) {
-    return absl::InvalidArgumentError("a replica key needs a node id and 16 bytes of directory id");
-  }
-  return ReplicaKey{NodeId(message.node_id()), *directory};
+  if (const auto key = CheckedKey(message.node_id(), message.directory_id())) return *key;
+  return absl::InvalidArgumentError("a replica key needs a node id and 16 bytes of directory id");
 }
 
 using WireEntry = v1::FetchRequest::Partition;
@@ -300,8 +296,8 @@ v1::FetchRequest EncodeFetch(const shard::Envelope& envelope, const shard::Fetch
   EncodeFetcher(batch.fetcher, &message);
   message.set_max_wait_ms(
       ToInt32(std::chrono::duration_cast<std::chrono::milliseconds>(batch.max_wait).count()));
-  message.set_max_bytes(ToInt32(static_cast<int64_t>(
-      std::min<size_t>(batch.max_bytes, std::numeric_limits<int32_t>::max()))));
+  message.set_max_bytes(
+      static_cast<int32_t>(std::min<size_t>(batch.max_bytes, std::numeric_limits<int32_t>::max())));
   if (batch.session.has_value()) {
     v1::FetchRequest::Session* session = message.mutable_session();
     session->set_session_id(batch.session->session_id);

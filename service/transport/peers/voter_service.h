@@ -25,13 +25,10 @@ class VoterService : public Service {
                size_t memory_max = kMemoryMaxDefault);
 
  private:
-  grpc::ServerUnaryReactor* UpdateVoter(grpc::CallbackServerContext* context,
-                                        const v1::UpdateVoterRequest* request,
-                                        v1::UpdateVoterResponse* response);
+  void UpdateVoter(const ServedCall<v1::UpdateVoterRequest, v1::UpdateVoterResponse>& call);
   // For the requests that the shard of a lane answers.
   template <typename Request, typename Response>
-  grpc::ServerUnaryReactor* Serve(grpc::CallbackServerContext* context, const Request* request,
-                                  Response* response);
+  void Serve(const ServedCall<Request, Response>& call);
 
   const Receiver self_;
   shard::ShardDirectory& shards_;

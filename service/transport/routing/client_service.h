@@ -29,31 +29,20 @@
 
 namespace quorum::transport {
 
-// One unary call that has passed the entrance. A completion may keep a copy. The references and
-// the pointers are valid until the call is finished.
+// A unary call of a client, with its options.
 template <typename Request, typename Response>
-struct ClientCall {
-  // One of these must be called, once.
-  void Finish(const grpc::Status& status) const { reactor->Finish(status); }
-  void Fail(const CallError& error) const { reactor->Finish(error.ToGrpc()); }
-
-  // Returns a completion that finishes the call, after `response` has been filled.
-  std::function<void()> Filled() const {
-    return [to = reactor] { to->Finish(grpc::Status::OK); };
-  }
+struct ClientCall : ServedCall<Request, Response> {
   // Returns a completion that finishes the call with its arguments.
   std::function<void(const grpc::Status&, Response)> Reply() const {
-    return [to = reactor, into = response](const grpc::Status& status, Response result) {
-      *into = std::move(result);
-      to->Finish(status);
-    };
+    return
+        [to = this->reactor, into = this->response](const grpc::Status& status, Response result) {
+          *into = std::move(result);
+          to->Finish(status);
+        };
   }
 
   ClientParts& parts;
-  const Request& request;
-  Response* response;
   CallOptions options;
-  grpc::ServerUnaryReactor* reactor;
 };
 
 class ClientService : public Service {
@@ -108,7 +97,8 @@ class ClientService : public Service {
     AddEntered<Request, Response>(name, [serve](ClientParts& parts, const Request& request,
                                                 const CallOptions& options, Response* response) {
       grpc::ServerUnaryReactor* reactor = options.context->DefaultReactor();
-      serve(ClientCall<Request, Response>{parts, request, response, options, reactor});
+      serve(ClientCall<Request, Response>{
+          {*options.context, request, response, reactor}, parts, options});
       return reactor;
     });
   }

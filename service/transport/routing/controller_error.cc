@@ -46,32 +46,6 @@ CallError TopicExists(const controller::ControllerResult& result, const std::str
   return error;
 }
 
-// The reasons for which the controller refuses to change an assignment or a node. The controller's
-// message names the partition or the node.
-std::optional<v1::ErrorReason> ReasonOfPlan(ControllerError error) {
-  constexpr std::pair<ControllerError, v1::ErrorReason> kReasons[] = {
-      {ControllerError::kPartitionCreating, v1::ERROR_REASON_PARTITION_CREATING},
-      {ControllerError::kPlanChanged, v1::ERROR_REASON_PLAN_CHANGED},
-      {ControllerError::kDuplicateVoter, v1::ERROR_REASON_DUPLICATE_VOTER},
-      {ControllerError::kVoterNotFound, v1::ERROR_REASON_VOTER_NOT_FOUND},
-      {ControllerError::kUnknownNode, v1::ERROR_REASON_UNKNOWN_NODE},
-      {ControllerError::kNodeUnfit, v1::ERROR_REASON_NODE_UNFIT},
-      {ControllerError::kNodeInUse, v1::ERROR_REASON_NODE_IN_USE}};
-  for (const auto& [known, reason] : kReasons) {
-    if (known == error) return reason;
-  }
-  return std::nullopt;
-}
-
-CallError OtherRefusal(const controller::ControllerResult& result) {
-  const std::optional<v1::ErrorReason> reason = ReasonOfPlan(result.error);
-  if (reason.has_value()) return CallError(*reason, result.message);
-  return CallError(v1::ERROR_REASON_INTERNAL,
-                   WordsOf(result,
-                           "the controller did not make the change, for a reason that this node "
-                           "does not know: report it with the server's log"));
-}
-
 }  // namespace
 
 CallError ErrorOf(const controller::ControllerResult& result, const std::string& topic) {
@@ -112,13 +86,21 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
                   "the change needs a higher format level: run `quorumctl cluster upgrade`"));
     case ControllerError::kUpgradeBlocked:
       return UpgradeBlocked(result);
+      // In these cases, the controller's message names the partition or the node.
     case ControllerError::kPartitionCreating:
+      return CallError(v1::ERROR_REASON_PARTITION_CREATING, result.message);
     case ControllerError::kPlanChanged:
+      return CallError(v1::ERROR_REASON_PLAN_CHANGED, result.message);
     case ControllerError::kDuplicateVoter:
+      return CallError(v1::ERROR_REASON_DUPLICATE_VOTER, result.message);
     case ControllerError::kVoterNotFound:
+      return CallError(v1::ERROR_REASON_VOTER_NOT_FOUND, result.message);
     case ControllerError::kUnknownNode:
+      return CallError(v1::ERROR_REASON_UNKNOWN_NODE, result.message);
     case ControllerError::kNodeUnfit:
+      return CallError(v1::ERROR_REASON_NODE_UNFIT, result.message);
     case ControllerError::kNodeInUse:
+      return CallError(v1::ERROR_REASON_NODE_IN_USE, result.message);
     case ControllerError::kNone:
     case ControllerError::kUnsupportedLevel:
     case ControllerError::kFencedIncarnation:
@@ -126,7 +108,10 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
     case ControllerError::kInconsistentLaneCount:
       break;
   }
-  return OtherRefusal(result);
+  return CallError(v1::ERROR_REASON_INTERNAL,
+                   WordsOf(result,
+                           "the controller did not make the change, for a reason that this node "
+                           "does not know: report it with the server's log"));
 }
 
 CallError OlderController(NodeId node) {

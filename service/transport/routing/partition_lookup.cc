@@ -23,17 +23,16 @@ CallError UnknownTopic(const ClientParts& parts, const std::string& topic) {
       .With("topic", topic);
 }
 
-CallError UnknownPartition(const std::string& topic, uint32_t partition) {
-  return CallError(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION,
-                   absl::StrCat("the topic ", topic, " has no partition ", partition))
-      .With("topic", topic)
-      .With("partition", partition);
-}
-
-std::optional<FoundPartition> FindPartition(const controller::CatalogView& catalog,
-                                            const std::string& topic, uint32_t partition) {
-  const std::shared_ptr<const controller::TopicView> view = catalog.FindTopic(topic);
-  if (view == nullptr || partition >= view->partitions.size()) return std::nullopt;
+std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const std::string& topic,
+                                               uint32_t partition) {
+  const std::shared_ptr<const controller::TopicView> view = parts.catalog.FindTopic(topic);
+  if (view == nullptr) return UnknownTopic(parts, topic);
+  if (partition >= view->partitions.size()) {
+    return CallError(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION,
+                     absl::StrCat("the topic ", topic, " has no partition ", partition))
+        .With("topic", topic)
+        .With("partition", partition);
+  }
   FoundPartition found{PartitionId{view->id, partition}, {}, view->policy.kind};
   for (const ReplicaKey& key : view->partitions[partition].assignment) {
     found.replicas.push_back(key.id);
@@ -44,14 +43,6 @@ std::optional<FoundPartition> FindPartition(const controller::CatalogView& catal
     if (!known) found.replicas.push_back(key.id);
   }
   return found;
-}
-
-std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const std::string& topic,
-                                               uint32_t partition) {
-  std::optional<FoundPartition> found = FindPartition(parts.catalog, topic, partition);
-  if (found.has_value()) return *std::move(found);
-  const bool known = parts.catalog.FindTopic(topic) != nullptr;
-  return known ? UnknownPartition(topic, partition) : UnknownTopic(parts, topic);
 }
 
 std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,

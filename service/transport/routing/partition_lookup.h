@@ -33,11 +33,7 @@ CallError CatalogNotRead();
 // The error for a topic that this node does not know. A node that has just started does not know
 // all topics yet. Its error is LEADER_NOT_AVAILABLE, which asks the client to try again.
 CallError UnknownTopic(const ClientParts& parts, const std::string& topic);
-CallError UnknownPartition(const std::string& topic, uint32_t partition);
 
-// Returns nothing if this node's catalog has no such partition.
-std::optional<FoundPartition> FindPartition(const controller::CatalogView& catalog,
-                                            const std::string& topic, uint32_t partition);
 // Returns the partition, or the error for the client if there is none.
 std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const std::string& topic,
                                                uint32_t partition);
