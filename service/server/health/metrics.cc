@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <fstream>
-#include <functional>
 #include <optional>
 #include <sstream>
 #include <utility>
@@ -32,15 +31,13 @@ class Page {
   void Counter(const char* name, const char* help) { Open(name, help, MetricType::Counter); }
   void Gauge(const char* name, const char* help) { Open(name, help, MetricType::Gauge); }
 
-  void Row(double value, Labels labels = {}) {
+  template <typename Number>
+  void Row(Number value, Labels labels = {}) {
     ClientMetric metric;
     metric.label = std::move(labels);
-    metric.counter.value = value;
-    metric.gauge.value = value;
+    metric.counter.value = static_cast<double>(value);
+    metric.gauge.value = static_cast<double>(value);
     families_.back().metric.push_back(std::move(metric));
-  }
-  void Row(uint64_t value, Labels labels = {}) {
-    Row(static_cast<double>(value), std::move(labels));
   }
 
   std::string Text() const {
@@ -62,60 +59,59 @@ class Page {
 };
 
 // The sum over all shards.
-template <typename Member>
-uint64_t Sum(const NodeStats& stats, const Member& member) {
+uint64_t Sum(const NodeStats& stats, Counter ShardStats::*member) {
   uint64_t sum = 0;
-  for (const ShardStats* shard : stats.shards) sum += member(*shard).load();
+  for (const ShardStats* shard : stats.shards) sum += (shard->*member).load();
   return sum;
+}
+
+template <typename Counters>
+uint64_t Sum(const NodeStats& stats, Counters ShardStats::*member, size_t index) {
+  uint64_t sum = 0;
+  for (const ShardStats* shard : stats.shards) sum += (shard->*member)[index].load();
+  return sum;
+}
+
+// The highest value of all shards, for a member in milliseconds.
+double MostSeconds(const NodeStats& stats, Counter ShardStats::*member) {
+  uint64_t most = 0;
+  for (const ShardStats* shard : stats.shards) most = std::max(most, (shard->*member).load());
+  return static_cast<double>(most) / 1000;
 }
 
 // Messages of peers that this node did not use.
 void AddDistrust(const NodeStats& stats, Page* page) {
   page->Counter("quorum_refused_claims_total",
                 "Leaders and epochs that peers named and that replicas of this node ignored.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.refused_claims; }));
+  page->Row(Sum(stats, &ShardStats::refused_claims));
   page->Counter("quorum_refused_answers_total",
                 "Answers of peers that replicas of this node could not use.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.refused_answers; }));
+  page->Row(Sum(stats, &ShardStats::refused_answers));
   page->Counter("quorum_misrouted_answers_total",
                 "Answers dropped because another node gave them than the one that was asked.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.misrouted_answers; }));
+  page->Row(Sum(stats, &ShardStats::misrouted_answers));
   page->Counter("quorum_damaged_fetches_total",
                 "Answers of leaders whose records arrived damaged at this node.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.damaged_fetches; }));
+  page->Row(Sum(stats, &ShardStats::damaged_fetches));
 }
 
 void AddProtocol(const NodeStats& stats, Page* page) {
   page->Counter("quorum_elections_total", "Elections begun by replicas of this node.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.elections; }));
+  page->Row(Sum(stats, &ShardStats::elections));
   page->Counter("quorum_elections_won_total", "Elections won by replicas of this node.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.elections_won; }));
+  page->Row(Sum(stats, &ShardStats::elections_won));
   page->Counter("quorum_votes_total", "Votes and pre-votes answered, by answer.");
-  page->Row(Sum(
-                stats, [](const ShardStats& s) -> auto& { return s.votes_granted; }),
-            {{"answer", "granted"}});
-  page->Row(Sum(
-                stats, [](const ShardStats& s) -> auto& { return s.votes_refused; }),
-            {{"answer", "refused"}});
+  page->Row(Sum(stats, &ShardStats::votes_granted), {{"answer", "granted"}});
+  page->Row(Sum(stats, &ShardStats::votes_refused), {{"answer", "refused"}});
   page->Counter("quorum_role_changes_total", "Role changes of replicas of this node.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.role_changes; }));
+  page->Row(Sum(stats, &ShardStats::role_changes));
   page->Counter("quorum_truncations_total",
                 "Ends of logs cut off because the leader has other records there.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.truncations; }));
+  page->Row(Sum(stats, &ShardStats::truncations));
   page->Counter("quorum_refusals_total",
                 "Requests of clients and peers refused by replicas, by reason.");
   for (size_t i = 0; i < kRefusals.size(); ++i) {
-    page->Row(Sum(
-                  stats, [i](const ShardStats& s) -> auto& { return s.refusals[i]; }),
-              {{"reason", raft::Name(kRefusals[i])}});
+    page->Row(Sum(stats, &ShardStats::refusals, i), {{"reason", raft::Name(kRefusals[i])}});
   }
 }
 
@@ -127,24 +123,19 @@ void AddErrors(const NodeStats& stats, Page* page) {
 
 void AddAppends(const NodeStats& stats, Page* page) {
   page->Counter("quorum_appends_total", "Batches appended by leaders of this node.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.appended_batches; }));
+  page->Row(Sum(stats, &ShardStats::appended_batches));
   page->Counter("quorum_appended_records_total", "Records appended by leaders of this node.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.appended_records; }));
+  page->Row(Sum(stats, &ShardStats::appended_records));
   page->Counter("quorum_appended_bytes_total",
                 "Bytes of the records appended by leaders of this node.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.appended_bytes; }));
+  page->Row(Sum(stats, &ShardStats::appended_bytes));
   page->Counter("quorum_append_duplicates_total",
                 "Retries answered with the offset of the batch that was in the log already.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.duplicates; }));
+  page->Row(Sum(stats, &ShardStats::duplicates));
   page->Counter("quorum_append_refusals_total",
                 "Batches refused because of their producer or their condition, by reason.");
   for (size_t i = 0; i < kAppendRefusals.size(); ++i) {
-    page->Row(Sum(
-                  stats, [i](const ShardStats& s) -> auto& { return s.append_refusals[i]; }),
+    page->Row(Sum(stats, &ShardStats::append_refusals, i),
               {{"reason", shard::Name(kAppendRefusals[i])}});
   }
 }
@@ -153,60 +144,54 @@ void AddAppends(const NodeStats& stats, Page* page) {
 void AddStarts(const NodeStats& stats, Page* page) {
   page->Counter("quorum_trims_total",
                 "Times that a replica has moved its start or adopted an image.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::trims)));
+  page->Row(Sum(stats, &ShardStats::trims));
   page->Counter("quorum_snapshot_installs_total", "Logs that were replaced by a snapshot.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::installs)));
+  page->Row(Sum(stats, &ShardStats::installs));
   page->Counter("quorum_snapshot_downloaded_bytes_total",
                 "Bytes of snapshots loaded from other nodes.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::downloaded_bytes)));
+  page->Row(Sum(stats, &ShardStats::downloaded_bytes));
   page->Counter("quorum_folds_total", "Images built by compaction.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::folds)));
+  page->Row(Sum(stats, &ShardStats::folds));
   page->Counter("quorum_folded_bytes_total", "Bytes of the images built by compaction.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::folded_bytes)));
+  page->Row(Sum(stats, &ShardStats::folded_bytes));
   page->Counter("quorum_refills_total",
                 "Quarantined replicas that gave up their log to load it again.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::refills)));
+  page->Row(Sum(stats, &ShardStats::refills));
   page->Gauge("quorum_loading_replicas", "Replicas that load a snapshot, or wait for their turn.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::loading)));
+  page->Row(Sum(stats, &ShardStats::loading));
   page->Gauge("quorum_refilling_replicas",
               "Replicas that still lack records that they had acknowledged.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::refilling)));
+  page->Row(Sum(stats, &ShardStats::refilling));
   page->Counter("quorum_scrubbed_bytes_total", "Bytes that the scrub has read and checked.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::scrubbed_bytes)));
+  page->Row(Sum(stats, &ShardStats::scrubbed_bytes));
   page->Gauge("quorum_scrub_lag_seconds", "How far the scrub is behind --scrub-period-ms.");
-  uint64_t lag_ms = 0;
-  for (const ShardStats* shard : stats.shards) {
-    lag_ms = std::max(lag_ms, shard->scrub_lag_ms.load());
-  }
-  page->Row(static_cast<double>(lag_ms) / 1000);
+  page->Row(MostSeconds(stats, &ShardStats::scrub_lag_ms));
   page->Gauge("quorum_alarms", "Replicas whose start cannot move, by cause.");
   for (size_t i = 0; i < kAlarms.size(); ++i) {
-    const auto raised = [i](const ShardStats& s) -> auto& { return s.alarms[i]; };
-    page->Row(Sum(stats, raised), {{"alarm", kAlarms[i].second}});
+    page->Row(Sum(stats, &ShardStats::alarms, i), {{"alarm", kAlarms[i].second}});
   }
   page->Gauge("quorum_format_level", "The format level of the cluster, as far as this node knows.");
-  page->Row(uint64_t{stats.format_level});
+  page->Row(stats.format_level);
   page->Gauge("quorum_format_level_max", "The highest format level that this program supports.");
-  page->Row(uint64_t{kFormatLevelMax});
+  page->Row(kFormatLevelMax);
 }
 
 // Voters that change (docs/internals/voters.md).
 void AddVoters(const NodeStats& stats, Page* page) {
   page->Counter("quorum_voter_changes_total",
                 "Voters that leaders of this node have added or removed.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::voters_added)), {{"change", "added"}});
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::voters_removed)), {{"change", "removed"}});
+  page->Row(Sum(stats, &ShardStats::voters_added), {{"change", "added"}});
+  page->Row(Sum(stats, &ShardStats::voters_removed), {{"change", "removed"}});
   page->Gauge("quorum_partitions_moving",
               "Partitions of the cluster whose voters are not yet those of their assignment.");
-  page->Row(uint64_t{stats.moving_partitions});
+  page->Row(stats.moving_partitions);
   page->Gauge("quorum_waiting_plans",
               "Partitions led by this node whose next change of the voters waits, by reason.");
   for (size_t i = 0; i < kPlanWaits.size(); ++i) {
-    const auto waiting = [i](const ShardStats& s) -> auto& { return s.waiting_plans[i]; };
-    page->Row(Sum(stats, waiting), {{"reason", kPlanWaits[i].second}});
+    page->Row(Sum(stats, &ShardStats::waiting_plans, i), {{"reason", kPlanWaits[i].second}});
   }
   page->Gauge("quorum_joining_replicas", "Replicas that are assigned and do not vote yet.");
-  page->Row(Sum(stats, std::mem_fn(&ShardStats::joining)));
+  page->Row(Sum(stats, &ShardStats::joining));
   page->Gauge("quorum_draining", "1 if the replicas of this node must move to other nodes.");
   page->Row(stats.draining ? 1.0 : 0.0);
   page->Gauge("quorum_drained", "1 if this node is draining and has no replica left.");
@@ -262,35 +247,27 @@ void AddDisk(const NodeStats& stats, Page* page) {
 
 void AddState(const NodeStats& stats, Page* page) {
   page->Gauge("quorum_replicas", "Replicas open on this node.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.replicas; }));
+  page->Row(Sum(stats, &ShardStats::replicas));
   page->Gauge("quorum_replicas_by_role", "Replicas open on this node, by role.");
   for (size_t i = 0; i < kRoles.size(); ++i) {
-    page->Row(Sum(
-                  stats, [i](const ShardStats& s) -> auto& { return s.roles[i]; }),
-              {{"role", raft::Name(kRoles[i])}});
+    page->Row(Sum(stats, &ShardStats::roles, i), {{"role", raft::Name(kRoles[i])}});
   }
   page->Gauge("quorum_quarantined_replicas", "Replicas that neither vote nor serve.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.quarantined; }));
+  page->Row(Sum(stats, &ShardStats::quarantined));
   page->Gauge("quorum_partitions_short_of_voters",
               "Partitions of the cluster with fewer live voters than voters or assigned replicas.");
-  page->Row(uint64_t{stats.margin.short_of_voters});
+  page->Row(stats.margin.short_of_voters);
   page->Gauge("quorum_partitions_at_last_majority",
               "Partitions of the cluster that would lose their majority with one more node.");
-  page->Row(uint64_t{stats.margin.at_last_majority});
+  page->Row(stats.margin.at_last_majority);
   page->Gauge("quorum_catching_up_replicas",
               "Voters that have not been in step with their leader since the start.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.catching_up; }));
+  page->Row(Sum(stats, &ShardStats::catching_up));
   page->Gauge("quorum_replica_lag_seconds_max",
               "How long the worst voter has been behind its leader's high watermark.");
-  uint64_t lag_ms = 0;
-  for (const ShardStats* shard : stats.shards) lag_ms = std::max(lag_ms, shard->lag_ms.load());
-  page->Row(static_cast<double>(lag_ms) / 1000);
+  page->Row(MostSeconds(stats, &ShardStats::lag_ms));
   page->Gauge("quorum_unsynced_bytes", "Bytes of records that are not synced yet.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.unsynced_bytes; }));
+  page->Row(Sum(stats, &ShardStats::unsynced_bytes));
   page->Gauge("quorum_call_memory_bytes", "Memory that calls of clients hold, by use.");
   for (const NodeStats::Memory& row : stats.memory) page->Row(row.held, {{"use", row.use}});
   page->Gauge("quorum_call_memory_max_bytes",
@@ -298,8 +275,7 @@ void AddState(const NodeStats& stats, Page* page) {
               "throttled.");
   for (const NodeStats::Memory& row : stats.memory) page->Row(row.max, {{"use", row.use}});
   page->Gauge("quorum_waiting_calls", "Appends and fetches that wait for an answer.");
-  page->Row(Sum(
-      stats, [](const ShardStats& s) -> auto& { return s.waiters; }));
+  page->Row(Sum(stats, &ShardStats::waiters));
   page->Gauge("quorum_ready", "1 if the node is ready (/readyz).");
   page->Row(stats.ready ? 1.0 : 0.0);
   page->Counter("quorum_bugs_total", "Suspicious states of this program; each was logged.");
@@ -323,85 +299,42 @@ void AddState(const NodeStats& stats, Page* page) {
   page->Row(1.0, std::move(labels));
 }
 
-// A gauge with a row for each partition for which `value` returns a number.
-template <typename Value>
-void AddPartitionGauge(const NodeStats& stats, const char* name, const char* help,
-                       const Value& value, Page* page) {
-  page->Gauge(name, help);
-  for (const auto& [topic, facts] : stats.partitions) {
-    const std::optional<double> known = value(facts);
-    if (!known.has_value()) continue;
-    page->Row(*known, {{"topic", topic}, {"partition", absl::StrCat(facts.partition.index)}});
-  }
-}
-
 void AddPartitions(const NodeStats& stats, Page* page) {
-  using Known = std::optional<double>;
-  AddPartitionGauge(
-      stats, "quorum_partition_leader_id", "The node that leads (current-leader); -1 when unknown.",
-      [](const PartitionFacts& facts) -> Known {
-        return facts.leader.has_value() ? static_cast<double>(facts.leader->value()) : -1.0;
-      },
-      page);
-  AddPartitionGauge(
-      stats, "quorum_partition_leader_epoch", "The epoch of that leader (current-epoch).",
-      [](const PartitionFacts& facts) -> Known { return static_cast<double>(facts.epoch.value()); },
-      page);
-  AddPartitionGauge(
-      stats, "quorum_partition_leading", "1 on the node whose replica leads.",
-      [](const PartitionFacts& facts) -> Known {
-        return facts.role == raft::RoleKind::kLeader ? 1.0 : 0.0;
-      },
-      page);
-  AddPartitionGauge(
-      stats, "quorum_partition_high_watermark",
-      "All records below this offset are committed (high-watermark).",
-      [](const PartitionFacts& facts) -> Known {
-        if (!facts.high_watermark.has_value()) return std::nullopt;
-        return static_cast<double>(facts.high_watermark->value());
-      },
-      page);
-  AddPartitionGauge(
-      stats, "quorum_partition_log_end", "The end of this node's log (log-end-offset).",
-      [](const PartitionFacts& facts) -> Known {
-        return static_cast<double>(facts.log_end.value());
-      },
-      page);
-  AddPartitionGauge(
-      stats, "quorum_partition_log_start", "The start of this node's log (log-start-offset).",
-      [](const PartitionFacts& facts) -> Known {
-        return static_cast<double>(facts.log_start.value());
-      },
-      page);
-  AddPartitionGauge(
-      stats, "quorum_partition_image_bytes", "The size of the image that stands for older records.",
-      [](const PartitionFacts& facts) -> Known { return static_cast<double>(facts.image_bytes); },
-      page);
-  AddPartitionGauge(
-      stats, "quorum_partition_lag_seconds",
-      "How long this replica has been behind its leader's high watermark.",
-      [](const PartitionFacts& facts) -> Known {
-        return static_cast<double>(facts.lag.count()) / 1e9;
-      },
-      page);
-}
-
-void AddPartitionVoters(const NodeStats& stats, Page* page) {
-  using Known = std::optional<double>;
-  AddPartitionGauge(
-      stats, "quorum_partition_voters", "The number of voters, by this replica's log.",
-      [](const PartitionFacts& facts) -> Known {
-        if (facts.voters == 0) return std::nullopt;
-        return static_cast<double>(facts.voters);
-      },
-      page);
-  AddPartitionGauge(
-      stats, "quorum_partition_assigned_replicas", "The number of voters that the catalog wants.",
-      [](const PartitionFacts& facts) -> Known {
-        if (!facts.assigned.has_value()) return std::nullopt;
-        return static_cast<double>(*facts.assigned);
-      },
-      page);
+  using Facts = const PartitionFacts&;
+  // Adds a row for each partition for which `value` returns a number.
+  const auto gauge = [&](const char* name, const char* help, auto value) {
+    page->Gauge(name, help);
+    for (const auto& [topic, facts] : stats.partitions) {
+      const std::optional known = value(facts);
+      if (!known.has_value()) continue;
+      page->Row(*known, {{"topic", topic}, {"partition", absl::StrCat(facts.partition.index)}});
+    }
+  };
+  gauge("quorum_partition_leader_id", "The node that leads (current-leader); -1 when unknown.",
+        [](Facts facts) { return facts.leader.has_value() ? facts.leader->value() : -1; });
+  gauge("quorum_partition_leader_epoch", "The epoch of that leader (current-epoch).",
+        [](Facts facts) { return facts.epoch.value(); });
+  gauge("quorum_partition_leading", "1 on the node whose replica leads.",
+        [](Facts facts) { return facts.role == raft::RoleKind::kLeader ? 1 : 0; });
+  gauge("quorum_partition_high_watermark",
+        "All records below this offset are committed (high-watermark).",
+        [](Facts facts) -> std::optional<int64_t> {
+          if (!facts.high_watermark.has_value()) return std::nullopt;
+          return facts.high_watermark->value();
+        });
+  gauge("quorum_partition_log_end", "The end of this node's log (log-end-offset).",
+        [](Facts facts) { return facts.log_end.value(); });
+  gauge("quorum_partition_log_start", "The start of this node's log (log-start-offset).",
+        [](Facts facts) { return facts.log_start.value(); });
+  gauge("quorum_partition_image_bytes", "The size of the image that stands for older records.",
+        [](Facts facts) { return facts.image_bytes; });
+  gauge("quorum_partition_lag_seconds",
+        "How long this replica has been behind its leader's high watermark.",
+        [](Facts facts) { return static_cast<double>(facts.lag.count()) / 1e9; });
+  gauge("quorum_partition_voters", "The number of voters, by this replica's log.",
+        [](Facts facts) { return facts.voters == 0 ? std::nullopt : std::optional(facts.voters); });
+  gauge("quorum_partition_assigned_replicas", "The number of voters that the catalog wants.",
+        [](Facts facts) { return facts.assigned; });
 }
 
 double Seconds(const timeval& time) {
@@ -452,10 +385,7 @@ std::string MetricsPage(const NodeStats& stats) {
   AddStarts(stats, &page);
   AddState(stats, &page);
   AddVoters(stats, &page);
-  if (!stats.partitions.empty()) {
-    AddPartitions(stats, &page);
-    AddPartitionVoters(stats, &page);
-  }
+  if (!stats.partitions.empty()) AddPartitions(stats, &page);
   AddProcess(stats, &page);
   return page.Text();
 }

@@ -16,6 +16,7 @@
 #include "service/raft/voter_plan.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/shard_config.h"
+#include "service/transport/common/plan_waits.h"
 
 namespace quorum::server {
 
@@ -48,18 +49,7 @@ inline constexpr std::array<std::pair<shard::Alarm, const char*>, 5> kAlarms = {
     {shard::Alarm::kNoRoom, "no_room"},
 }};
 
-// Each reason why a plan waits, with its name in /metrics.
-inline constexpr std::array<std::pair<raft::PlanWait::Kind, const char*>, 9> kPlanWaits = {{
-    {raft::PlanWait::Kind::kLeaderIsNew, "leader_is_new"},
-    {raft::PlanWait::Kind::kCatalogBehind, "catalog_behind"},
-    {raft::PlanWait::Kind::kChangeUncommitted, "change_uncommitted"},
-    {raft::PlanWait::Kind::kCatchingUp, "catching_up"},
-    {raft::PlanWait::Kind::kUnreachable, "unreachable"},
-    {raft::PlanWait::Kind::kUnfit, "unfit"},
-    {raft::PlanWait::Kind::kNoSpareMajority, "no_spare_majority"},
-    {raft::PlanWait::Kind::kHandingOver, "handing_over"},
-    {raft::PlanWait::Kind::kStuck, "stuck"},
-}};
+using transport::kPlanWaits;
 
 using Counter = std::atomic<uint64_t>;
 

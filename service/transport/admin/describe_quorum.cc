@@ -10,7 +10,9 @@
 #include "service/raft/trace.h"
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/endpoint_codec.h"
+#include "service/transport/common/enum_table.h"
 #include "service/transport/common/image_id_codec.h"
+#include "service/transport/common/plan_waits.h"
 #include "service/transport/common/soundness_codec.h"
 
 namespace quorum::transport {
@@ -109,31 +111,6 @@ void EncodeStart(const shard::PartitionDescription& own,
   }
 }
 
-const char* NameOf(raft::PlanWait::Kind kind) {
-  using Kind = raft::PlanWait::Kind;
-  switch (kind) {
-    case Kind::kLeaderIsNew:
-      return "leader_is_new";
-    case Kind::kCatalogBehind:
-      return "catalog_behind";
-    case Kind::kChangeUncommitted:
-      return "change_uncommitted";
-    case Kind::kCatchingUp:
-      return "catching_up";
-    case Kind::kUnreachable:
-      return "unreachable";
-    case Kind::kUnfit:
-      return "unfit";
-    case Kind::kNoSpareMajority:
-      return "no_spare_majority";
-    case Kind::kHandingOver:
-      return "handing_over";
-    case Kind::kStuck:
-      return "stuck";
-  }
-  return "";
-}
-
 void EncodeChange(const shard::PartitionDescription& own,
                   v1::DescribeQuorumResponse::Partition* answer) {
   using PendingChange = v1::DescribeQuorumResponse::PendingChange;
@@ -149,7 +126,7 @@ void EncodeChange(const shard::PartitionDescription& own,
   }
   if (!own.plan_wait.has_value()) return;
   v1::DescribeQuorumResponse::PlanWait* wait = answer->mutable_plan_wait();
-  wait->set_kind(NameOf(own.plan_wait->kind));
+  wait->set_kind(ToWire(kPlanWaits, own.plan_wait->kind).value_or(""));
   if (own.plan_wait->replica.has_value()) wait->set_node_id(own.plan_wait->replica->id.value());
   wait->set_text(own.plan_wait_text);
 }
