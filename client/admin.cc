@@ -18,7 +18,7 @@ constexpr Duration kDiagnosisTime = std::chrono::seconds(2);
 // Far more pages than a cluster needs. Protects the client from a server whose pages never end.
 constexpr int kPagesMax = 10000;
 
-template <typename Request, typename Response>
+template <typename Response, typename Request>
 Result<Response> Read(const std::shared_ptr<ClientCore>& core, Request request, CallOptions options,
                       Duration attempt_time_max = CallSettings().attempt_time_max) {
   CallSettings settings{CallKind::kRead, std::nullopt, std::move(options), attempt_time_max};
@@ -26,7 +26,7 @@ Result<Response> Read(const std::shared_ptr<ClientCore>& core, Request request, 
                                  StepsOf<Request, Response>());
 }
 
-template <typename Request, typename Response>
+template <typename Response, typename Request>
 Result<Response> Change(const std::shared_ptr<ClientCore>& core, Request request,
                         CallOptions options) {
   auto steps = StepsOf<Request, Response>();
@@ -37,10 +37,9 @@ Result<Response> Change(const std::shared_ptr<ClientCore>& core, Request request
 }
 
 Error Incomplete() {
-  Error error;
-  error.code = google::rpc::INTERNAL;
-  error.message = "the server's answer is incomplete: it lacks topics or partitions of the request";
-  return error;
+  return ClientError(
+      google::rpc::INTERNAL,
+      "the server's answer is incomplete: it lacks topics or partitions of the request");
 }
 
 // Adds a page to the pages before it. Returns false if it does not continue them, for example
@@ -71,8 +70,7 @@ Result<v1::DescribeQuorumResponse> Diagnose(const std::shared_ptr<ClientCore>& c
   v1::DescribeQuorumResponse whole;
   request.set_page_size(kQuorumPageSize);
   for (int pages = 0; pages < kPagesMax; ++pages) {
-    auto page = Read<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>(core, request, options,
-                                                                            kDiagnosisTime);
+    auto page = Read<v1::DescribeQuorumResponse>(core, request, options, kDiagnosisTime);
     // A node with an older program answers any page with the whole.
     if (!page.ok() || !page.value().has_first_topic_index()) return page;
     request.set_page_token(page.value().next_page_token());
@@ -103,6 +101,18 @@ Result<typename Response::Topic> OnlyTopic(Result<Response> result, size_t parti
   const auto count = static_cast<size_t>(response.topics(0).partitions_size());
   if (partitions > 0 && count != partitions) return Incomplete();
   return std::move(*response.mutable_topics(0));
+}
+
+// Adds an entry for `partition`. Neighbouring entries of one topic share a Topic.
+template <typename Request>
+auto* AddEntry(const PartitionName& partition, Request* request) {
+  const int topics = request->topics_size();
+  const bool same = topics > 0 && request->topics(topics - 1).topic() == partition.topic;
+  auto* topic = same ? request->mutable_topics(topics - 1) : request->add_topics();
+  topic->set_topic(partition.topic);
+  auto* entry = topic->add_partitions();
+  entry->set_partition(partition.index);
+  return entry;
 }
 
 template <typename Request, typename Response>
@@ -143,8 +153,7 @@ Result<Topic> Admin::CreateTopic(const TopicSpec& spec, CallOptions options) con
   request.mutable_config()->insert(spec.config.begin(), spec.config.end());
   for (const v1::PartitionOrigin& origin : spec.origins) *request.add_origins() = origin;
   if (spec.replace_topic_id.has_value()) request.set_replace_topic_id(*spec.replace_topic_id);
-  auto result = Change<v1::CreateTopicRequest, v1::CreateTopicResponse>(core_, std::move(request),
-                                                                        std::move(options));
+  auto result = Change<v1::CreateTopicResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   const Topic& topic = result.value().topic();
   if ((!spec.config.empty() && topic.config().empty()) ||
@@ -161,8 +170,8 @@ Result<uint64_t> Admin::DeleteTopic(const std::string& name, std::optional<uint6
   v1::DeleteTopicRequest request;
   request.set_name(name);
   if (topic_id.has_value()) request.set_topic_id(*topic_id);
-  const auto result = Change<v1::DeleteTopicRequest, v1::DeleteTopicResponse>(
-      core_, std::move(request), std::move(options));
+  const auto result =
+      Change<v1::DeleteTopicResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   return result.value().topic_id();
 }
@@ -173,7 +182,7 @@ Result<std::vector<Topic>> Admin::ListTopics(bool internal, CallOptions options)
   request.set_page_size(kPageSize);
   request.set_include_internal(internal);
   for (int page = 0; page < kPagesMax; ++page) {
-    auto result = Read<v1::ListTopicsRequest, v1::ListTopicsResponse>(core_, request, options);
+    auto result = Read<v1::ListTopicsResponse>(core_, request, options);
     if (!result.ok()) return result.error();
     for (Topic& topic : *result.value().mutable_topics()) topics.push_back(std::move(topic));
     request.set_page_token(result.value().next_page_token());
@@ -185,8 +194,7 @@ Result<std::vector<Topic>> Admin::ListTopics(bool internal, CallOptions options)
 Result<Topic> Admin::DescribeTopic(const std::string& name, CallOptions options) const {
   v1::DescribeTopicRequest request;
   request.set_name(name);
-  auto result = Read<v1::DescribeTopicRequest, v1::DescribeTopicResponse>(core_, std::move(request),
-                                                                          std::move(options));
+  auto result = Read<v1::DescribeTopicResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   return std::move(*result.value().mutable_topic());
 }
@@ -249,20 +257,16 @@ Result<TopicOffsets> Admin::ListOffsetsAt(const std::string& topic,
 }
 
 Result<ClusterDescription> Admin::DescribeCluster(CallOptions options) const {
-  return Read<v1::DescribeClusterRequest, v1::DescribeClusterResponse>(core_, {},
-                                                                       std::move(options));
+  return Read<v1::DescribeClusterResponse>(core_, v1::DescribeClusterRequest(), std::move(options));
 }
 
 Result<Leadership> Admin::ElectLeader(const PartitionName& partition, std::optional<NodeId> node,
                                       CallOptions options) const {
   v1::ElectLeaderRequest request;
-  auto* topic = request.add_topics();
-  topic->set_topic(partition.topic);
-  auto* asked = topic->add_partitions();
-  asked->set_partition(partition.index);
+  auto* asked = AddEntry(partition, &request);
   if (node.has_value()) asked->set_node_id(node->value());
-  const auto result = Change<v1::ElectLeaderRequest, v1::ElectLeaderResponse>(
-      core_, std::move(request), std::move(options));
+  const auto result =
+      Change<v1::ElectLeaderResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   const v1::ElectLeaderResponse& response = result.value();
   if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
@@ -274,15 +278,9 @@ Result<std::vector<Result<Leadership>>> Admin::ElectPreferredLeaders(
   std::vector<Result<Leadership>> leaderships;
   if (partitions.empty()) return leaderships;
   v1::ElectLeaderRequest request;
-  for (const PartitionName& partition : partitions) {
-    const int topics = request.topics_size();
-    const bool same = topics > 0 && request.topics(topics - 1).topic() == partition.topic;
-    auto* topic = same ? request.mutable_topics(topics - 1) : request.add_topics();
-    topic->set_topic(partition.topic);
-    topic->add_partitions()->set_partition(partition.index);
-  }
-  const auto result = Change<v1::ElectLeaderRequest, v1::ElectLeaderResponse>(
-      core_, std::move(request), std::move(options));
+  for (const PartitionName& partition : partitions) AddEntry(partition, &request);
+  const auto result =
+      Change<v1::ElectLeaderResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   for (const auto& topic : result.value().topics()) {
     for (const auto& entry : topic.partitions()) leaderships.push_back(LeadershipIn(entry));
@@ -297,8 +295,7 @@ Result<Topic> Admin::AlterTopic(const std::string& name, const TopicConfig& conf
   request.set_name(name);
   request.mutable_config()->insert(config.begin(), config.end());
   for (const std::string& setting : remove) request.add_remove_config(setting);
-  auto result = Change<v1::AlterTopicRequest, v1::AlterTopicResponse>(core_, std::move(request),
-                                                                      std::move(options));
+  auto result = Change<v1::AlterTopicResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   return std::move(*result.value().mutable_topic());
 }
@@ -306,14 +303,10 @@ Result<Topic> Admin::AlterTopic(const std::string& name, const TopicConfig& conf
 Result<Offset> Admin::Trim(const PartitionName& partition, Offset before,
                            std::optional<uint64_t> topic_id, CallOptions options) const {
   v1::TrimTopicRequest request;
-  auto* topic = request.add_topics();
-  topic->set_topic(partition.topic);
-  auto* asked = topic->add_partitions();
-  asked->set_partition(partition.index);
+  auto* asked = AddEntry(partition, &request);
   asked->set_before_offset(before.value());
   if (topic_id.has_value()) asked->set_topic_id(*topic_id);
-  const auto result = Change<v1::TrimTopicRequest, v1::TrimTopicResponse>(core_, std::move(request),
-                                                                          std::move(options));
+  const auto result = Change<v1::TrimTopicResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   const v1::TrimTopicResponse& response = result.value();
   if (response.topics_size() != 1 || response.topics(0).partitions_size() != 1) return Incomplete();
@@ -327,8 +320,8 @@ Result<uint32_t> Admin::UpgradeCluster(const std::vector<NodeId>& without,
                                        CallOptions options) const {
   v1::UpgradeClusterRequest request;
   for (const NodeId node : without) request.add_without_node_ids(node.value());
-  const auto result = Change<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>(
-      core_, std::move(request), std::move(options));
+  const auto result =
+      Change<v1::UpgradeClusterResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   return result.value().format_level();
 }
@@ -338,20 +331,15 @@ Result<int64_t> Admin::AlterQuorum(const std::vector<Reassignment>& changes, boo
   v1::AlterQuorumRequest request;
   request.set_validate_only(validate_only);
   for (const Reassignment& change : changes) {
-    const int topics = request.topics_size();
-    const bool same = topics > 0 && request.topics(topics - 1).topic() == change.partition.topic;
-    auto* topic = same ? request.mutable_topics(topics - 1) : request.add_topics();
-    topic->set_topic(change.partition.topic);
-    auto* asked = topic->add_partitions();
-    asked->set_partition(change.partition.index);
+    auto* asked = AddEntry(change.partition, &request);
     for (const NodeId node : change.replicas)
       asked->add_target_replicas()->set_node_id(node.value());
     if (change.expected_version.has_value()) {
       asked->set_expected_plan_version(*change.expected_version);
     }
   }
-  const auto result = Change<v1::AlterQuorumRequest, v1::AlterQuorumResponse>(
-      core_, std::move(request), std::move(options));
+  const auto result =
+      Change<v1::AlterQuorumResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   return result.value().plan_version();
 }
@@ -373,8 +361,7 @@ Result<uint32_t> Admin::DrainNode(NodeId node, Drain drain, CallOptions options)
   request.set_node_id(node.value());
   request.set_reduce(drain == Drain::kMoveOrReduce);
   request.set_cancel(drain == Drain::kCancel);
-  const auto result = Change<v1::DrainNodeRequest, v1::DrainNodeResponse>(core_, std::move(request),
-                                                                          std::move(options));
+  const auto result = Change<v1::DrainNodeResponse>(core_, std::move(request), std::move(options));
   if (!result.ok()) return result.error();
   // An absent number must not look like a drained node.
   if (!result.value().has_replica_count()) return Incomplete();
@@ -386,8 +373,7 @@ Result<v1::RemoveNodeResponse> Admin::RemoveNode(NodeId node, bool lost,
   v1::RemoveNodeRequest request;
   request.set_node_id(node.value());
   request.set_lost(lost);
-  return Change<v1::RemoveNodeRequest, v1::RemoveNodeResponse>(core_, std::move(request),
-                                                               std::move(options));
+  return Change<v1::RemoveNodeResponse>(core_, std::move(request), std::move(options));
 }
 
 Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& partition, NodeId node,
@@ -396,8 +382,7 @@ Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& part
   request.set_topic(partition.topic);
   request.set_partition(partition.index);
   request.set_node_id(node.value());
-  return Change<v1::RefillReplicaRequest, v1::RefillReplicaResponse>(core_, std::move(request),
-                                                                     std::move(options));
+  return Change<v1::RefillReplicaResponse>(core_, std::move(request), std::move(options));
 }
 
 }  // namespace quorum::client

@@ -6,10 +6,8 @@ namespace quorum::client {
 
 AppendOutcome OutcomeOf(const v1::AppendResponse& response) {
   if (!response.has_base_offset() || response.base_offset() < 0) {
-    Error error;
-    error.code = google::rpc::INTERNAL;
-    error.message = "the server's answer to the append names no offset";
-    return Unknown{std::move(error)};
+    return Unknown{
+        ClientError(google::rpc::INTERNAL, "the server's answer to the append names no offset")};
   }
   Committed committed;
   committed.base_offset = Offset(response.base_offset());

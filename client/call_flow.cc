@@ -14,13 +14,6 @@ namespace {
 // Bounds the shift below. After six doublings an attempt time is longer than any usual call.
 constexpr int kDoublingsMax = 6;
 
-Error CancelledError() {
-  Error error;
-  error.code = google::rpc::CANCELLED;
-  error.message = "the client cancelled the call";
-  return error;
-}
-
 }  // namespace
 
 CallFlow::CallFlow(ClientCore& core, CallSettings settings)
@@ -44,7 +37,8 @@ void CallFlow::Cancel() {
   cancelled_ = true;
   if (state_ == State::kSending) return CancelSend();
   core_.loop.CancelTimer(timer_);
-  Error error = unproven_ ? CancelledError() : NotSentError("the client cancelled the call");
+  const std::string why = "the client cancelled the call";
+  Error error = unproven_ ? ClientError(google::rpc::CANCELLED, why) : NotSentError(why);
   error.attempts = attempts_;
   error.earlier_unproven = unproven_;
   Conclude(&error);
