@@ -15,7 +15,6 @@ struct DescribeQuorumTraits {
   using Response = v1::DescribeQuorumResponse;
   static constexpr bool kForCursors = false;
 
-  static bool IsLinearizable(const Request& /*request*/) { return false; }
   static Request Forwarded(const Request& request) {
     Request common;
     common.set_stale_ok(request.stale_ok());

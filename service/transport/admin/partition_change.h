@@ -60,8 +60,8 @@ class PartitionChange : public RoutedCall {
             call.parts, call.options, Entry{named.topic(), asked, outcome, forwarder, countdown}));
       }
     }
-    const typename Forwarder::Gathering gathering(forwarder);
     for (const std::shared_ptr<Change>& change : changes) change->Start();
+    forwarder->Flush();
     countdown->End();
   }
 

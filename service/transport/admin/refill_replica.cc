@@ -125,7 +125,6 @@ class Refill : public RoutedCall {
 
   const v1::RefillReplicaRequest& request_;
   grpc::ServerUnaryReactor& reactor_;
-  grpc::Status status_;
 };
 
 }  // namespace

@@ -65,23 +65,24 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
         partition().id, before(), options().deadline,
         [this, self = shared_from_this()](const shard::StartResult& result) { OnResult(result); }};
     if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
-    Fail(Throttled("this node has too much to do"), AttemptResult::kRefused);
+    FailEntry(Throttled("this node has too much to do"), AttemptResult::kRefused);
   }
 
   void OnResult(const shard::StartResult& result) {
     Note(result.hint);
     if (const std::optional<CallError> refusal = StartRefusalError(result)) {
-      return Fail(*refusal, AttemptResult::kRefused);
+      return FailEntry(*refusal, AttemptResult::kRefused);
     }
     if (result.error == raft::RaftError::kThrottled) {
-      return Fail(Throttled("too many calls wait for this partition"), AttemptResult::kRefused);
+      return FailEntry(Throttled("too many calls wait for this partition"),
+                       AttemptResult::kRefused);
     }
     if (result.error == raft::RaftError::kRequestTimedOut) {
-      return Fail(OutcomeUnknown(), AttemptResult::kUnknown);
+      return FailEntry(OutcomeUnknown(), AttemptResult::kUnknown);
     }
     if (result.error != raft::RaftError::kNone) return Ended(AttemptResult::kElsewhere);
     if (result.image.kind != ImageKind::kEmpty && before() > Offset(0)) {
-      return Fail(
+      return FailEntry(
           InvalidField(
               "before_offset",
               absl::StrCat("lies inside an image, which can only be deleted whole: name at least ",
@@ -93,7 +94,7 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
     Ended(AttemptResult::kDone);
   }
 
-  void Fail(const CallError& error, AttemptResult result) {
+  void FailEntry(const CallError& error, AttemptResult result) {
     *entry_.outcome.mutable_error() = error.ToRpc();
     Ended(result);
   }
@@ -112,10 +113,11 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
 
   void OnAnswer(const google::rpc::Status& status, const Outcome& theirs) {
     if (status.code() == static_cast<int>(grpc::StatusCode::UNIMPLEMENTED)) {
-      return Fail(CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                            "the leader runs a program that cannot trim: update all nodes, and run "
-                            "`quorumctl cluster upgrade`"),
-                  AttemptResult::kRefused);
+      return FailEntry(
+          CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                    "the leader runs a program that cannot trim: update all nodes, and run "
+                    "`quorumctl cluster upgrade`"),
+          AttemptResult::kRefused);
     }
     OnForwarded(status, theirs);
   }

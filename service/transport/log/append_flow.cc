@@ -55,9 +55,9 @@ void AppendFlow::TryHere() {
 void AppendFlow::OnAppended(const shard::AppendResult& result) {
   Note(result.hint);
   if (result.outcome != shard::AppendResult::Outcome::kCommitted) {
-    return Fail(ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline),
-                result.outcome == shard::AppendResult::Outcome::kRefused,
-                transport::ResultOf(result));
+    return FailAppend(ErrorOf(parts_, result, parts_.clock.Now() >= options().deadline),
+                      result.outcome == shard::AppendResult::Outcome::kRefused,
+                      transport::ResultOf(result));
   }
   v1::AppendBatchResponse::Committed& committed = *outcome_.mutable_committed();
   committed.set_base_offset(result.base_offset.value());
@@ -69,13 +69,10 @@ void AppendFlow::OnAppended(const shard::AppendResult& result) {
 }
 
 void AppendFlow::TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) {
-  // A single append is forwarded as a batch too, but has no other entries to wait for. `alone` is
-  // destroyed at the end of this function, and the forwarder then sends the batch at once.
-  const auto forwarder = forwarder_ != nullptr
-                             ? forwarder_
-                             : std::make_shared<AppendForwarder>(parts_, options().deadline);
-  std::optional<AppendForwarder::Gathering> alone;
-  if (forwarder_ == nullptr) alone.emplace(forwarder);
+  // A single append is forwarded as a batch too, but has no other entries to wait for.
+  const bool alone = forwarder_ == nullptr;
+  const auto forwarder =
+      alone ? std::make_shared<AppendForwarder>(parts_, options().deadline) : forwarder_;
   forwarder->Add(
       target, channel, entry_.topic,
       [this](v1::AppendBatchRequest::Topic* topic) { AddTo(entry_, topic); },
@@ -83,6 +80,7 @@ void AppendFlow::TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& chan
                                         const v1::AppendBatchResponse::Partition& answer) {
         OnForwarded(status, answer);
       });
+  if (alone) forwarder->Flush();
 }
 
 // A refusal must carry the promise that the batch will never be in the log, and an unknown outcome
@@ -109,10 +107,10 @@ void AppendFlow::OnForwarded(const google::rpc::Status& status,
     error.set_code(static_cast<int>(grpc::StatusCode::UNAVAILABLE));
     error.set_message("the leader's answer does not say whether it appended the batch");
   }
-  Fail(error, refused, RoutedCall::ResultOf(error, refused));
+  FailAppend(error, refused, RoutedCall::ResultOf(error, refused));
 }
 
-void AppendFlow::Fail(const google::rpc::Status& error, bool refused, AttemptResult result) {
+void AppendFlow::FailAppend(const google::rpc::Status& error, bool refused, AttemptResult result) {
   *(refused ? outcome_.mutable_refused() : outcome_.mutable_unknown()) = error;
   if (result == AttemptResult::kUnknown && !unknown_.has_value()) unknown_ = outcome_;
   Ended(result);

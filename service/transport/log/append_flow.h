@@ -61,7 +61,7 @@ class AppendFlow : public RoutedCall {
   void OnForwarded(const google::rpc::Status& status,
                    const v1::AppendBatchResponse::Partition& answer);
   // Ends an attempt that has not committed the batch.
-  void Fail(const google::rpc::Status& error, bool refused, AttemptResult result);
+  void FailAppend(const google::rpc::Status& error, bool refused, AttemptResult result);
 
   const AppendEntry entry_;
   const std::shared_ptr<AppendForwarder> forwarder_;

@@ -110,8 +110,6 @@ class NamedInit : public RoutedCall {
 
   const v1::InitProducerRequest request_;
   const InitProducerDone done_;
-  // The outcome of the last attempt.
-  grpc::Status status_;
   v1::InitProducerResponse response_;
 };
 

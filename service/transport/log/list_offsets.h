@@ -17,7 +17,6 @@ struct ListOffsetsTraits {
   using Response = v1::ListOffsetsResponse;
   static constexpr bool kForCursors = true;
 
-  static bool IsLinearizable(const Request& request) { return request.linearizable(); }
   // The request without its topics, as another node gets it.
   static Request Forwarded(const Request& request) {
     Request common;

@@ -127,7 +127,6 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
   const auto named = CountNames(request.message);
   const bool warns = WantsWarnings(*options.context);
   const auto forwarder = std::make_shared<AppendForwarder>(parts, options.deadline);
-  const AppendForwarder::Gathering gathering(forwarder);
   const auto countdown = std::make_shared<EntryCountdown>([&parts, count = entries.size(), answer] {
     parts.workers.Run(count, [answer] { answer(grpc::Status::OK); });
   });
@@ -146,6 +145,7 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
                       countdown->End();
                     });
   }
+  forwarder->Flush();
   countdown->End();
 }
 

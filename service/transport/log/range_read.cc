@@ -272,11 +272,6 @@ class RangeRead : public RoutedCall {
     Ended(AttemptResult::kDone);
   }
 
-  void Fail(const CallError& error, AttemptResult result) {
-    status_ = error.ToGrpc();
-    Ended(result);
-  }
-
   void FailThrottled() { Fail(Throttled("this node has too much to do"), AttemptResult::kUnknown); }
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
@@ -295,9 +290,7 @@ class RangeRead : public RoutedCall {
           status_ = status;
           call_.response = std::move(response);
           if (status.ok()) return Ended(AttemptResult::kDone);
-          const google::rpc::Status error = RpcStatusOf(status);
-          Ended(ResultOf(error, ErrorInfoOf(error).has_value() &&
-                                    !HasReason(error, v1::ERROR_REASON_THROTTLED)));
+          Ended(ResultOfRepeatable(RpcStatusOf(status)));
         });
   }
 
@@ -320,8 +313,6 @@ class RangeRead : public RoutedCall {
   std::optional<TailPlan> plan_;
   // The offset that the replica had exposed before the last wait.
   std::optional<Offset> waited_at_;
-  // How the last attempt ended.
-  grpc::Status status_;
 };
 
 // The topic id is fixed here, so that the watermark and the records belong to the same topic.

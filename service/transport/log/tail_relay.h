@@ -81,8 +81,6 @@ class TailRelay : public RoutedCall {
   const std::shared_ptr<AnswerWatch> watch_;
   const OnMessage on_message_;
   const OnEnd on_end_;
-  // The status with which the last attempt ended.
-  grpc::Status status_;
   // Whether the catalog has named a replica on another node since the start.
   mutable bool had_others_ = false;
   // The error of the first stalled replica; OK if there was none.

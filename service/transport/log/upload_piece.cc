@@ -128,15 +128,8 @@ class PieceUpload : public RoutedCall {
           status_ = status;
           response_ = std::move(response);
           if (status.ok()) return Ended(AttemptResult::kDone);
-          const google::rpc::Status error = RpcStatusOf(status);
-          Ended(ResultOf(error, ErrorInfoOf(error).has_value() &&
-                                    !HasReason(error, v1::ERROR_REASON_THROTTLED)));
+          Ended(ResultOfRepeatable(RpcStatusOf(status)));
         });
-  }
-
-  void Fail(const CallError& error, AttemptResult result) {
-    status_ = error.ToGrpc();
-    Ended(result);
   }
 
   void Answer() override { done_(status_, response_); }
@@ -147,8 +140,6 @@ class PieceUpload : public RoutedCall {
   const PieceDone done_;
   // The bytes below this position need no further check.
   uint64_t checked_ = UINT64_MAX;
-  // The outcome of the last attempt.
-  grpc::Status status_;
   v1::UploadSnapshotResponse response_;
 };
 

@@ -191,24 +191,17 @@ google::protobuf::RepeatedPtrField<v1::Record> WireRecords::ParseIfShort() const
   return records;
 }
 
-// The batches are collected last, because only the parser has limited their number.
 std::optional<CallError> ParseAppend(const RequestParser& parser, absl::string_view wire,
-                                     v1::AppendRequest* request, std::vector<WireRecords>* records,
-                                     size_t* parsed_bytes) {
-  std::string rest;
-  if (!CopyWithoutRecords(wire, kWayToItself, kInAppend, &rest)) return Unparsable();
-  if (auto error = parser.Parse(rest, request, parsed_bytes)) return error;
-  CollectRecords(wire, kWayToItself, kInAppend, records);
-  return std::nullopt;
-}
-
-std::optional<CallError> ParseAppend(const RequestParser& parser, absl::string_view wire,
-                                     v1::AppendBatchRequest* request,
+                                     google::protobuf::Message* request,
                                      std::vector<WireRecords>* records, size_t* parsed_bytes) {
+  const bool batch = request->GetDescriptor() == v1::AppendBatchRequest::descriptor();
+  const int* const way = batch ? kWayToPartitions : kWayToItself;
+  const WireRecords::Numbers numbers = batch ? kInPartition : kInAppend;
   std::string rest;
-  if (!CopyWithoutRecords(wire, kWayToPartitions, kInPartition, &rest)) return Unparsable();
+  if (!CopyWithoutRecords(wire, way, numbers, &rest)) return Unparsable();
   if (auto error = parser.Parse(rest, request, parsed_bytes)) return error;
-  CollectRecords(wire, kWayToPartitions, kInPartition, records);
+  // The batches are collected last, because only the parser has limited their number.
+  CollectRecords(wire, way, numbers, records);
   return std::nullopt;
 }
 

@@ -62,12 +62,9 @@ class WireRecords {
 };
 
 // Parses all fields of `wire` except the records, like RequestParser::Parse. Fills `records` with
-// one element for each batch, in the order of the request.
+// one element for each batch, in the order of `request`: an AppendRequest or an AppendBatchRequest.
 std::optional<CallError> ParseAppend(const RequestParser& parser, absl::string_view wire,
-                                     v1::AppendRequest* request, std::vector<WireRecords>* records,
-                                     size_t* parsed_bytes);
-std::optional<CallError> ParseAppend(const RequestParser& parser, absl::string_view wire,
-                                     v1::AppendBatchRequest* request,
+                                     google::protobuf::Message* request,
                                      std::vector<WireRecords>* records, size_t* parsed_bytes);
 
 // The refusal of a record or a batch of `size` bytes. `what` says which of the two.

@@ -2,7 +2,6 @@
 
 #include <optional>
 #include <string>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -13,25 +12,8 @@
 namespace quorum::transport {
 namespace {
 
-using shard::HeaderAnswer;
-using shard::HeaderEntry;
 using shard::LaneResponse;
 using shard::PeerIdentity;
-
-// Only the answer to a Vote says whether it grants anything.
-template <typename Message>
-constexpr bool kGrants = std::is_same_v<Message, v1::VoteResponse>;
-
-template <typename Message>
-void EncodeHeaders(const PeerIdentity& responder, const HeaderAnswer& answer, Message* message) {
-  EncodeIdentity(responder, message->mutable_responder());
-  EncodeEntries(answer.entries, message, [](const HeaderEntry& entry, auto* partition) {
-    partition->set_error(ToErrorCode(entry.header.error));
-    EncodeLeader(entry.header.leader, partition);
-    if (entry.has_epoch) partition->set_leader_epoch(entry.header.epoch.value());
-    if constexpr (kGrants<Message>) partition->set_vote_granted(entry.granted);
-  });
-}
 
 absl::Status DecodePiece(const v1::FetchSnapshotResponse::Partition& message,
                          shard::SnapshotPiece* piece) {
@@ -53,56 +35,7 @@ absl::Status DecodePiece(const v1::FetchSnapshotResponse::Partition& message,
   return absl::OkStatus();
 }
 
-template <typename Message>
-absl::StatusOr<LaneResponse> DecodeHeaders(const Message& message) {
-  absl::StatusOr<PeerIdentity> responder = DecodeIdentity(message.responder());
-  if (!responder.ok()) return responder.status();
-  HeaderAnswer answer;
-  absl::Status status = DecodeEntries(
-      message, [&answer](PartitionId id, const typename Message::Partition& partition) {
-        absl::StatusOr<std::optional<ReplicaKey>> leader = DecodeLeader(partition);
-        if (!leader.ok()) return leader.status();
-        HeaderEntry entry;
-        entry.partition = id;
-        entry.header.error = ToRaftError(partition.error());
-        entry.header.leader = *leader;
-        entry.header.epoch = Epoch(partition.leader_epoch());
-        entry.has_epoch = partition.has_leader_epoch();
-        if constexpr (kGrants<Message>) entry.granted = partition.vote_granted();
-        answer.entries.push_back(std::move(entry));
-        return absl::OkStatus();
-      });
-  if (!status.ok()) return status;
-  return LaneResponse{*responder, std::move(answer), DecodeAddresses(message.node_endpoints())};
-}
-
 }  // namespace
-
-void Encode(const PeerIdentity& responder, const HeaderAnswer& answer, v1::VoteResponse* message) {
-  EncodeHeaders(responder, answer, message);
-}
-
-void Encode(const PeerIdentity& responder, const HeaderAnswer& answer,
-            v1::BeginQuorumEpochResponse* message) {
-  EncodeHeaders(responder, answer, message);
-}
-
-void Encode(const PeerIdentity& responder, const HeaderAnswer& answer,
-            v1::EndQuorumEpochResponse* message) {
-  EncodeHeaders(responder, answer, message);
-}
-
-absl::StatusOr<LaneResponse> Decode(const v1::VoteResponse& message) {
-  return DecodeHeaders(message);
-}
-
-absl::StatusOr<LaneResponse> Decode(const v1::BeginQuorumEpochResponse& message) {
-  return DecodeHeaders(message);
-}
-
-absl::StatusOr<LaneResponse> Decode(const v1::EndQuorumEpochResponse& message) {
-  return DecodeHeaders(message);
-}
 
 void Encode(const PeerIdentity& responder, const shard::SnapshotAnswer& answer,
             const v1::FetchSnapshotRequest& request, v1::FetchSnapshotResponse* message) {

@@ -9,23 +9,60 @@
 
 #pragma once
 
+#include <optional>
+#include <type_traits>
+#include <utility>
+
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
 #include "service/shard/api/peer_messages.h"
+#include "service/transport/peers/envelope_codec.h"
+#include "service/transport/peers/error_code.h"
 
 namespace quorum::transport {
 
-void Encode(const shard::PeerIdentity& responder, const shard::HeaderAnswer& answer,
-            v1::VoteResponse* message);
-void Encode(const shard::PeerIdentity& responder, const shard::HeaderAnswer& answer,
-            v1::BeginQuorumEpochResponse* message);
-void Encode(const shard::PeerIdentity& responder, const shard::HeaderAnswer& answer,
-            v1::EndQuorumEpochResponse* message);
+// Only the answer to a Vote says whether it grants anything.
+template <typename Message>
+constexpr bool kGrants = std::is_same_v<Message, v1::VoteResponse>;
 
-absl::StatusOr<shard::LaneResponse> Decode(const v1::VoteResponse& message);
-absl::StatusOr<shard::LaneResponse> Decode(const v1::BeginQuorumEpochResponse& message);
-absl::StatusOr<shard::LaneResponse> Decode(const v1::EndQuorumEpochResponse& message);
+// `Message` is the response of Vote, BeginQuorumEpoch or EndQuorumEpoch.
+template <typename Message>
+void Encode(const shard::PeerIdentity& responder, const shard::HeaderAnswer& answer,
+            Message* message) {
+  EncodeIdentity(responder, message->mutable_responder());
+  EncodeEntries(answer.entries, message, [](const shard::HeaderEntry& entry, auto* partition) {
+    partition->set_error(ToErrorCode(entry.header.error));
+    EncodeLeader(entry.header.leader, partition);
+    if (entry.has_epoch) partition->set_leader_epoch(entry.header.epoch.value());
+    if constexpr (kGrants<Message>) partition->set_vote_granted(entry.granted);
+  });
+}
+
+template <typename Message>
+absl::StatusOr<shard::LaneResponse> Decode(const Message& message) {
+  absl::StatusOr<shard::PeerIdentity> responder = DecodeIdentity(message.responder());
+  if (!responder.ok()) return responder.status();
+  shard::HeaderAnswer answer;
+  absl::Status status = DecodeEntries(
+      message, [&answer](PartitionId id, const typename Message::Partition& partition) {
+        absl::StatusOr<std::optional<ReplicaKey>> leader = DecodeLeader(partition);
+        if (!leader.ok()) return leader.status();
+        shard::HeaderEntry entry;
+        entry.partition = id;
+        entry.header.error = ToRaftError(partition.error());
+        entry.header.leader = *leader;
+        entry.header.epoch = Epoch(partition.leader_epoch());
+        entry.has_epoch = partition.has_leader_epoch();
+        if constexpr (kGrants<Message>) entry.granted = partition.vote_granted();
+        answer.entries.push_back(std::move(entry));
+        return absl::OkStatus();
+      });
+  if (!status.ok()) return status;
+  return shard::LaneResponse{*responder, std::move(answer),
+                             DecodeAddresses(message.node_endpoints())};
+}
 
 // `answer` has one piece for each entry of `request`.
 void Encode(const shard::PeerIdentity& responder, const shard::SnapshotAnswer& answer,

@@ -23,15 +23,6 @@
 namespace quorum::transport {
 namespace {
 
-absl::StatusOr<shard::LaneResponse> DecodeAnswer(const grpc::ByteBuffer& buffer) {
-  return DecodeFetchAnswer(buffer);
-}
-
-template <typename Message>
-absl::StatusOr<shard::LaneResponse> DecodeAnswer(const Message& message) {
-  return Decode(message);
-}
-
 ChannelUse UseOf(const shard::LaneRequestBody& body) {
   if (std::holds_alternative<shard::FetchBatch>(body)) return ChannelUse::kFetch;
   if (std::holds_alternative<shard::SnapshotBatch>(body)) return ChannelUse::kSnapshot;
@@ -75,7 +66,12 @@ UnaryDone<Response> GrpcPeerTransport::Answer(const ReplicaKey& asked,
       }
       return;
     }
-    absl::StatusOr<shard::LaneResponse> answer = DecodeAnswer(response);
+    absl::StatusOr<shard::LaneResponse> answer;
+    if constexpr (std::is_same_v<Response, grpc::ByteBuffer>) {
+      answer = DecodeFetchAnswer(response);
+    } else {
+      answer = Decode(response);
+    }
     if (!answer.ok()) {
       done(raft::PeerFailure::kUnknown);
       return;

@@ -220,9 +220,10 @@ absl::StatusOr<shard::Fetcher> DecodeFetcher(const Message& message) {
   return shard::Fetcher(shard::AsNode{*key});
 }
 
-// Makes the envelope of a reader that is no replica.
-absl::StatusOr<shard::Envelope> AnonymousEnvelope(const v1::Envelope& message,
-                                                  const Receiver& receiver) {
+// Also makes an envelope for a reader that is no replica.
+absl::StatusOr<shard::Envelope> ReaderEnvelope(const v1::Envelope& message,
+                                               const Receiver& receiver) {
+  if (message.has_from()) return DecodeEnvelope(message, receiver);
   const std::string& cluster_id = message.cluster_id();
   if (!cluster_id.empty() && cluster_id != receiver.cluster_id) {
     return absl::FailedPreconditionError("this node belongs to another cluster");
@@ -411,8 +412,7 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
   if (!batch.session.has_value() && !head.has_lane() && !batch.entries.empty()) {
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
-  absl::StatusOr<shard::Envelope> envelope =
-      head.has_from() ? DecodeEnvelope(head, receiver) : AnonymousEnvelope(head, receiver);
+  absl::StatusOr<shard::Envelope> envelope = ReaderEnvelope(head, receiver);
   if (!envelope.ok()) return envelope.status();
   if (!head.has_from() && batch.session.has_value()) {
     return absl::InvalidArgumentError("a fetch session needs an envelope with its sender");
@@ -438,8 +438,7 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchSnapshotRequest& messag
   if (!head.has_lane() && !batch.entries.empty()) {
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
-  absl::StatusOr<shard::Envelope> envelope =
-      head.has_from() ? DecodeEnvelope(head, receiver) : AnonymousEnvelope(head, receiver);
+  absl::StatusOr<shard::Envelope> envelope = ReaderEnvelope(head, receiver);
   if (!envelope.ok()) return envelope.status();
   for (const shard::SnapshotEntry& entry : batch.entries) {
     if (shard::LaneOf(entry.partition, receiver.lane_count) == envelope->lane) continue;

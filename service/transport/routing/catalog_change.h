@@ -141,8 +141,6 @@ class CatalogChange : public RoutedCall {
 
   const Request request_;
   const ChangeSteps<Response> steps_;
-  // The outcome of the last attempt.
-  grpc::Status status_;
   Response response_;
 };
 

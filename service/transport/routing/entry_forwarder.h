@@ -6,10 +6,8 @@
 //
 //   using Forwarder = EntryForwarder<v1::AppendBatchRequest, v1::AppendBatchResponse>;
 //   auto forwarder = std::make_shared<Forwarder>(parts, deadline);
-//   {
-//     const Forwarder::Gathering gathering(forwarder);
-//     ...                     // Entries are added.
-//   }                         // They are sent.
+//   forwarder->Add(...);      // Any number of entries.
+//   forwarder->Flush();       // They are sent.
 //
 // An entry that is added later, for example after a wait for a leader, is sent after a short delay,
 // because other entries probably follow it.
@@ -53,22 +51,6 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   // The answer is valid only if the status is OK.
   using Done = std::function<void(const google::rpc::Status&, const Answer&)>;
 
-  // While one of these objects lives, entries are collected and not sent.
-  class Gathering {
-   public:
-    explicit Gathering(std::shared_ptr<EntryForwarder> forwarder)
-        : forwarder_(std::move(forwarder)) {
-      MutexLock lock(&forwarder_->mutex_);
-      ++forwarder_->holds_;
-    }
-    ~Gathering() { forwarder_->Release(); }
-    Gathering(const Gathering&) = delete;
-    Gathering& operator=(const Gathering&) = delete;
-
-   private:
-    const std::shared_ptr<EntryForwarder> forwarder_;
-  };
-
   // `parts` must outlive every call. `common` holds the fields that every call carries in addition
   // to its entries. No call takes longer than `hop_max`, so that time is left for another attempt
   // if a node hangs.
@@ -87,9 +69,20 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       TopicGroup& entries = group.topics[topic];
       add(&entries.message);
       entries.done.push_back(std::move(done));
-      if (holds_ > 0 || std::exchange(flush_is_due_, true)) return;
+      if (std::exchange(flush_is_due_, true)) return;
     }
     RunAfter(kGatherTime, [self = this->shared_from_this()] { self->Flush(); });
+  }
+
+  // Sends the entries that were added. No entry is sent before the first call.
+  void Flush() {
+    std::map<NodeId, Group> groups;
+    {
+      MutexLock lock(&mutex_);
+      flush_is_due_ = false;
+      groups.swap(groups_);
+    }
+    for (auto& [target, group] : groups) Send(std::move(group));
   }
 
  private:
@@ -104,24 +97,6 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
     std::shared_ptr<grpc::Channel> channel;
     Topics topics;
   };
-
-  void Release() {
-    {
-      MutexLock lock(&mutex_);
-      if (--holds_ > 0) return;
-    }
-    Flush();
-  }
-
-  void Flush() {
-    std::map<NodeId, Group> groups;
-    {
-      MutexLock lock(&mutex_);
-      flush_is_due_ = false;
-      groups.swap(groups_);
-    }
-    for (auto& [target, group] : groups) Send(std::move(group));
-  }
 
   void Send(Group group) {
     Request request = common_;
@@ -174,8 +149,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   const Duration hop_max_;
   Mutex mutex_;
   std::map<NodeId, Group> groups_ ABSL_GUARDED_BY(mutex_);
-  int holds_ ABSL_GUARDED_BY(mutex_) = 0;
-  bool flush_is_due_ ABSL_GUARDED_BY(mutex_) = false;
+  bool flush_is_due_ ABSL_GUARDED_BY(mutex_) = true;
 };
 
 }  // namespace quorum::transport

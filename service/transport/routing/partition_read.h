@@ -31,11 +31,9 @@ namespace quorum::transport {
 
 // `Traits` names the messages and says how an entry is filled:
 //   using Request, Response;
-//   // Whether the leader must prove that it still leads.
-//   static bool IsLinearizable(const Request&);
 //   // The request without its topics, as another node gets it.
 //   static Request Forwarded(const Request&);
-//   // True if topics have `topic_id`, and the request has `timestamp_ms`.
+//   // True if topics have `topic_id`, and the request has `timestamp_ms` and `linearizable`.
 //   static constexpr bool kForCursors;
 //   // Completes the response after all partitions have been answered.
 //   static void Finish(const ClientParts&, Response*);
@@ -52,8 +50,6 @@ class PartitionRead : public RoutedCall {
 
   // Shared by all partitions of one call.
   struct Shared {
-    const bool stale_ok;
-    const bool linearizable;
     const std::shared_ptr<Forwarder> forwarder;
     const std::shared_ptr<EntryCountdown> countdown;
     const Request& request;
@@ -64,7 +60,7 @@ class PartitionRead : public RoutedCall {
                 TopicId topic_id, Partition* answer)
       : RoutedCall(parts, options,
                    {/*may_wait=*/options.may_forward, MayRepeat<Request>(),
-                    /*any_replica=*/shared.stale_ok}),
+                    /*any_replica=*/shared.request.stale_ok()}),
         shared_(std::move(shared)),
         topic_(std::move(topic)),
         topic_id_(topic_id),
@@ -81,7 +77,7 @@ class PartitionRead : public RoutedCall {
   void TryHere() override {
     shard::DescribeCall call;
     call.partition = partition().id;
-    call.linearizable = shared_.linearizable;
+    if constexpr (Traits::kForCursors) call.linearizable = shared_.request.linearizable();
     call.deadline = options().deadline;
     call.done = [this, self = shared_from_this()](const shard::PartitionDescription& own) {
       OnDescribed(own);
@@ -96,7 +92,8 @@ class PartitionRead : public RoutedCall {
     if (own.error != raft::RaftError::kNone) return Ended(AttemptResult::kElsewhere);
     Note(own.hint);
     const bool leads = own.role == raft::RoleKind::kLeader;
-    const bool filled = (leads || shared_.stale_ok) && Traits::Fill(parts_, own, !leads, answer_);
+    const bool filled =
+        (leads || shared_.request.stale_ok()) && Traits::Fill(parts_, own, !leads, answer_);
     if (filled) error_.Clear();
     if constexpr (Traits::kForCursors) {
       if (filled && shared_.request.has_timestamp_ms()) return Search(own);
@@ -141,9 +138,7 @@ class PartitionRead : public RoutedCall {
       NoteAnswered(NodeId(answer.leader_id()), Epoch(answer.leader_epoch()));
       return Ended(AttemptResult::kDone);
     }
-    // THROTTLED is not final: a node that has too much to do now may have time later.
-    Ended(ResultOf(
-        error_, ErrorInfoOf(error_).has_value() && !HasReason(error_, v1::ERROR_REASON_THROTTLED)));
+    Ended(ResultOfRepeatable(error_));
   }
 
   void Answer() override {
@@ -187,7 +182,6 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
   // The answer needs at most a few reads or one round trip, so a node that takes longer hangs.
   constexpr Duration kHopMax = std::chrono::seconds(2);
   const typename Read::Shared shared{
-      request.stale_ok(), Traits::IsLinearizable(request),
       std::make_shared<Forwarder>(parts, options.deadline, Traits::Forwarded(request), kHopMax),
       std::make_shared<EntryCountdown>([&parts, response, done = std::move(done)] {
         // The last entry may have been filled on the thread of a shard, which must not do the rest.
@@ -227,8 +221,8 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
           std::make_shared<Read>(parts, options, shared, asked.topic(), view->id, answer));
     }
   }
-  const typename Forwarder::Gathering gathering(shared.forwarder);
   for (const std::shared_ptr<Read>& read : reads) read->Start();
+  shared.forwarder->Flush();
   shared.countdown->End();
 }
 

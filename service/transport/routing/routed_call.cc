@@ -75,6 +75,11 @@ void RoutedCall::Ended(AttemptResult result) {
   }
 }
 
+void RoutedCall::Fail(const CallError& error, AttemptResult result) {
+  status_ = error.ToGrpc();
+  Ended(result);
+}
+
 void RoutedCall::PostOrRefuse(shard::ShardCall call) {
   if (parts_.shards.ForPartition(partition_.id).Post(std::move(call))) return;
   Refuse(Throttled("this node has too much to do"));
@@ -106,6 +111,11 @@ AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool prove
   const bool behind = HasReason(status, v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) &&
                       partition_.id != kMetadataPartition;
   return behind ? AttemptResult::kElsewhere : AttemptResult::kRefused;
+}
+
+AttemptResult RoutedCall::ResultOfRepeatable(const google::rpc::Status& status) {
+  return ResultOf(
+      status, ErrorInfoOf(status).has_value() && !HasReason(status, v1::ERROR_REASON_THROTTLED));
 }
 
 std::optional<NodeId> RoutedCall::Leader() const {

@@ -78,6 +78,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   virtual void Refuse(const CallError& error) = 0;
 
   void Ended(AttemptResult result);
+  // Ends the attempt with `error` as its status.
+  void Fail(const CallError& error, AttemptResult result);
   // Gives the call to the shard of the partition, or refuses the client if the shard has no room.
   void PostOrRefuse(shard::ShardCall call);
   // Remembers what a replica or another node says about the leader.
@@ -88,6 +90,9 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // Returns the result of a forwarded attempt that failed with `status`, and remembers the leader
   // that the status names. `proven` is true if the status proves that the attempt was not executed.
   AttemptResult ResultOf(const google::rpc::Status& status, bool proven);
+  // The same for a call that is safe to repeat. THROTTLED is not final then: a node that has too
+  // much to do now may have time later.
+  AttemptResult ResultOfRepeatable(const google::rpc::Status& status);
 
   // The error for a call whose client has gone, or whose node stops.
   static CallError Cancelled();
@@ -96,6 +101,8 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   const CallOptions& options() const { return options_; }
 
   ClientParts& parts_;
+  // How the last attempt ended, for a call whose client gets a gRPC status.
+  grpc::Status status_;
 
  private:
   void Begin();
