@@ -118,11 +118,8 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   stoppable_ = keeps.empty();
   const bool became_ready = ready_ && !was_ready_;
   was_ready_ = was_ready_ || ready_;
-  {
-    MutexLock lock(&mutex_);
-    why_not_ready_ = Lines(why);
-    why_not_stoppable_ = keeps.empty() ? "" : absl::StrCat(keeps, "\n");
-  }
+  why_not_ready_.Set(Lines(why));
+  why_not_stoppable_.Set(keeps.empty() ? "" : absl::StrCat(keeps, "\n"));
   Say("", live_);
   Say("liveness", live_);
   Say("startup", true);
@@ -134,16 +131,6 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   Say("quorum.v1.ObserverService", live_);
   Say("quorum.v1.NodeService", live_);
   return became_ready;
-}
-
-std::string NodeHealth::WhyNotReady() const {
-  MutexLock lock(&mutex_);
-  return why_not_ready_;
-}
-
-std::string NodeHealth::WhyNotStoppable() const {
-  MutexLock lock(&mutex_);
-  return why_not_stoppable_;
 }
 
 void NodeHealth::Say(const std::string& service, bool serving) {

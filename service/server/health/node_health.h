@@ -47,11 +47,10 @@
 #include <string>
 #include <vector>
 
-#include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
-#include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/raft/soundness.h"
+#include "service/server/health/partition_facts.h"
 
 namespace quorum::server {
 
@@ -134,8 +133,8 @@ class NodeHealth {
   bool stoppable() const { return stoppable_; }
   // The reasons why the node is not ready, or should not be stopped, one per line. Empty if there
   // is none.
-  std::string WhyNotReady() const;
-  std::string WhyNotStoppable() const;
+  std::string WhyNotReady() const { return why_not_ready_.Get(); }
+  std::string WhyNotStoppable() const { return why_not_stoppable_.Get(); }
 
  private:
   // These add the reasons against readiness to `why`.
@@ -154,9 +153,8 @@ class NodeHealth {
   std::atomic<bool> live_{true};
   std::atomic<bool> ready_{false};
   std::atomic<bool> stoppable_{false};
-  mutable Mutex mutex_;
-  std::string why_not_ready_ ABSL_GUARDED_BY(mutex_);
-  std::string why_not_stoppable_ ABSL_GUARDED_BY(mutex_);
+  Board<std::string> why_not_ready_;
+  Board<std::string> why_not_stoppable_;
 };
 
 }  // namespace quorum::server

@@ -11,12 +11,12 @@
 
 namespace quorum::server {
 
-bool LineLimit::Allow(MonoTime now, size_t* left_out) {
-  *left_out = 0;
+bool LineLimit::Allow(MonoTime now) {
   if (now - second_began_ >= std::chrono::seconds(1)) {
     second_began_ = now;
     lines_ = 0;
-    *left_out = std::exchange(left_out_, 0);
+    LOG_IF(INFO, left_out_ > 0) << left_out_ << " lines about " << subject_ << " were left out";
+    left_out_ = 0;
   }
   if (lines_ == kLinesPerSecond) {
     ++left_out_;
@@ -270,20 +270,6 @@ std::string NodeObserver::Prefix(PartitionId partition, const raft::TraceEvent& 
 
 std::string NodeObserver::Prefix(PartitionId partition) const {
   return absl::StrCat("[p=", outputs_.topic_name(partition.topic), ":", partition.index, "]");
-}
-
-bool NodeObserver::AllowLine() {
-  size_t left_out = 0;
-  if (!limit_.Allow(clock_.Now(), &left_out)) return false;
-  LOG_IF(INFO, left_out > 0) << left_out << " lines about partitions were left out";
-  return true;
-}
-
-bool NodeObserver::AllowRefusalLine() {
-  size_t left_out = 0;
-  if (!refusal_limit_.Allow(clock_.Now(), &left_out)) return false;
-  LOG_IF(INFO, left_out > 0) << left_out << " lines about ignored messages were left out";
-  return true;
 }
 
 void NodeObserver::LogRefusal(PartitionId partition, const raft::TraceEvent& event) {

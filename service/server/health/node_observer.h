@@ -37,11 +37,14 @@ class LineLimit {
  public:
   static constexpr size_t kLinesPerSecond = 100;
 
-  // True if the line may be written. `left_out` is set at the first line of a new second: it is the
-  // number of lines that were left out before.
-  bool Allow(MonoTime now, size_t* left_out);
+  explicit LineLimit(const char* subject) : subject_(subject) {}
+
+  // True if the line may be written. The first line of a new second is preceded by the number of
+  // lines about `subject` that were left out.
+  bool Allow(MonoTime now);
 
  private:
+  const char* const subject_;
   MonoTime second_began_;
   size_t lines_ = 0;
   size_t left_out_ = 0;
@@ -106,10 +109,10 @@ class NodeObserver : public shard::ShardObserver {
   std::string Prefix(PartitionId partition) const;
   void EndQuarantine(PartitionId partition);
   // True if one more line about a partition may be written.
-  bool AllowLine();
+  bool AllowLine() { return limit_.Allow(clock_.Now()); }
   // The same for lines about ignored messages of peers. Their limit is separate, so that many of
   // them do not hide a role change.
-  bool AllowRefusalLine();
+  bool AllowRefusalLine() { return refusal_limit_.Allow(clock_.Now()); }
   void LogEvent(PartitionId partition, const raft::TraceEvent& event);
   void NoteRefusedClaim(PartitionId partition, const raft::TraceEvent& event);
   void LogRefusal(PartitionId partition, const raft::TraceEvent& event);
@@ -118,8 +121,8 @@ class NodeObserver : public shard::ShardObserver {
   ShardStats& stats_;
   const Clock& clock_;
   const Outputs outputs_;
-  LineLimit limit_;
-  LineLimit refusal_limit_;
+  LineLimit limit_{"partitions"};
+  LineLimit refusal_limit_{"ignored messages"};
   absl::flat_hash_map<PartitionId, Offset> high_watermarks_;
   Board<std::vector<QuarantinedReplica>> quarantined_;
   // The alarms that are up, by their index in kAlarms. Bounded by the replicas of the shard.
