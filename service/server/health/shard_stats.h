@@ -13,7 +13,6 @@
 
 #include "service/raft/errors.h"
 #include "service/raft/trace.h"
-#include "service/raft/voter_plan.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/shard_config.h"
 #include "service/transport/common/plan_waits.h"

@@ -15,7 +15,6 @@
 
 #include "absl/status/statusor.h"
 #include "service/base/time.h"
-#include "service/transport/common/wire_limits.h"
 #include "service/transport/listener/error_counts.h"
 
 namespace quorum::transport {

@@ -1,7 +1,6 @@
 #include "service/transport/log/stall_error.h"
 
 #include <chrono>
-#include <optional>
 
 #include "absl/strings/str_cat.h"
 

@@ -1,6 +1,5 @@
 #include "service/transport/routing/controller_error.h"
 
-#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

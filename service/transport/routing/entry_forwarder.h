@@ -37,6 +37,7 @@
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/common/run_after.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/forward_call.h"
 
