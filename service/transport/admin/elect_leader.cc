@@ -29,8 +29,9 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
 
  private:
   std::variant<FoundPartition, CallError> Find() const override {
-    if (!entry_.asked.has_partition())
+    if (!entry_.asked.has_partition()) {
       return InvalidField("partition", "is required, also when it is 0");
+    }
     return LookUp(parts_, entry_.topic, entry_.asked.partition());
   }
 

@@ -32,8 +32,9 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
   Offset before() const { return Offset(entry_.asked.before_offset()); }
 
   std::variant<FoundPartition, CallError> Find() const override {
-    if (!entry_.asked.has_partition())
+    if (!entry_.asked.has_partition()) {
       return InvalidField("partition", "is required, also when it is 0");
+    }
     if (!entry_.asked.has_before_offset() || before() < Offset(0) || before() >= kOffsetLimit) {
       return InvalidField("before_offset", "is required, and must be in [0, 2^62)");
     }
@@ -48,8 +49,9 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
     // The first lookup fixes the id, so that no later attempt trims a new topic of the same name.
     const TopicId meant =
         entry_.asked.has_topic_id() ? TopicId(entry_.asked.topic_id()) : partition().id.topic;
-    if (meant == place->id.topic || (meant == TopicId() && !entry_.asked.has_topic_id()))
+    if (meant == place->id.topic || (meant == TopicId() && !entry_.asked.has_topic_id())) {
       return found;
+    }
     // Ids rise. So this node's catalog is behind that of the node that has forwarded the call.
     if (options().forwarded && meant > place->id.topic) return UnknownTopic(parts_, entry_.topic);
     return CallError(

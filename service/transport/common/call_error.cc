@@ -210,8 +210,9 @@ std::optional<std::string> MetadataText(const google::rpc::Status& status, const
 
 std::optional<int64_t> MetadataNumber(const google::rpc::Status& status, absl::string_view key) {
   int64_t number = 0;
-  if (!absl::SimpleAtoi(MetadataText(status, std::string(key)).value_or(""), &number))
+  if (!absl::SimpleAtoi(MetadataText(status, std::string(key)).value_or(""), &number)) {
     return std::nullopt;
+  }
   return number;
 }
 
