@@ -72,11 +72,8 @@ class RangeRead : public RoutedCall {
   // `start` names the id of the topic.
   RangeRead(ClientParts& parts, const CallOptions& options, Call call, const TailStart& start)
       : RoutedCall(parts, options,
-                   RouteRules{{},
-                              true,
-                              /*may_wait=*/options.may_forward,
-                              MayRepeat(MethodAt("/quorum.v1.LogService/Read")),
-                              /*any_replica=*/true}),
+                   {/*may_wait=*/options.may_forward, MayRepeat<v1::ReadRequest>(),
+                    /*any_replica=*/true}),
         call_(call),
         start_(start) {}
 
@@ -275,11 +272,6 @@ class RangeRead : public RoutedCall {
     Ended(AttemptResult::kDone);
   }
 
-  void Fail(const CallError& error, AttemptResult result) {
-    status_ = error.ToGrpc();
-    Ended(result);
-  }
-
   void FailThrottled() { Fail(Throttled("this node has too much to do"), AttemptResult::kUnknown); }
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
@@ -293,14 +285,12 @@ class RangeRead : public RoutedCall {
     // The attempt is short, so that time is left for another one if the node hangs.
     const MonoTime deadline = std::min(options().deadline, parts_.clock.Now() + 2 * kReadMax);
     ForwardCall<v1::ReadResponse>(
-        parts_, channel, "/quorum.v1.LogService/Read", std::move(request), deadline,
+        parts_, channel, std::move(request), deadline,
         [this, self = shared_from_this()](const grpc::Status& status, v1::ReadResponse response) {
           status_ = status;
           call_.response = std::move(response);
           if (status.ok()) return Ended(AttemptResult::kDone);
-          const google::rpc::Status error = RpcStatusOf(status);
-          Ended(ResultOf(error, ErrorInfoOf(error).has_value() &&
-                                    !HasReason(error, v1::ERROR_REASON_THROTTLED)));
+          Ended(ResultOfRepeatable(RpcStatusOf(status)));
         });
   }
 
@@ -323,8 +313,6 @@ class RangeRead : public RoutedCall {
   std::optional<TailPlan> plan_;
   // The offset that the replica had exposed before the last wait.
   std::optional<Offset> waited_at_;
-  // How the last attempt ended.
-  grpc::Status status_;
 };
 
 // The topic id is fixed here, so that the watermark and the records belong to the same topic.

@@ -1,7 +1,6 @@
 #include "service/transport/log/stall_error.h"
 
 #include <chrono>
-#include <optional>
 
 #include "absl/strings/str_cat.h"
 
@@ -52,8 +51,7 @@ CallError StallError(shard::Stall stall) {
 }
 
 bool IsStallError(const google::rpc::Status& status) {
-  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(status);
-  return info.has_value() && info->metadata().count(kStalledKey) > 0;
+  return MetadataText(status, kStalledKey).has_value();
 }
 
 }  // namespace quorum::transport

@@ -22,10 +22,7 @@ class PieceUpload : public RoutedCall {
   PieceUpload(ClientParts& parts, RestoreChecks& checks, const CallOptions& options,
               v1::UploadSnapshotRequest piece, PieceDone done)
       : RoutedCall(parts, options,
-                   RouteRules{{},
-                              true,
-                              /*may_wait=*/!options.forwarded,
-                              MayRepeat(MethodAt("/quorum.v1.LogService/UploadSnapshot"))}),
+                   {/*may_wait=*/!options.forwarded, MayRepeat<v1::UploadSnapshotRequest>()}),
         checks_(checks),
         piece_(std::move(piece)),
         done_(std::move(done)) {}
@@ -124,23 +121,15 @@ class PieceUpload : public RoutedCall {
     forwarded.set_topic_id(partition().id.topic.value());
     const Duration left = std::max<Duration>(options().deadline - parts_.clock.Now(), Duration(1));
     EncodeDuration(left, forwarded.mutable_timeout());
-    StartUnary<v1::UploadSnapshotRequest, v1::UploadSnapshotResponse>(
-        parts_.calls, channel, "/quorum.v1.LogService/UploadSnapshot", std::move(request),
-        left + kHopSlack,
+    StartUnary<v1::UploadSnapshotResponse>(
+        parts_.calls, channel, std::move(request), left + kHopSlack,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           v1::UploadSnapshotResponse response) {
           status_ = status;
           response_ = std::move(response);
           if (status.ok()) return Ended(AttemptResult::kDone);
-          const google::rpc::Status error = RpcStatusOf(status);
-          Ended(ResultOf(error, ErrorInfoOf(error).has_value() &&
-                                    !HasReason(error, v1::ERROR_REASON_THROTTLED)));
+          Ended(ResultOfRepeatable(RpcStatusOf(status)));
         });
-  }
-
-  void Fail(const CallError& error, AttemptResult result) {
-    status_ = error.ToGrpc();
-    Ended(result);
   }
 
   void Answer() override { done_(status_, response_); }
@@ -151,8 +140,6 @@ class PieceUpload : public RoutedCall {
   const PieceDone done_;
   // The bytes below this position need no further check.
   uint64_t checked_ = UINT64_MAX;
-  // The outcome of the last attempt.
-  grpc::Status status_;
   v1::UploadSnapshotResponse response_;
 };
 

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <optional>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -21,15 +22,6 @@
 
 namespace quorum::transport {
 namespace {
-
-absl::StatusOr<shard::LaneResponse> DecodeAnswer(const grpc::ByteBuffer& buffer) {
-  return DecodeFetchAnswer(buffer);
-}
-
-template <typename Message>
-absl::StatusOr<shard::LaneResponse> DecodeAnswer(const Message& message) {
-  return Decode(message);
-}
 
 ChannelUse UseOf(const shard::LaneRequestBody& body) {
   if (std::holds_alternative<shard::FetchBatch>(body)) return ChannelUse::kFetch;
@@ -74,7 +66,12 @@ UnaryDone<Response> GrpcPeerTransport::Answer(const ReplicaKey& asked,
       }
       return;
     }
-    absl::StatusOr<shard::LaneResponse> answer = DecodeAnswer(response);
+    absl::StatusOr<shard::LaneResponse> answer;
+    if constexpr (std::is_same_v<Response, grpc::ByteBuffer>) {
+      answer = DecodeFetchAnswer(response);
+    } else {
+      answer = Decode(response);
+    }
     if (!answer.ok()) {
       done(raft::PeerFailure::kUnknown);
       return;
@@ -171,37 +168,31 @@ void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard
   };
   const auto context = std::make_shared<grpc::ClientContext>();
   if (use == ChannelUse::kFetch) done = Explain(to.id, context, std::move(done));
-  const auto vote = [&](v1::VoteRequest message) {
-    StartUnary<v1::VoteRequest, v1::VoteResponse>(
-        calls_, channel, "/quorum.v1.VoterService/Vote", Signed(std::move(message)), timeout,
-        Answer<v1::VoteResponse>(to, std::move(route), std::move(done)));
+  // `response` only names the type of the answer.
+  const auto send = [&](auto message, const auto& response) {
+    using Response = std::decay_t<decltype(response)>;
+    StartUnary<Response>(calls_, channel, Signed(std::move(message)), timeout,
+                         Answer<Response>(to, std::move(route), std::move(done)), context);
   };
   std::visit(Overloaded{
-                 [&](const shard::VoteBatch& batch) { vote(EncodeVote(envelope, batch)); },
-                 [&](const shard::StartQuestion&) { vote(EncodeStartQuestion(envelope)); },
+                 [&](const shard::VoteBatch& batch) {
+                   send(EncodeVote(envelope, batch), v1::VoteResponse());
+                 },
+                 [&](const shard::StartQuestion&) {
+                   send(EncodeStartQuestion(envelope), v1::VoteResponse());
+                 },
                  [&](const shard::BeginBatch& batch) {
-                   StartUnary<v1::BeginQuorumEpochRequest, v1::BeginQuorumEpochResponse>(
-                       calls_, channel, "/quorum.v1.VoterService/BeginQuorumEpoch",
-                       Signed(EncodeBegin(envelope, batch, own_address())), timeout,
-                       Answer<v1::BeginQuorumEpochResponse>(to, std::move(route), std::move(done)));
+                   send(EncodeBegin(envelope, batch, own_address()),
+                        v1::BeginQuorumEpochResponse());
                  },
                  [&](const shard::EndBatch& batch) {
-                   StartUnary<v1::EndQuorumEpochRequest, v1::EndQuorumEpochResponse>(
-                       calls_, channel, "/quorum.v1.VoterService/EndQuorumEpoch",
-                       Signed(EncodeEnd(envelope, batch, own_address())), timeout,
-                       Answer<v1::EndQuorumEpochResponse>(to, std::move(route), std::move(done)));
+                   send(EncodeEnd(envelope, batch, own_address()), v1::EndQuorumEpochResponse());
                  },
                  [&](const shard::FetchBatch& batch) {
-                   StartUnary<v1::FetchRequest, grpc::ByteBuffer>(
-                       calls_, channel, "/quorum.v1.ObserverService/Fetch",
-                       Signed(EncodeFetch(envelope, batch)), timeout,
-                       Answer<grpc::ByteBuffer>(to, std::move(route), std::move(done)), context);
+                   send(EncodeFetch(envelope, batch), grpc::ByteBuffer());
                  },
                  [&](const shard::SnapshotBatch& batch) {
-                   StartUnary<v1::FetchSnapshotRequest, v1::FetchSnapshotResponse>(
-                       calls_, channel, "/quorum.v1.ObserverService/FetchSnapshot",
-                       Signed(EncodeFetchSnapshot(envelope, batch)), timeout,
-                       Answer<v1::FetchSnapshotResponse>(to, std::move(route), std::move(done)));
+                   send(EncodeFetchSnapshot(envelope, batch), v1::FetchSnapshotResponse());
                  },
              },
              request.body);

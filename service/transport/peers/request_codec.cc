@@ -19,16 +19,12 @@ using raft::KnownHighWatermark;
 
 // Limits a value to the range of int32. The receiver limits these values further anyway.
 int32_t ToInt32(int64_t value) {
-  return static_cast<int32_t>(
-      std::min<int64_t>(std::max<int64_t>(value, 0), std::numeric_limits<int32_t>::max()));
+  return static_cast<int32_t>(std::clamp<int64_t>(value, 0, std::numeric_limits<int32_t>::max()));
 }
 
 absl::StatusOr<ReplicaKey> DecodeKey(const v1::ReplicaKey& message) {
-  const std::optional<DirectoryId> directory = DirectoryId::FromBytes(message.directory_id());
-  if (message.node_id() < 1 || !directory.has_value()) {
-    return absl::InvalidArgumentError("a replica key needs a node id and 16 bytes of directory id");
-  }
-  return ReplicaKey{NodeId(message.node_id()), *directory};
+  if (const auto key = CheckedKey(message.node_id(), message.directory_id())) return *key;
+  return absl::InvalidArgumentError("a replica key needs a node id and 16 bytes of directory id");
 }
 
 using WireEntry = v1::FetchRequest::Partition;
@@ -224,9 +220,10 @@ absl::StatusOr<shard::Fetcher> DecodeFetcher(const Message& message) {
   return shard::Fetcher(shard::AsNode{*key});
 }
 
-// Makes the envelope of a reader that is no replica.
-absl::StatusOr<shard::Envelope> AnonymousEnvelope(const v1::Envelope& message,
-                                                  const Receiver& receiver) {
+// Also makes an envelope for a reader that is no replica.
+absl::StatusOr<shard::Envelope> ReaderEnvelope(const v1::Envelope& message,
+                                               const Receiver& receiver) {
+  if (message.has_from()) return DecodeEnvelope(message, receiver);
   const std::string& cluster_id = message.cluster_id();
   if (!cluster_id.empty() && cluster_id != receiver.cluster_id) {
     return absl::FailedPreconditionError("this node belongs to another cluster");
@@ -300,8 +297,8 @@ v1::FetchRequest EncodeFetch(const shard::Envelope& envelope, const shard::Fetch
   EncodeFetcher(batch.fetcher, &message);
   message.set_max_wait_ms(
       ToInt32(std::chrono::duration_cast<std::chrono::milliseconds>(batch.max_wait).count()));
-  message.set_max_bytes(ToInt32(static_cast<int64_t>(
-      std::min<size_t>(batch.max_bytes, std::numeric_limits<int32_t>::max()))));
+  message.set_max_bytes(
+      static_cast<int32_t>(std::min<size_t>(batch.max_bytes, std::numeric_limits<int32_t>::max())));
   if (batch.session.has_value()) {
     v1::FetchRequest::Session* session = message.mutable_session();
     session->set_session_id(batch.session->session_id);
@@ -415,8 +412,7 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
   if (!batch.session.has_value() && !head.has_lane() && !batch.entries.empty()) {
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
-  absl::StatusOr<shard::Envelope> envelope =
-      head.has_from() ? DecodeEnvelope(head, receiver) : AnonymousEnvelope(head, receiver);
+  absl::StatusOr<shard::Envelope> envelope = ReaderEnvelope(head, receiver);
   if (!envelope.ok()) return envelope.status();
   if (!head.has_from() && batch.session.has_value()) {
     return absl::InvalidArgumentError("a fetch session needs an envelope with its sender");
@@ -442,8 +438,7 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchSnapshotRequest& messag
   if (!head.has_lane() && !batch.entries.empty()) {
     head.set_lane(shard::LaneOf(batch.entries.front().partition, receiver.lane_count).value());
   }
-  absl::StatusOr<shard::Envelope> envelope =
-      head.has_from() ? DecodeEnvelope(head, receiver) : AnonymousEnvelope(head, receiver);
+  absl::StatusOr<shard::Envelope> envelope = ReaderEnvelope(head, receiver);
   if (!envelope.ok()) return envelope.status();
   for (const shard::SnapshotEntry& entry : batch.entries) {
     if (shard::LaneOf(entry.partition, receiver.lane_count) == envelope->lane) continue;

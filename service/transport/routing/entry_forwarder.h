@@ -5,11 +5,9 @@
 // gets its own outcome.
 //
 //   using Forwarder = EntryForwarder<v1::AppendBatchRequest, v1::AppendBatchResponse>;
-//   auto forwarder = std::make_shared<Forwarder>(parts, "/quorum.v1...", deadline);
-//   {
-//     const Forwarder::Gathering gathering(forwarder);
-//     ...                     // Entries are added.
-//   }                         // They are sent.
+//   auto forwarder = std::make_shared<Forwarder>(parts, deadline);
+//   forwarder->Add(...);      // Any number of entries.
+//   forwarder->Flush();       // They are sent.
 //
 // An entry that is added later, for example after a wait for a leader, is sent after a short delay,
 // because other entries probably follow it.
@@ -39,6 +37,7 @@
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/common/run_after.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/forward_call.h"
 
@@ -53,32 +52,12 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   // The answer is valid only if the status is OK.
   using Done = std::function<void(const google::rpc::Status&, const Answer&)>;
 
-  // While one of these objects lives, entries are collected and not sent.
-  class Gathering {
-   public:
-    explicit Gathering(std::shared_ptr<EntryForwarder> forwarder)
-        : forwarder_(std::move(forwarder)) {
-      MutexLock lock(&forwarder_->mutex_);
-      ++forwarder_->holds_;
-    }
-    ~Gathering() { forwarder_->Release(); }
-    Gathering(const Gathering&) = delete;
-    Gathering& operator=(const Gathering&) = delete;
-
-   private:
-    const std::shared_ptr<EntryForwarder> forwarder_;
-  };
-
-  // `method` is a literal. `parts` must outlive every call. `common` holds the fields that every
-  // call carries in addition to its entries. No call takes longer than `hop_max`, so that time is
-  // left for another attempt if a node hangs.
-  EntryForwarder(ClientParts& parts, const char* method, MonoTime deadline, Request common = {},
+  // `parts` must outlive every call. `common` holds the fields that every call carries in addition
+  // to its entries. No call takes longer than `hop_max`, so that time is left for another attempt
+  // if a node hangs.
+  EntryForwarder(ClientParts& parts, MonoTime deadline, Request common = {},
                  Duration hop_max = std::chrono::hours(1))
-      : parts_(parts),
-        method_(method),
-        deadline_(deadline),
-        common_(std::move(common)),
-        hop_max_(hop_max) {}
+      : parts_(parts), deadline_(deadline), common_(std::move(common)), hop_max_(hop_max) {}
 
   // `channel` leads to `target` and is connected. `add` adds one partition to the message; it runs
   // before this returns.
@@ -91,9 +70,20 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       TopicGroup& entries = group.topics[topic];
       add(&entries.message);
       entries.done.push_back(std::move(done));
-      if (holds_ > 0 || std::exchange(flush_is_due_, true)) return;
+      if (std::exchange(flush_is_due_, true)) return;
     }
     RunAfter(kGatherTime, [self = this->shared_from_this()] { self->Flush(); });
+  }
+
+  // Sends the entries that were added. No entry is sent before the first call.
+  void Flush() {
+    std::map<NodeId, Group> groups;
+    {
+      MutexLock lock(&mutex_);
+      flush_is_due_ = false;
+      groups.swap(groups_);
+    }
+    for (auto& [target, group] : groups) Send(std::move(group));
   }
 
  private:
@@ -109,24 +99,6 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
     Topics topics;
   };
 
-  void Release() {
-    {
-      MutexLock lock(&mutex_);
-      if (--holds_ > 0) return;
-    }
-    Flush();
-  }
-
-  void Flush() {
-    std::map<NodeId, Group> groups;
-    {
-      MutexLock lock(&mutex_);
-      flush_is_due_ = false;
-      groups.swap(groups_);
-    }
-    for (auto& [target, group] : groups) Send(std::move(group));
-  }
-
   void Send(Group group) {
     Request request = common_;
     for (auto& [name, entries] : group.topics) {
@@ -135,7 +107,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       topic->set_topic(name);
     }
     const auto topics = std::make_shared<Topics>(std::move(group.topics));
-    ForwardCall<Response>(parts_, group.channel, method_, std::move(request),
+    ForwardCall<Response>(parts_, group.channel, std::move(request),
                           std::min(deadline_, parts_.clock.Now() + hop_max_),
                           [self = this->shared_from_this(), topics](const grpc::Status& status,
                                                                     const Response& response) {
@@ -173,14 +145,12 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   static constexpr Duration kGatherTime = std::chrono::milliseconds(1);
 
   ClientParts& parts_;
-  const char* const method_;
   const MonoTime deadline_;
   const Request common_;
   const Duration hop_max_;
   Mutex mutex_;
   std::map<NodeId, Group> groups_ ABSL_GUARDED_BY(mutex_);
-  int holds_ ABSL_GUARDED_BY(mutex_) = 0;
-  bool flush_is_due_ ABSL_GUARDED_BY(mutex_) = false;
+  bool flush_is_due_ ABSL_GUARDED_BY(mutex_) = true;
 };
 
 }  // namespace quorum::transport

@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "service/transport/common/call_error.h"
+#include "service/transport/common/entry_countdown.h"
 #include "service/transport/routing/await_catalog.h"
 #include "service/transport/routing/client_parts.h"
-#include "service/transport/routing/entry_countdown.h"
 #include "service/transport/routing/entry_forwarder.h"
 #include "service/transport/routing/partition_lookup.h"
 #include "service/transport/routing/routed_call.h"
@@ -31,14 +31,10 @@ namespace quorum::transport {
 
 // `Traits` names the messages and says how an entry is filled:
 //   using Request, Response;
-//   static const char* Method();
-//   // Whether the leader must prove that it still leads.
-//   static bool IsLinearizable(const Request&);
 //   // The request without its topics, as another node gets it.
 //   static Request Forwarded(const Request&);
-//   // True if topics have `topic_id`, and the request has `timestamp_ms`.
+//   // True if topics have `topic_id`, and the request has `timestamp_ms` and `linearizable`.
 //   static constexpr bool kForCursors;
-//   static void FillTopic(const controller::TopicView&, Response::Topic*);
 //   // Completes the response after all partitions have been answered.
 //   static void Finish(const ClientParts&, Response*);
 //   // Returns false, and fills nothing, if the replica cannot answer, or not yet.
@@ -54,8 +50,6 @@ class PartitionRead : public RoutedCall {
 
   // Shared by all partitions of one call.
   struct Shared {
-    const bool stale_ok;
-    const bool linearizable;
     const std::shared_ptr<Forwarder> forwarder;
     const std::shared_ptr<EntryCountdown> countdown;
     const Request& request;
@@ -65,11 +59,8 @@ class PartitionRead : public RoutedCall {
   PartitionRead(ClientParts& parts, const CallOptions& options, Shared shared, std::string topic,
                 TopicId topic_id, Partition* answer)
       : RoutedCall(parts, options,
-                   RouteRules{{},
-                              true,
-                              /*may_wait=*/options.may_forward,
-                              MayRepeat(MethodAt(Traits::Method())),
-                              /*any_replica=*/shared.stale_ok}),
+                   {/*may_wait=*/options.may_forward, MayRepeat<Request>(),
+                    /*any_replica=*/shared.request.stale_ok()}),
         shared_(std::move(shared)),
         topic_(std::move(topic)),
         topic_id_(topic_id),
@@ -86,7 +77,7 @@ class PartitionRead : public RoutedCall {
   void TryHere() override {
     shard::DescribeCall call;
     call.partition = partition().id;
-    call.linearizable = shared_.linearizable;
+    if constexpr (Traits::kForCursors) call.linearizable = shared_.request.linearizable();
     call.deadline = options().deadline;
     call.done = [this, self = shared_from_this()](const shard::PartitionDescription& own) {
       OnDescribed(own);
@@ -101,7 +92,8 @@ class PartitionRead : public RoutedCall {
     if (own.error != raft::RaftError::kNone) return Ended(AttemptResult::kElsewhere);
     Note(own.hint);
     const bool leads = own.role == raft::RoleKind::kLeader;
-    const bool filled = (leads || shared_.stale_ok) && Traits::Fill(parts_, own, !leads, answer_);
+    const bool filled =
+        (leads || shared_.request.stale_ok()) && Traits::Fill(parts_, own, !leads, answer_);
     if (filled) error_.Clear();
     if constexpr (Traits::kForCursors) {
       if (filled && shared_.request.has_timestamp_ms()) return Search(own);
@@ -146,9 +138,7 @@ class PartitionRead : public RoutedCall {
       NoteAnswered(NodeId(answer.leader_id()), Epoch(answer.leader_epoch()));
       return Ended(AttemptResult::kDone);
     }
-    // THROTTLED is not final: a node that has too much to do now may have time later.
-    Ended(ResultOf(
-        error_, ErrorInfoOf(error_).has_value() && !HasReason(error_, v1::ERROR_REASON_THROTTLED)));
+    Ended(ResultOfRepeatable(error_));
   }
 
   void Answer() override {
@@ -192,9 +182,7 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
   // The answer needs at most a few reads or one round trip, so a node that takes longer hangs.
   constexpr Duration kHopMax = std::chrono::seconds(2);
   const typename Read::Shared shared{
-      request.stale_ok(), Traits::IsLinearizable(request),
-      std::make_shared<Forwarder>(parts, Traits::Method(), options.deadline,
-                                  Traits::Forwarded(request), kHopMax),
+      std::make_shared<Forwarder>(parts, options.deadline, Traits::Forwarded(request), kHopMax),
       std::make_shared<EntryCountdown>([&parts, response, done = std::move(done)] {
         // The last entry may have been filled on the thread of a shard, which must not do the rest.
         parts.workers.Post([&parts, response, done] {
@@ -221,7 +209,7 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
         continue;
       }
     }
-    Traits::FillTopic(*view, topic);
+    topic->set_topic_id(view->id.value());
     std::vector<uint32_t> indexes(asked.partitions().begin(), asked.partitions().end());
     for (uint32_t i = 0; asked.partitions().empty() && i < view->partitions.size(); ++i) {
       indexes.push_back(i);
@@ -233,9 +221,21 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
           std::make_shared<Read>(parts, options, shared, asked.topic(), view->id, answer));
     }
   }
-  const typename Forwarder::Gathering gathering(shared.forwarder);
   for (const std::shared_ptr<Read>& read : reads) read->Start();
+  shared.forwarder->Flush();
   shared.countdown->End();
+}
+
+// AwaitCatalog for all topics of `request`, which must live until `run` has run.
+template <typename Request>
+void AwaitTopics(ClientParts& parts, const Request& request, const CallOptions& options,
+                 std::function<void()> run) {
+  const auto known = [&parts, &request] {
+    return std::all_of(request.topics().begin(), request.topics().end(), [&](const auto& topic) {
+      return parts.catalog.FindTopic(topic.topic()) != nullptr;
+    });
+  };
+  AwaitCatalog(parts, options, known, std::move(run));
 }
 
 // Fills `response`. `request` and `response` must live until `done` has run.
@@ -243,15 +243,10 @@ template <typename Traits>
 void ReadPartitions(ClientParts& parts, const typename Traits::Request& request,
                     const CallOptions& options, typename Traits::Response* response,
                     std::function<void()> done) {
-  const auto known = [&parts, &request] {
-    return std::all_of(request.topics().begin(), request.topics().end(), [&](const auto& topic) {
-      return parts.catalog.FindTopic(topic.topic()) != nullptr;
-    });
-  };
-  AwaitCatalog(parts, options, known,
-               [&parts, &request, options, response, done = std::move(done)] {
-                 ReadKnownPartitions<Traits>(parts, request, options, response, done);
-               });
+  AwaitTopics(parts, request, options,
+              [&parts, &request, options, response, done = std::move(done)] {
+                ReadKnownPartitions<Traits>(parts, request, options, response, done);
+              });
 }
 
 }  // namespace quorum::transport
