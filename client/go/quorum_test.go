@@ -40,14 +40,15 @@ func TestExhaustedResourcesPassOnlyWithAReason(t *testing.T) {
 	if Passing(exhausted.Err()) {
 		t.Error("a message that is too large would be asked for again")
 	}
-	for _, reason := range []string{"THROTTLED", "STORAGE_FULL"} {
+	passes := map[string]bool{"THROTTLED": true, "STORAGE_FULL": true, "INVALID_REQUEST": false}
+	for reason, want := range passes {
 		refused, err := exhausted.WithDetails(
 			&errdetails.ErrorInfo{Domain: "quorum.v1", Reason: reason})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !Passing(refused.Err()) {
-			t.Errorf("%s is taken for final", reason)
+		if got := Passing(refused.Err()); got != want {
+			t.Errorf("Passing(%s) = %t, want %t", reason, got, want)
 		}
 	}
 }

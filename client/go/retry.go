@@ -16,8 +16,8 @@ func Passing(err error) bool {
 	case codes.Unavailable, codes.DeadlineExceeded:
 		return true
 	case codes.ResourceExhausted:
-		// A busy or full node names a reason. gRPC names none for a message that is too large.
-		return Reason(err) != ""
+		// A message that is too large has this code too, and stays too large.
+		return Reason(err) == "THROTTLED" || Reason(err) == "STORAGE_FULL"
 	}
 	return false
 }

@@ -41,8 +41,8 @@ export function reason(error) {
 /** Waits if the same call may succeed a moment later. Throws every other error again. */
 async function pause(error) {
   const lost = [grpc.status.UNAVAILABLE, grpc.status.DEADLINE_EXCEEDED].includes(error.code);
-  // A busy or full node names a reason. gRPC names none for a message that is too large.
-  const busy = error.code === grpc.status.RESOURCE_EXHAUSTED && reason(error);
+  // A message that is too large has the same code as these, and stays too large.
+  const busy = ['THROTTLED', 'STORAGE_FULL'].includes(reason(error));
   if (!lost && !busy) throw error;
   await sleep(100);
 }

@@ -28,8 +28,8 @@ def reason(error: grpc.RpcError) -> str:
 def passing(error: grpc.RpcError) -> bool:
     """Whether the same call may succeed a moment later. Every other error is final."""
     if error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED:
-        # A busy or full node names a reason. gRPC names none for a message that is too large.
-        return bool(reason(error))
+        # A message that is too large has this code too, and stays too large.
+        return reason(error) in ("THROTTLED", "STORAGE_FULL")
     return error.code() in PASSING
 
 

@@ -147,9 +147,9 @@ final class QuorumLog {
   private static void pause(StatusRuntimeException error) throws InterruptedException {
     switch (error.getStatus().getCode()) {
       case UNAVAILABLE, DEADLINE_EXCEEDED -> {}
-      // A busy or full node names a reason. gRPC names none for a message that is too large.
+      // A message that is too large has this code too, and stays too large.
       case RESOURCE_EXHAUSTED -> {
-        if (reason(error).isEmpty()) throw error;
+        if (!List.of("THROTTLED", "STORAGE_FULL").contains(reason(error))) throw error;
       }
       default -> throw error;
     }
