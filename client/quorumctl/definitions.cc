@@ -63,6 +63,7 @@ VerbHelp TreeOf(const CLI::App& app) {
     }
     help.help = option->get_description();
     help.takes_value = option->get_expected_min() > 0;
+    help.value_is_optional = !help.takes_value && option->get_expected_max() > 0;
     help.choices = ChoicesOf(*option);
     verb.options.push_back(std::move(help));
   }
@@ -241,11 +242,15 @@ void Definitions::DefineHelpers() {
         return command;
       });
   status->add_option("TOPIC", words_.target, "Only this topic");
+  // An empty interval, as from an unset variable of a script, means no repetition.
+  const auto interval = [](const std::string& text) {
+    return text.empty() ? std::optional<Duration>(Duration::zero()) : ParseTimeout(text);
+  };
   status
       ->add_option("--watch", words_.watch, "Repeat the output every 2s, or at the given interval")
       ->expected(0, 1)
       ->default_str("2s")
-      ->check(Checks(ParseTimeout, "a time of 1ms to 24h, such as 2s"));
+      ->check(Checks(interval, "a time of 1ms to 24h, such as 2s"));
   CLI::App* completion = AddVerb(
       &app_, "completion", kCompletionHelp,
       [](const Words& words, const CLI::App&) -> MadeCommand { return Completion{words.target}; });

@@ -82,9 +82,9 @@ size_t ReadLongOption(const VerbHelp& program, const std::string& word, WordsRea
   if (option == nullptr) return std::string::npos;
   const bool attached = equals != std::string::npos;
   read->options[option->name] = attached ? word.substr(equals + 1) : "";
-  if (!option->takes_value) return std::string::npos;
-  if (!attached) read->awaiting = option;
-  return attached ? equals + 1 : std::string::npos;
+  if (option->takes_value && !attached) read->awaiting = option;
+  const bool has_value = attached && (option->takes_value || option->value_is_optional);
+  return has_value ? equals + 1 : std::string::npos;
 }
 
 // Reads "-v", "-K", "-K:" or "-vK:". Returns the position of the value in the word, or npos.

@@ -21,6 +21,8 @@ struct OptionHelp {
   bool takes_value = false;
   // The possible values, if the option has a fixed set of them.
   std::vector<std::string> choices = {};
+  // True if it may stand with or without a value. `takes_value` is false then.
+  bool value_is_optional = false;
 };
 
 // A verb, or the program itself.

@@ -80,6 +80,16 @@ TEST(TypedWordsTest, TwoDashes_EndOnlyTheOptionsOfAVerb) {
   EXPECT_THAT(Meant<Append>({"append", "t:0", "-5", "--", "--"}).values, ElementsAre("-5", "--"));
 }
 
+TEST(TypedWordsTest, EmptyWatchInterval_MeansNoRepetition) {
+  for (const Typed& words : {Typed{"status", "--watch=", "t"}, Typed{"status", "t", "--watch="},
+                             Typed{"status", "--watch", "", "t"}}) {
+    const auto status = Meant<Status>(words);
+    EXPECT_EQ(status.topic, "t");
+    EXPECT_FALSE(status.watch.has_value());
+  }
+  EXPECT_EQ(Meant<Status>({"status", "t", "--watch"}).watch, std::chrono::seconds(2));
+}
+
 TEST(TypedWordsTest, Times_TakeAllForms) {
   const auto since = [](const std::string& time) {
     return Meant<Offsets>({"offsets", "t", "--since=" + time}).since_ms.value_or(-1);
