@@ -169,6 +169,10 @@ std::variant<CommandLine, ExitCode> Parser::Finish(const WordsRead& read) {
   if (line.format == Format::kRaw && !has_raw) {
     return Mistake("-o raw is for tail, read, table and topic list; use -o json");
   }
+  if (read.options_after_end) {
+    err_ << "warning: the words after \"--\" are read as options; if they are arguments, put "
+            "\"--\" before the first argument\n";
+  }
   return line;
 }
 

@@ -2,6 +2,9 @@
 
 #include <limits>
 #include <memory>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -50,6 +53,10 @@ VerbHelp TreeOf(const CLI::App& app) {
   verb.help = FirstLine(app.get_description());
   for (const CLI::App* child : app.get_subcommands({})) verb.verbs.push_back(TreeOf(*child));
   for (const CLI::Option* option : app.get_options()) {
+    if (option->get_positional()) {
+      const std::vector<std::string>& names = option->get_lnames();
+      verb.argument_options.push_back(names.empty() ? "" : absl::StrCat("--", names.front()));
+    }
     if (option->get_lnames().empty()) {
       if (!verb.argument.empty()) continue;
       verb.argument = option->get_name(/*positional=*/true);

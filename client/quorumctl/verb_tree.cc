@@ -100,6 +100,31 @@ size_t ReadShortOptions(const VerbHelp& program, const std::string& word, WordsR
   return std::string::npos;
 }
 
+bool HasEachKindOfArgument(const WordsRead& read) {
+  size_t given = read.arguments.size();
+  for (const std::string& option : read.verb->argument_options) given += read.options.count(option);
+  return given >= read.verb->argument_options.size();
+}
+
+// True if there are words from `first` on, and all are options of the program with their values.
+bool AreProgramOptions(const VerbHelp& program, const std::vector<std::string>& words,
+                       size_t first) {
+  for (size_t i = first; i < words.size(); ++i) {
+    const std::string& word = words[i];
+    const bool is_long = absl::StartsWith(word, "--");
+    const size_t name_end = is_long ? word.find('=') : 2;
+    if (word.size() < 2) return false;
+    const OptionHelp* option = FindOption(program, program, word.substr(0, name_end));
+    if (option == nullptr || !option->takes_value) return false;
+    const bool attached = name_end < word.size();
+    if (!attached && ++i == words.size()) return false;
+    const std::string value = attached ? word.substr(name_end + (is_long ? 1 : 0)) : words[i];
+    const std::vector<std::string>& choices = option->choices;
+    if (!choices.empty() && std::count(choices.begin(), choices.end(), value) == 0) return false;
+  }
+  return first < words.size();
+}
+
 }  // namespace
 
 const OptionHelp* FindOption(const VerbHelp& program, const VerbHelp& verb,
@@ -124,7 +149,13 @@ WordsRead ReadWords(const VerbHelp& program, const std::vector<std::string>& wor
       value_start = 0;
     } else if (!options_over && word == "--") {
       // Before the verb, "--" is the habit of programs that start other programs.
-      options_over = read.verb->verbs.empty();
+      const bool after_verb = read.verb->verbs.empty();
+      // Scripts for 13b958d and earlier may rely on this exception.
+      if (after_verb && HasEachKindOfArgument(read) &&
+          AreProgramOptions(program, words, read.value_starts.size() + 1)) {
+        read.options_after_end = true;
+      }
+      options_over = after_verb && !read.options_after_end;
       if (options_over && read.arguments.empty()) {
         read.end_before_arguments = read.value_starts.size();
       }

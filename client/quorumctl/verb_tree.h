@@ -36,6 +36,8 @@ struct VerbHelp {
   std::string argument = "";
   // The possible values, if the argument has a fixed set of them.
   std::vector<std::string> argument_choices = {};
+  // For each kind of argument, the option that can give it too: "--value". Empty if there is none.
+  std::vector<std::string> argument_options = {};
 };
 
 // The meaning of the words of a command line, which may not be complete.
@@ -55,6 +57,8 @@ struct WordsRead {
   std::vector<size_t> value_starts;
   // The index of the "--" that ends the options, if no argument stands before it.
   std::optional<size_t> end_before_arguments;
+  // True if a "--" after the arguments was followed only by options of the program, which count.
+  bool options_after_end = false;
 };
 
 WordsRead ReadWords(const VerbHelp& program, const std::vector<std::string>& words);

@@ -80,6 +80,27 @@ TEST(TypedWordsTest, TwoDashes_EndOnlyTheOptionsOfAVerb) {
   EXPECT_THAT(Meant<Append>({"append", "t:0", "-5", "--", "--"}).values, ElementsAre("-5", "--"));
 }
 
+TEST(TypedWordsTest, OnlyProgramOptionsAfterArgumentsAndTwoDashes_StayOptions) {
+  for (const Typed& words : {Typed{"append", "t:0", "v", "--", "-o", "json"},
+                             Typed{"append", "t:0", "--value=v", "--", "-ojson", "--timeout", "3s"},
+                             Typed{"topic", "describe", "t", "--", "--output=json"},
+                             Typed{"topic", "list", "--", "-o", "json"}}) {
+    std::ostringstream text;
+    const auto parsed = ParseCommandLine(words, text, text);
+    ASSERT_TRUE(std::holds_alternative<CommandLine>(parsed)) << text.str();
+    EXPECT_EQ(std::get<CommandLine>(parsed).format, Format::kJson);
+    EXPECT_THAT(text.str(), HasSubstr("are read as options"));
+  }
+  EXPECT_THAT(Meant<Append>({"append", "t:0", "v", "--", "-o", "json"}).values, ElementsAre("v"));
+  EXPECT_THAT(Meant<Append>({"append", "t:0", "--", "-o", "json"}).values,
+              ElementsAre("-o", "json"));
+  EXPECT_THAT(Meant<Append>({"append", "t:0", "v", "--", "-ojson", "w"}).values,
+              ElementsAre("v", "-ojson", "w"));
+  for (const char* value : {"-one", "-o", "--timeout", "-", ""}) {
+    EXPECT_THAT(Meant<Append>({"append", "t:0", "v", "--", value}).values, ElementsAre("v", value));
+  }
+}
+
 TEST(TypedWordsTest, EmptyWatchInterval_MeansNoRepetition) {
   for (const Typed& words : {Typed{"status", "--watch=", "t"}, Typed{"status", "t", "--watch="},
                              Typed{"status", "--watch", "", "t"}}) {
