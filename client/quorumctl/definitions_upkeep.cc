@@ -34,7 +34,8 @@ MadeCommand MakeUpload(const Words& words, const CLI::App& verb) {
 }
 
 MadeCommand MakeBackup(const Words& words, const CLI::App&) {
-  if (words.all != words.values.empty()) return "name the topics, or give --all, but not both";
+  if (words.all && !words.values.empty()) return "name the topics, or give --all, but not both";
+  if (!words.all && words.values.empty()) return "name the topics, or give --all";
   for (const std::string& topic : words.values) {
     if (topic.rfind("__", 0) == 0) return "a topic of the system cannot be restored; leave it out";
     if (topic.find(':') != std::string::npos)

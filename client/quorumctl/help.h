@@ -150,8 +150,9 @@ except with -o raw. --from and --last apply to each partition, --max and --timeo
 The command fails if one partition fails.
 
 --since and --until go by the time of the append, not by a timestamp that the writer has set. In a
-snapshot, --until has only those timestamps. Records of the time of --until itself are left out. A
-future time ends the command when this machine's clock reaches it. --last and --until need leaders.
+snapshot, --until has only those timestamps, and --since shows the whole snapshot. Records of the
+time of --until itself are left out. A future time ends the command when this machine's clock
+reaches it. --last and --until need leaders.
 
 -o raw writes only the bytes of each value and a line feed. Use -o json for values that may contain
 line feeds, and to tell a tombstone from an empty value. There, keys and values are base64.
