@@ -226,6 +226,8 @@ std::optional<FatalError> DumpQuorumState(const Image& image, std::optional<Part
 
 std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& request,
                                   DumpFormat format, const LineSink& sink) {
+  // The last topic id is never given out, and its keys have no end.
+  if (request.partition.topic == TopicId(UINT64_MAX)) return NeverHeld();
   const std::unique_ptr<Cursor> cursor = CursorOf(image, ColumnFamily::kLog, request.partition);
   const std::string from = OffsetKey(request.partition, request.from);
   // The batch that contains the first offset may start below it.

@@ -125,8 +125,10 @@ std::optional<ParsedProducerKey> ParseProducerKey(absl::string_view key) {
 std::optional<ParsedReplicaKey> ParseReplicaKey(absl::string_view key) {
   if (key.size() != kPartitionKeySize + 2 || key.front() != kReplicaPrefix) return std::nullopt;
   if (!IsReplicaField(key.back())) return std::nullopt;
-  return ParsedReplicaKey{ReadPartition(key.substr(1, kPartitionKeySize)),
-                          static_cast<ReplicaField>(key.back())};
+  const PartitionId partition = ReadPartition(key.substr(1, kPartitionKeySize));
+  // No topic has these ids, and PartitionEndKey does not take them.
+  if (partition.topic == TopicId(0) || partition.topic == TopicId(UINT64_MAX)) return std::nullopt;
+  return ParsedReplicaKey{partition, static_cast<ReplicaField>(key.back())};
 }
 
 std::optional<ParsedManifestKey> ParseManifestKey(absl::string_view key) {

@@ -28,11 +28,6 @@
 namespace quorum::storage {
 namespace {
 
-bool IsOf(const Cursor& cursor, PartitionId partition) {
-  return cursor.Valid() && cursor.key().size() >= kPartitionKeySize &&
-         cursor.key().substr(0, kPartitionKeySize) == PartitionKey(partition);
-}
-
 // The summary is the first value of the partition, because its key is the partition alone.
 absl::Status ReadSummary(const Cursor& cursor, RecoveredReplica* replica) {
   absl::StatusOr<ProducerSummary> summary =
@@ -62,7 +57,7 @@ absl::Status ReadStored(const Image& image, RecoveredReplica* replica) {
   const std::unique_ptr<Cursor> cursor =
       CursorOf(image, ColumnFamily::kProducers, replica->partition);
   cursor->Seek(PartitionKey(replica->partition));
-  if (!IsOf(*cursor, replica->partition)) {
+  if (!AtPartition(*cursor, replica->partition)) {
     if (!cursor->status().ok() || replica->log_start == Offset(0)) return cursor->status();
     return absl::DataLossError("The producers of the log below its start are missing.");
   }
@@ -70,7 +65,7 @@ absl::Status ReadStored(const Image& image, RecoveredReplica* replica) {
     return absl::DataLossError("There are producers, but not up to which offset.");
   }
   absl::Status status = ReadSummary(*cursor, replica);
-  for (cursor->Next(); status.ok() && IsOf(*cursor, replica->partition); cursor->Next()) {
+  for (cursor->Next(); status.ok() && AtPartition(*cursor, replica->partition); cursor->Next()) {
     status = ReadProducer(*cursor, replica);
   }
   status.Update(cursor->status());
@@ -103,7 +98,7 @@ absl::Status ReadPoints(const Image& image, RecoveredReplica* replica) {
   const KeyRange range = PointsOf(replica->partition);
   const std::unique_ptr<Cursor> cursor =
       CursorOf(image, ColumnFamily::kSnapshots, replica->partition);
-  for (cursor->Seek(range.begin); IsOf(*cursor, replica->partition); cursor->Next()) {
+  for (cursor->Seek(range.begin); AtPartition(*cursor, replica->partition); cursor->Next()) {
     const ValuePlace place{ColumnFamily::kSnapshots, cursor->key()};
     const absl::StatusOr<std::string> payload = OpenValue(place, cursor->value());
     if (!payload.ok()) return payload.status();

@@ -35,11 +35,10 @@ absl::Status CheckNotTrimmed(const Image& image, const ReadRequest& request) {
 
 }  // namespace
 
+// A malformed key counts too, so that the caller reports it. If it ended the scan, the rows after
+// it would be lost without an error.
 bool AtPartition(const Cursor& cursor, PartitionId partition) {
-  if (!cursor.Valid()) return false;
-  const absl::string_view key = cursor.key();
-  return key.size() == kOffsetKeySize &&
-         key.substr(0, kPartitionKeySize) == PartitionKey(partition);
+  return cursor.Valid() && cursor.key().substr(0, kPartitionKeySize) == PartitionKey(partition);
 }
 
 absl::StatusOr<RecordBatch> BatchAt(const Cursor& cursor, PartitionId partition) {

@@ -111,6 +111,7 @@ absl::StatusOr<OwnStarts> DecodeOwnStarts(ValuePlace place, absl::string_view va
   absl::StatusOr<OwnStarts> own = DecodeFields<OwnStarts>(place, value, TakeOwnField);
   if (!own.ok() || own->chain.past.empty()) return own;
   own->chain.present = own->chain.past.back().id;
+  if (own->chain.present.number == Incarnation(0)) return Malformed(place);
   own->registered = own->chain.past.back().registered;
   own->chain.past.pop_back();
   return own;

@@ -51,6 +51,7 @@ bool DecodeReplicaKey(absl::string_view bytes, ReplicaKey* key) {
   wire::Field field;
   while (reader.Next(&field)) {
     if (field.number == 1 && field.type == wire::Type::kVarint) {
+      if (field.value > INT32_MAX) return false;
       key->id = NodeId(static_cast<int32_t>(field.value));
     } else if (field.number == 2 && field.type == wire::Type::kFixed64) {
       key->directory.high = field.value;
@@ -60,7 +61,7 @@ bool DecodeReplicaKey(absl::string_view bytes, ReplicaKey* key) {
       return false;
     }
   }
-  return reader.ok() && key->id.value() >= 0 && !key->directory.IsZero();
+  return reader.ok() && !key->directory.IsZero();
 }
 
 std::string EncodeVoterList(const VoterSet& voters) {
@@ -145,6 +146,8 @@ bool DecodeElectionField(const wire::Field& field, ElectionState* election,
   return true;
 }
 
+bool IsEpoch(Epoch epoch) { return epoch >= Epoch(0) && epoch < kEpochLimit; }
+
 // `epoch` is the first of the two fields, and `reader` stands before the second one.
 bool DecodePromise(const wire::Field& epoch, wire::Reader* reader, ElectionState* election) {
   wire::Field offset;
@@ -153,7 +156,7 @@ bool DecodePromise(const wire::Field& epoch, wire::Reader* reader, ElectionState
   const OffsetAndEpoch end{Offset(static_cast<int64_t>(offset.value)),
                            Epoch(static_cast<int64_t>(epoch.value))};
   election->promised_end = end;
-  return end.epoch >= Epoch(0) && end.offset >= Offset(0) && end.offset <= kOffsetLimit;
+  return IsEpoch(end.epoch) && end.offset >= Offset(0) && end.offset <= kOffsetLimit;
 }
 
 bool DecodeStartPayload(absl::string_view bytes, LogStart* start) {
@@ -179,7 +182,7 @@ bool DecodeElectionPayload(absl::string_view bytes, ElectionState* election) {
                                          : DecodeElectionField(field, election, &voted_epoch);
     if (!sound) return false;
   }
-  if (!reader.ok() || election->epoch.value() < 0) return false;
+  if (!reader.ok() || !IsEpoch(election->epoch)) return false;
   // A vote always belongs to the epoch of the state. Anything else is damage.
   if (!election->voted.has_value()) return !voted_epoch.has_value();
   return voted_epoch == election->epoch;
@@ -201,6 +204,7 @@ bool DecodeIdentityPayload(absl::string_view bytes, NodeIdentity* identity) {
     if (field.number == 1 && field.type == wire::Type::kLengthDelimited) {
       identity->cluster_id = std::string(field.content);
     } else if (field.number == 2 && field.type == wire::Type::kVarint) {
+      if (field.value > INT32_MAX) return false;
       identity->node = NodeId(static_cast<int32_t>(field.value));
     } else if (field.number == 3 && field.type == wire::Type::kFixed64) {
       identity->directory.high = field.value;

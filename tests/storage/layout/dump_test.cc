@@ -136,5 +136,12 @@ TEST(FieldLine, EscapesWhatWouldBreakALine) {
   EXPECT_EQ(text.Finish(), "plain=word blank=\"two words\" empty=\"\"");
 }
 
+TEST_F(DumpTest, TheLastPossiblePartitionWasNeverHeld) {
+  const DumpLogRequest request{{TopicId(UINT64_MAX), UINT32_MAX}, Offset(0)};
+  const auto error = DumpLog(image_, request, DumpFormat::kText, sink());
+  ASSERT_TRUE(error.has_value());
+  EXPECT_THAT(error->message, HasSubstr("never held"));
+}
+
 }  // namespace
 }  // namespace quorum::storage

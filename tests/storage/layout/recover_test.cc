@@ -384,5 +384,33 @@ TEST_F(RecoverTest, AnotherClusterOrNodeIsRefused) {
   EXPECT_EQ(CheckIdentity(node, {"test", NodeId(2)})->exit_code, kExitIdentity);
 }
 
+TEST_F(RecoverTest, AMalformedKeyDoesNotHideTheRowsAfterIt) {
+  for (const ColumnFamily family :
+       {ColumnFamily::kLog, ColumnFamily::kLeaderEpochs, ColumnFamily::kVoters}) {
+    Apply(BuryReplica{kPartition});
+    MakeLog(kPartition);
+    Apply(PutProducers{kPartition, ProducerSummary{Offset(8), Offset(8)}, {}, {}});
+    ASSERT_EQ(DamageOf(kPartition), "sound");
+    // The key lies between the rows of the log, and after those of the other families.
+    const Offset offset(family == ColumnFamily::kLog ? 2 : 3);
+    image_.Put(family, OffsetKey(kPartition, offset) + "x", "");
+    EXPECT_NE(DamageOf(kPartition), "sound") << NameOf(family);
+  }
+}
+
+TEST_F(RecoverTest, AReplicaOfAnImpossibleTopicIsRefused) {
+  const MemoryImage formatted = image_;
+  for (const PartitionId id : {PartitionId{TopicId(0), 0}, {TopicId(UINT64_MAX), UINT32_MAX}}) {
+    image_ = formatted;
+    Apply(BirthSet(id));
+    EXPECT_EQ(ReasonOfRecover(), "CORRUPT") << id;
+  }
+}
+
+TEST_F(RecoverTest, AChainOfStartsThatEndsWithNumberZeroIsRefused) {
+  EncodeOwnStarts(OwnStarts{{{PastStart{{Incarnation(1), 5}}, PastStart{}}, {}}}, &image_);
+  EXPECT_EQ(ReasonOfRecover(), "CORRUPT");
+}
+
 }  // namespace
 }  // namespace quorum::storage

@@ -127,5 +127,18 @@ TEST(ValueCodec, RefusesAPayloadOfAnotherKind) {
   }
 }
 
+TEST(ValueCodec, RefusesIdsAndEpochsOutOfRange) {
+  const NodeIdentity identity{"cluster", NodeId(-1), kDirectory, Incarnation(0)};
+  EXPECT_TRUE(absl::IsDataLoss(DecodeIdentity(kPlace, EncodeIdentity(kPlace, identity)).status()));
+  const auto decode = [](const ElectionState& election) {
+    return DecodeElection(kPlace, EncodeElection(kPlace, election)).status();
+  };
+  ElectionState election = ElectionOf(kEpochLimit.value() - 1, 2);
+  EXPECT_TRUE(decode(election).ok());
+  election.promised_end = OffsetAndEpoch{Offset(1), kEpochLimit};
+  EXPECT_TRUE(absl::IsDataLoss(decode(election)));
+  EXPECT_TRUE(absl::IsDataLoss(decode(ElectionOf(kEpochLimit.value(), 2))));
+}
+
 }  // namespace
 }  // namespace quorum::storage
