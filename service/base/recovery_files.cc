@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
@@ -265,6 +266,11 @@ std::string EncodeRecoveryPlan(const RecoveryPlan& plan) {
 }
 
 absl::StatusOr<Inspection> DecodeInspection(absl::string_view text) {
+  // `quorumd recover inspect` also takes a directory that still waits for its node id.
+  if (absl::StrContains(text.substr(0, text.find('\n')), " key=0/")) {
+    return absl::InvalidArgumentError(
+        "its directory has no node id yet, and so holds no replica; leave this file out");
+  }
   return Decode(text, kInspectionHead, "replica", &Inspection::replicas);
 }
 

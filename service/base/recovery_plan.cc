@@ -237,25 +237,26 @@ absl::Status CheckInspections(const std::vector<Inspection>& inspections,
   return absl::OkStatus();
 }
 
-// The catalog may not know a lost directory, so it must be told the node too.
+// The catalog may not know a lost directory, so it must be told the node too. If the inspections
+// give a directory two node ids, both keys are lost.
 absl::Status AddLost(const std::vector<Inspection>& inspections,
                      const std::vector<DirectoryId>& lost, RecoveryPlan* plan) {
-  std::map<DirectoryId, NodeId> nodes;
+  std::map<DirectoryId, std::set<ReplicaKey>> known;
   for (const Inspection& inspection : inspections) {
     for (const InspectedReplica& replica : inspection.replicas) {
-      for (const ReplicaKey& voter : replica.voters) nodes.emplace(voter.directory, voter.id);
-      if (replica.leader.has_value()) nodes.emplace(replica.leader->directory, replica.leader->id);
+      for (const ReplicaKey& voter : replica.voters) known[voter.directory].insert(voter);
+      if (replica.leader.has_value()) known[replica.leader->directory].insert(*replica.leader);
     }
   }
   std::set<ReplicaKey> keys;
   for (const DirectoryId& directory : lost) {
-    const auto found = nodes.find(directory);
-    if (found == nodes.end()) {
+    const auto found = known.find(directory);
+    if (found == known.end()) {
       return absl::InvalidArgumentError(
           Text("directory ", directory, " is named as lost, but is no voter in any inspection; ",
                "check its id, or leave it out and run `quorumctl node remove --lost` afterwards"));
     }
-    keys.insert(ReplicaKey{found->second, directory});
+    keys.insert(found->second.begin(), found->second.end());
   }
   plan->lost.assign(keys.begin(), keys.end());
   return absl::OkStatus();

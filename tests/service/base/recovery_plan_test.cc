@@ -243,5 +243,19 @@ TEST(RecoveryFiles, SoundDigestOfMalformedLines_IsRefused) {
   ExpectRefusal(decode(body + body.substr(body.find("replica "))), "repeated");
 }
 
+TEST(RecoveryFiles, DirectoryWithoutNodeId_IsNamedAsTheCause) {
+  const std::string text = EncodeInspection(Inspection{"a cluster", Key(0), 0, {}});
+  ExpectRefusal(DecodeInspection(text).status(), "no node id yet");
+}
+
+TEST(RecoveryPlan, LostDirectoryWithTwoNodeIds_TheOrderOfInspectionsDoesNotMatter) {
+  const Inspection first = Node(1, End(1, 9), {1, 2, 3, 4});
+  Inspection second = Node(2, End(1, 8), {1, 2, 3, 4});
+  second.replicas.front().voters.back().id = NodeId(5);
+  const absl::StatusOr<RecoveryPlan> plan = Plan({second, first}, {3, 4});
+  ASSERT_TRUE(plan.ok()) << plan.status();
+  EXPECT_EQ(EncodeRecoveryPlan(*plan), EncodeRecoveryPlan(Plan({first, second}, {3, 4}).value()));
+}
+
 }  // namespace
 }  // namespace quorum
