@@ -83,8 +83,7 @@ void AppendReport::NoteRetry(const RetryNotice& notice, const CallOptions& call)
 
 void AppendReport::Warn(const std::string& warning) {
   MutexLock lock(&err_mutex_);
-  session_.ClearProgress();
-  session_.streams.err << "quorumctl: warning: " << warning << "\n";
+  session_.Warn(warning);
 }
 
 bool AppendReport::failed() {
