@@ -6,7 +6,6 @@ usage: import_test.py QUORUMD QUORUMCTL
 import base64
 import json
 import os
-import resource
 import signal
 import subprocess
 import sys
@@ -27,12 +26,6 @@ STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 def numbers(first: int, last: int) -> bytes:
     return b"".join(b"%d\n" % number for number in range(first, last + 1))
-
-
-def heed_signals() -> None:
-    """A test may inherit ignored signals, which quorumctl would ignore too."""
-    for number in STOP_SIGNALS:
-        signal.signal(number, signal.SIG_DFL)
 
 
 class ImportTest(unittest.TestCase):
@@ -64,9 +57,10 @@ class ImportTest(unittest.TestCase):
     def start(self, lines: bytes, *words: str) -> subprocess.Popen[bytes]:
         """Starts an import whose writer is silent after these lines."""
         reader, writer = os.pipe()
+        # The test may inherit ignored signals, which quorumctl would ignore too.
         process = subprocess.Popen(
-            self.command("append", self.partition, *words),
-            stdin=reader, stdout=subprocess.PIPE, stderr=subprocess.PIPE, preexec_fn=heed_signals,
+            ["env", "--default-signal", *self.command("append", self.partition, *words)],
+            stdin=reader, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
         )
         os.close(reader)
         self.addCleanup(process.wait)
@@ -161,14 +155,13 @@ class ImportTest(unittest.TestCase):
         self.assertIn(b"Is a directory", done.stderr)
 
     def test_an_endless_line_is_refused_under_a_cap_on_memory(self) -> None:
-        def cap() -> None:
-            resource.setrlimit(resource.RLIMIT_DATA, (2**30, 2**30))
-
+        capped = ["prlimit", f"--data={2**30}", *self.command("append", self.partition)]
         for form in ("lines", "json"):
             with tempfile.TemporaryFile() as zeros:
                 zeros.truncate(2**32)
-                done = self.ctl(
-                    "append", self.partition, f"--input={form}", stdin=zeros, preexec_fn=cap
+                done = subprocess.run(
+                    [*capped, f"--input={form}"],
+                    stdin=zeros, capture_output=True, timeout=WAIT_SECONDS,
                 )
                 self.assertLess(os.lseek(zeros.fileno(), 0, os.SEEK_CUR), 64 * 2**20)
             self.assertEqual(done.returncode, 5)
@@ -181,11 +174,13 @@ class ImportTest(unittest.TestCase):
         records += [{"key": t, "value": t, "headers": [{"name": "h", "value": t}]} for t in texts]
         lines = "".join(json.dumps(record) + "\n" for record in records).encode()
         self.ctl("append", self.partition, "--input=json", input=lines, check=True)
-        done = self.ctl("append", f"{self.topic}:1", "--input=json", input=self.log(0, "json"))
-        self.assertEqual(done.stderr, b"8 committed, 0 refused, 0 unknown\n")
-        for record, line in zip(records, self.log(1, "json").splitlines(), strict=True):
-            for member, absent in (("key", None), ("value", None), ("headers", [])):
-                self.assertEqual(json.loads(line).get(member, absent), record.get(member, absent))
+        for copy, form in enumerate(("json", "json-text"), 1):
+            export = self.log(0, form)
+            done = self.ctl("append", f"{self.topic}:{copy}", "--input=json", input=export)
+            self.assertEqual(done.stderr, b"8 committed, 0 refused, 0 unknown\n")
+            for record, line in zip(records, self.log(copy, "json").splitlines(), strict=True):
+                for name, absent in (("key", None), ("value", None), ("headers", [])):
+                    self.assertEqual(json.loads(line).get(name, absent), record.get(name, absent))
 
 
 if __name__ == "__main__":
