@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -31,7 +32,13 @@ int PollTimeout(absl::Duration wait_max) {
 
 DescriptorSource::DescriptorSource(int descriptor) : descriptor_(descriptor) {
   // The check comes first, because the eventfd could get the number of a closed descriptor.
-  if (fcntl(descriptor_, F_GETFD) != -1) wake_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  // A library may have done that before main. Its descriptor then has no file type.
+  struct stat file = {};
+  if (fstat(descriptor_, &file) == -1 || (file.st_mode & S_IFMT) == 0) {
+    errno_ = EBADF;
+    return;
+  }
+  wake_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (wake_ == -1) errno_ = errno;
 }
 

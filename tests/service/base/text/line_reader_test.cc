@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <array>
@@ -125,6 +126,15 @@ TEST(LineReaderTest, FailedRead_IsNoEnd) {
   EXPECT_THAT(LinesFrom(closed), ElementsAre("UNAVAILABLE: Bad file descriptor"));
   EXPECT_EQ(DescriptorSource::Open("/no/such/file").status().message(),
             "No such file or directory");
+}
+
+TEST(LineReaderTest, DescriptorThatIsNoFile_CountsAsClosed) {
+  const int events = eventfd(0, 0);
+  DescriptorSource source(events);
+  LineReader reader(source, {});
+  EXPECT_FALSE(reader.Next(absl::ZeroDuration()).has_value());
+  EXPECT_EQ(reader.status().message(), "Bad file descriptor");
+  close(events);
 }
 
 TEST(LineReaderTest, Pipe_PausesAndWakesWithoutLosingAPartOfALine) {
