@@ -53,6 +53,24 @@ std::optional<std::string> FromBase64(const std::string& text) {
   return bytes;
 }
 
+// Puts blanks in place of the tabs and carriage returns outside of strings. For an error, the
+// parser makes several copies of all that follows the last string, with eight bytes for each of
+// these.
+std::string WithPlainBlanks(absl::string_view line) {
+  std::string plain(line);
+  bool in_string = false;
+  for (size_t at = 0; at < plain.size(); ++at) {
+    if (plain[at] == '"') {
+      in_string = !in_string;
+    } else if (in_string) {
+      if (plain[at] == '\\') ++at;
+    } else if (plain[at] == '\t' || plain[at] == '\r') {
+      plain[at] = ' ';
+    }
+  }
+  return plain;
+}
+
 // Takes the events of nlohmann's parser. A handler returns false to end the parse.
 class RecordEvents final : public nlohmann::json_sax<nlohmann::json> {
  public:
@@ -282,6 +300,11 @@ absl::StatusOr<JsonRecord> ParseJsonRecord(absl::string_view line) {
   if (line.find_first_not_of(absl::string_view("\0 \t\r", 4), zero) != absl::string_view::npos) {
     return absl::InvalidArgumentError(
         absl::StrCat("byte ", zero + 1, " is a zero byte (NUL); ", kOneObjectPerLine));
+  }
+  std::string plain;
+  if (absl::StrContains(line, '\t') || absl::StrContains(line, '\r')) {
+    plain = WithPlainBlanks(line);
+    line = plain;
   }
   RecordEvents events;
   nlohmann::json::sax_parse(line.begin(), line.end(), &events);

@@ -158,6 +158,14 @@ TEST(LineParserTest, Json_NamesItsFault) {
   }
 }
 
+TEST(LineParserTest, Json_TabsAndReturnsAreBlanksOnlyOutsideOfStrings) {
+  EXPECT_THAT(Parsed(kJsonLines, "{\t\"valueText\":\r\"a\\\\\"\t}"), ElementsAre("-|a\\"));
+  EXPECT_THAT(Parsed(kJsonLines, "{\"valueText\":\"a\\\"\t\"}"),
+              ElementsAre(HasSubstr("the JSON is wrong")));
+  EXPECT_THAT(Parsed(kJsonLines, "{\"valueText\":\"a\",\t\rx"),
+              ElementsAre(HasSubstr("near '\"a\",  x'")));
+}
+
 TEST(LineParserTest, Json_LimitsTheHeaders) {
   std::string line = R"({"headers":[)";
   for (int i = 0; i <= kJsonHeadersMax; ++i) line += R"({"name":"h"},)";
