@@ -72,7 +72,8 @@ std::string DoubtAbout(string_view value, char quote) {
   for (const string_view mark : {"\"", "'", "“", "”", "„", "‘", "’"}) {
     if (absl::StrContains(value, mark)) return "it has a quote that is not one of a plain pair";
   }
-  for (const string_view mark : {"\\", ";", " //", " &", " |", " <", ">", " –", " —"}) {
+  for (const string_view mark :
+       {"\\", ";", " //", " /*", " -- ", " ^", " &", " |", " <", ">", " –", " —"}) {
     if (absl::StrContains(value, mark)) {
       return absl::StrCat("a flag file gives ", absl::StripAsciiWhitespace(mark), " no meaning");
     }

@@ -61,8 +61,9 @@ TEST(FlagFileTest, AValueKeepsEverythingElse) {
 }
 
 TEST(FlagFileTest, SyntaxThatOnlyAShellKnowsIsDoubted) {
-  for (const std::string value : {"$NAME", "${NAME}", "`hostname`", "~/data", "\"a", "'a'b", "a;",
-                                  "a\\ b", "“a”", "a // b", "a &", "a 2>log", "a\u00a0"}) {
+  for (const std::string value :
+       {"$NAME", "${NAME}", "`hostname`", "~/data", "\"a", "'a'b", "a;", "a\\ b", "“a”", "a // b",
+        "a /* b */", "a -- b", "a ^", "a &", "a 2>log", "a\u00a0"}) {
     EXPECT_EQ(SettingsIn("--x=" + value), "x[" + value + "]?");
   }
   EXPECT_EQ(SettingsIn("--x=\"$NAME\""), "x[$NAME]?");
