@@ -206,9 +206,14 @@ class KubernetesTest(unittest.TestCase):
             self.append(pod)
 
     def test_4_hook_waits_while_the_pod_is_needed_for_30_seconds_at_most(self):
+        def stoppable():
+            get = ("bash", "/etc/quorum/get.sh", "127.0.0.1", "/stoppable")
+            return self.first[2].run(*get)[0] == 0
+
+        # A "no" that is left from the last restart would end before the kill is noticed.
+        wait_until("pod 2 is not needed", stoppable)
         self.first[3].kill()
-        wait_until("pod 2 is needed", lambda: self.first[2].run(
-            "bash", "/etc/quorum/get.sh", "127.0.0.1", "/stoppable")[0] != 0)
+        wait_until("pod 2 is needed", lambda: not stoppable())
         began = time.monotonic()
         self.assertEqual(self.first[2].delete(), 0)
         self.assertTrue(29 <= time.monotonic() - began < 50, time.monotonic() - began)

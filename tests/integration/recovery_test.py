@@ -104,7 +104,7 @@ class RecoveryTest(unittest.TestCase):
         both = f"{LOST}2 {LOST}3"
         self.expect_refusal(f"{plan} node1.inspection {LOST}2", 5, "neither inspected nor lost")
         self.expect_refusal(f"{plan} missing.inspection {both}", 1, "missing.inspection")
-        self.expect_refusal(f"{plan} node1.inspection --lost=2", 2, "a directory id")
+        self.expect_refusal(f"{plan} node1.inspection --lost=2", 2, "list of directory ids")
         self.run_line("head -n 2 node1.inspection > cut.inspection")
         self.expect_refusal(f"{plan} cut.inspection {both}", 1, "cut short")
         self.run_line("quorumd recover inspect --data-dir=lost2 > node2.inspection")
