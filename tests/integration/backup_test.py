@@ -242,7 +242,7 @@ class BackupTest(unittest.TestCase):
         import quorum_log
         import table
 
-        self.assertLessEqual(len(pathlib.Path(table.__file__).read_text().splitlines()), 75)
+        self.assertLessEqual(len(pathlib.Path(table.__file__).read_text().splitlines()), 60)
         create("keys", "compact")
         ctl("append keys:0 -K :", ["gone:1", "stays:2"])
         changes = []

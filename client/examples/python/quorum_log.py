@@ -1,4 +1,4 @@
-"""Three functions that a program needs in addition to the generated stubs.
+"""Functions that a program needs in addition to the generated stubs.
 
 connect makes a channel to all nodes, retry repeats a call until it is answered, and follow reads a
 log without end. Copy this file into your program, and change it as you like.
@@ -58,13 +58,34 @@ def retry(call, request):
         time.sleep(0.1)
 
 
+def next_offset(message):
+    """Returns the offset that a message of Tail has reached. Inside a snapshot it is None."""
+    for part in (message.records, message.progress, message.snapshot_end):
+        if part.HasField("next_offset"):
+            return part.next_offset
+    return None
+
+
+def behind(message):
+    """Returns the position behind the data in a message of Tail, as fields of a request, or None.
+    The next offset can be higher, because the log also holds records of the system."""
+    if message.HasField("snapshot_end") or message.reset.HasField("start_offset"):
+        end = max(message.snapshot_end.next_offset, message.reset.start_offset)
+        return {"offset": end, "last_epoch": message.last_epoch}
+    for batch in reversed(message.records.batches):
+        if batch.records:
+            end = batch.base_offset + batch.records[-1].offset_delta + 1
+            return {"offset": end, "last_epoch": batch.leader_epoch}
+    return None
+
+
 def follow(log, topic, partition, offset=0, topic_id=None, last_epoch=None):
     """Yields (offset, record) for each committed record, in order, without a gap or a repeat.
     Continues when a node fails. At the end of the log it waits for new records. Fails with a
     LookupError if the log no longer has the next record, and with TOPIC_REPLACED if the topic is
     restored or created again. Fails with RECORDS_LOST if a recovery from a lost majority gives up
     records that it has yielded."""
-    yielded = offset, last_epoch
+    yielded = {"offset": offset, "last_epoch": last_epoch}
     while True:
         request = log_pb2.TailRequest(
             topic=topic, partition=partition, topic_id=topic_id,
@@ -78,14 +99,13 @@ def follow(log, topic, partition, offset=0, topic_id=None, last_epoch=None):
                 for batch in message.records.batches:
                     for record in batch.records:
                         yield batch.base_offset + record.offset_delta, record
-                        yielded = batch.base_offset + record.offset_delta + 1, batch.leader_epoch
-                for part in (message.records, message.progress):
-                    if part.HasField("next_offset"):
-                        offset, last_epoch = part.next_offset, message.last_epoch
+                yielded = behind(message) or yielded
+                if (reached := next_offset(message)) is not None:
+                    offset, last_epoch = reached, message.last_epoch
         except grpc.RpcError as error:
-            if reason(error) == "RECORDS_LOST" and yielded[0] < offset:
+            if reason(error) == "RECORDS_LOST" and yielded["offset"] < offset:
                 # The lost records may all be the system's own, such as those of elections.
-                offset, last_epoch = yielded
+                offset, last_epoch = yielded["offset"], yielded["last_epoch"]
             elif not passing(error):
                 raise
         time.sleep(0.1)

@@ -5,9 +5,8 @@ usage: table.py HOST:PORT,... TOPIC PARTITION
 
 import sys
 
-import grpc
 from quorum.v1 import log_pb2
-from quorum_log import connect, reason, retry
+from quorum_log import behind, connect, next_offset, retry
 
 
 class Table:
@@ -16,25 +15,18 @@ class Table:
     def __init__(self, log, place, on_change, topic_id=None, offset=0, rows=(), epoch=None):
         self.log, self.place, self.on_change = log, place, on_change
         self.topic_id, self.offset, self.rows, self.epoch = topic_id, offset, dict(rows), epoch
-        self._applied = offset, epoch
+        self._start = {"offset": offset, "last_epoch": epoch}
 
     def wait_for(self, offset, epoch=0):
         """Applies the log below `offset`. Name the `leader_epoch` of your append too, so that lost
         records cannot stand in for it. May fail with TOPIC_REPLACED or RECORDS_LOST."""
         while self.offset < offset or (self.epoch or epoch) < epoch:
-            try:
-                retry(lambda until: self._read(until, epoch), offset)
-            except grpc.RpcError as error:
-                if reason(error) != "RECORDS_LOST" or self._applied[0] >= self.offset:
-                    raise
-                # The lost records may all be the system's own, such as those of elections.
-                self.offset, self.epoch = self._applied
+            retry(lambda until: self._read(until, epoch), offset)
 
     def _read(self, until, epoch):
         # A snapshot is collected aside, so that `rows` never shows a part of it.
-        request = log_pb2.TailRequest(offset=self.offset, topic_id=self.topic_id, **self.place)
-        request.last_epoch = self.epoch or 0
-        changes, applied = {}, self._applied
+        request = log_pb2.TailRequest(topic_id=self.topic_id, **self._start, **self.place)
+        changes, start = {}, self._start
         for message in self.log.Tail(request):
             self.topic_id = message.progress.topic_id or self.topic_id
             if message.HasField("snapshot_piece"):
@@ -45,17 +37,12 @@ class Table:
             for batch in message.records.batches:
                 for record in batch.records:
                     changes[record.key] = record.value if record.HasField("value") else None
-                    applied = batch.base_offset + record.offset_delta + 1, batch.leader_epoch
-            if message.HasField("snapshot_end") or message.reset.HasField("start_offset"):
-                end = max(message.snapshot_end.next_offset, message.reset.start_offset)
-                applied = end, message.last_epoch
-            # No message inside a snapshot has a next offset.
-            parts = (message.records, message.progress, message.snapshot_end)
-            reached = max(part.next_offset for part in parts)
-            if reached > self.offset:
+            reached, start = next_offset(message), behind(message) or start
+            if reached is not None and reached >= self._start["offset"]:
                 changed = [item for item in changes.items() if self.rows.get(item[0]) != item[1]]
                 self.offset, self.epoch, changes = reached, message.last_epoch, {}
-                self._applied = applied
+                # The next stream begins here, because a recovery may lose the elections after it.
+                self._start = start
                 for key, value in changed:
                     self.rows[key] = value
                     if value is None:
