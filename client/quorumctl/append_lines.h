@@ -42,7 +42,7 @@ class LineParser {
 
  private:
   enum class Warning { kReturn, kMark, kInnerReturn, kBase64, kCount };
-  // A topic has no more partitions. Lines that name none of them count as one more.
+  // The most partitions that a topic can have. This index stands for lines without a partition.
   static constexpr size_t kSourcesMax = 10'000;
 
   absl::string_view ContentOf(const text::Line& line);

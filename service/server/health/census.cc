@@ -8,7 +8,7 @@
 namespace quorum::server {
 namespace {
 
-// A shard looks at no more than this many replicas per second on average, unless somebody waits.
+// The average pace of a shard's census. A caller that waits for a new count gets it sooner.
 constexpr size_t kReplicasPerSecond = 2'000;
 
 // A shard skips its walk while its step count stays the same. A new cleanup policy or voter plan
