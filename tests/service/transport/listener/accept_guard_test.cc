@@ -106,7 +106,9 @@ TEST_F(AcceptGuardTest, AServerThatRanOutOfFilesAcceptsAgain) {
 TEST_F(AcceptGuardTest, ConnectionsLeaveFilesForTheRest) {
   const uint64_t dropped = DroppedConnections();
   const std::vector<int> sockets = MakeSockets(5);
-  SetConnectionFilesMax(FreeFile());
+  // Below every file. With the lowest free one as the limit, a connection would get in whenever
+  // gRPC closes a file of an earlier test.
+  SetConnectionFilesMax(0);
   Connect(sockets);
   ExpectDropped(sockets);
   EXPECT_EQ(DroppedConnections(), dropped + 5);
