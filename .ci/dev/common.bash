@@ -17,7 +17,7 @@ BUILD_PACKAGES=(
   clang lld g++
   libabsl-dev libcli11-dev libgflags-dev libgmock-dev libgoogle-glog-dev
   libgrpc++-dev libgtest-dev libisal-dev libprotobuf-dev librocksdb-dev
-  libmicrohttpd-dev libssl-dev
+  libcpp-httplib-dev libgoogle-perftools-dev libmicrohttpd-dev libssl-dev
   nlohmann-json3-dev pkg-config prometheus-cpp-dev
   protobuf-compiler protobuf-compiler-grpc
 )
