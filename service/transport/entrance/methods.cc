@@ -21,6 +21,7 @@ constexpr RequestBudget kRecords{kLists.parsed_bytes_max, true};
 constexpr Method kMethods[] = {
     {"/quorum.v1.LogService/Append", Audience::kTopicWriter, kRecords, Repeat::kIfMarked},
     {"/quorum.v1.LogService/AppendBatch", Audience::kTopicWriter, kRecords, Repeat::kIfMarked},
+    {"/quorum.v1.LogService/AppendStream", Audience::kTopicWriter, kRecords, Repeat::kNever},
     {"/quorum.v1.LogService/Tail", Audience::kTopicReader, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/Read", Audience::kTopicReader, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/ListOffsets", Audience::kTopicUser, kLists, Repeat::kAlways},
@@ -52,6 +53,7 @@ constexpr Method kMethods[] = {
 
     // A repeated request ends its fetch session.
     {"/quorum.v1.ObserverService/Fetch", Audience::kNode, kLists, Repeat::kNever},
+    {"/quorum.v1.ObserverService/FetchStream", Audience::kNode, kLists, Repeat::kNever},
     {"/quorum.v1.ObserverService/FetchSnapshot", Audience::kNode, kLists, Repeat::kAlways},
     {"/quorum.v1.ObserverService/Metadata", Audience::kAnyUser, kLists, Repeat::kAlways},
     {"/quorum.v1.ObserverService/DiscoverBrokers", Audience::kNode, kLists, Repeat::kAlways},

@@ -25,6 +25,7 @@ const _ = grpc.SupportPackageIsVersion7
 const (
 	LogService_Append_FullMethodName         = "/quorum.v1.LogService/Append"
 	LogService_AppendBatch_FullMethodName    = "/quorum.v1.LogService/AppendBatch"
+	LogService_AppendStream_FullMethodName   = "/quorum.v1.LogService/AppendStream"
 	LogService_Tail_FullMethodName           = "/quorum.v1.LogService/Tail"
 	LogService_Read_FullMethodName           = "/quorum.v1.LogService/Read"
 	LogService_ListOffsets_FullMethodName    = "/quorum.v1.LogService/ListOffsets"
@@ -52,6 +53,15 @@ type LogServiceClient interface {
 	// outcome. The call as a whole fails only with INVALID_REQUEST, INCONSISTENT_CLUSTER_ID,
 	// THROTTLED or SHUTTING_DOWN. Its `outcome` = "refused" then holds for all batches.
 	AppendBatch(ctx context.Context, in *AppendBatchRequest, opts ...grpc.CallOption) (*AppendBatchResponse, error)
+	// Carries one AppendBatch after the other, which costs less than a call for each. The node
+	// answers a request before it reads the next one, so two requests at a time need two streams.
+	//
+	// A status that ends the stream is the outcome of the first request without an answer, and means
+	// what it means for AppendBatch. If the stream breaks, the outcome of that request is unknown.
+	// The node ends a stream that is idle for a second, and one whose memory others wait for, with
+	// THROTTLED and `outcome` = "refused": send the request again on a new stream, at once. An older
+	// node answers UNIMPLEMENTED: use AppendBatch there.
+	AppendStream(ctx context.Context, opts ...grpc.CallOption) (LogService_AppendStreamClient, error)
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
 	// end that the request names. The stream stays open when the leader changes. It ends with
 	// UNAVAILABLE when a process on its path ends: call Tail again, and start at the last
@@ -134,8 +144,39 @@ func (c *logServiceClient) AppendBatch(ctx context.Context, in *AppendBatchReque
 	return out, nil
 }
 
+func (c *logServiceClient) AppendStream(ctx context.Context, opts ...grpc.CallOption) (LogService_AppendStreamClient, error) {
+	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[0], LogService_AppendStream_FullMethodName, opts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &logServiceAppendStreamClient{stream}
+	return x, nil
+}
+
+type LogService_AppendStreamClient interface {
+	Send(*AppendBatchRequest) error
+	Recv() (*AppendBatchResponse, error)
+	grpc.ClientStream
+}
+
+type logServiceAppendStreamClient struct {
+	grpc.ClientStream
+}
+
+func (x *logServiceAppendStreamClient) Send(m *AppendBatchRequest) error {
+	return x.ClientStream.SendMsg(m)
+}
+
+func (x *logServiceAppendStreamClient) Recv() (*AppendBatchResponse, error) {
+	m := new(AppendBatchResponse)
+	if err := x.ClientStream.RecvMsg(m); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
 func (c *logServiceClient) Tail(ctx context.Context, in *TailRequest, opts ...grpc.CallOption) (LogService_TailClient, error) {
-	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[0], LogService_Tail_FullMethodName, opts...)
+	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[1], LogService_Tail_FullMethodName, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +235,7 @@ func (c *logServiceClient) InitProducer(ctx context.Context, in *InitProducerReq
 }
 
 func (c *logServiceClient) UploadSnapshot(ctx context.Context, opts ...grpc.CallOption) (LogService_UploadSnapshotClient, error) {
-	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[1], LogService_UploadSnapshot_FullMethodName, opts...)
+	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[2], LogService_UploadSnapshot_FullMethodName, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -247,6 +288,15 @@ type LogServiceServer interface {
 	// outcome. The call as a whole fails only with INVALID_REQUEST, INCONSISTENT_CLUSTER_ID,
 	// THROTTLED or SHUTTING_DOWN. Its `outcome` = "refused" then holds for all batches.
 	AppendBatch(context.Context, *AppendBatchRequest) (*AppendBatchResponse, error)
+	// Carries one AppendBatch after the other, which costs less than a call for each. The node
+	// answers a request before it reads the next one, so two requests at a time need two streams.
+	//
+	// A status that ends the stream is the outcome of the first request without an answer, and means
+	// what it means for AppendBatch. If the stream breaks, the outcome of that request is unknown.
+	// The node ends a stream that is idle for a second, and one whose memory others wait for, with
+	// THROTTLED and `outcome` = "refused": send the request again on a new stream, at once. An older
+	// node answers UNIMPLEMENTED: use AppendBatch there.
+	AppendStream(LogService_AppendStreamServer) error
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
 	// end that the request names. The stream stays open when the leader changes. It ends with
 	// UNAVAILABLE when a process on its path ends: call Tail again, and start at the last
@@ -314,6 +364,9 @@ func (UnimplementedLogServiceServer) Append(context.Context, *AppendRequest) (*A
 func (UnimplementedLogServiceServer) AppendBatch(context.Context, *AppendBatchRequest) (*AppendBatchResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method AppendBatch not implemented")
 }
+func (UnimplementedLogServiceServer) AppendStream(LogService_AppendStreamServer) error {
+	return status.Errorf(codes.Unimplemented, "method AppendStream not implemented")
+}
 func (UnimplementedLogServiceServer) Tail(*TailRequest, LogService_TailServer) error {
 	return status.Errorf(codes.Unimplemented, "method Tail not implemented")
 }
@@ -376,6 +429,32 @@ func _LogService_AppendBatch_Handler(srv interface{}, ctx context.Context, dec f
 		return srv.(LogServiceServer).AppendBatch(ctx, req.(*AppendBatchRequest))
 	}
 	return interceptor(ctx, in, info, handler)
+}
+
+func _LogService_AppendStream_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(LogServiceServer).AppendStream(&logServiceAppendStreamServer{stream})
+}
+
+type LogService_AppendStreamServer interface {
+	Send(*AppendBatchResponse) error
+	Recv() (*AppendBatchRequest, error)
+	grpc.ServerStream
+}
+
+type logServiceAppendStreamServer struct {
+	grpc.ServerStream
+}
+
+func (x *logServiceAppendStreamServer) Send(m *AppendBatchResponse) error {
+	return x.ServerStream.SendMsg(m)
+}
+
+func (x *logServiceAppendStreamServer) Recv() (*AppendBatchRequest, error) {
+	m := new(AppendBatchRequest)
+	if err := x.ServerStream.RecvMsg(m); err != nil {
+		return nil, err
+	}
+	return m, nil
 }
 
 func _LogService_Tail_Handler(srv interface{}, stream grpc.ServerStream) error {
@@ -508,6 +587,12 @@ var LogService_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "AppendStream",
+			Handler:       _LogService_AppendStream_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
 		{
 			StreamName:    "Tail",
 			Handler:       _LogService_Tail_Handler,

@@ -24,6 +24,7 @@ const _ = grpc.SupportPackageIsVersion7
 
 const (
 	ObserverService_Fetch_FullMethodName           = "/quorum.v1.ObserverService/Fetch"
+	ObserverService_FetchStream_FullMethodName     = "/quorum.v1.ObserverService/FetchStream"
 	ObserverService_FetchSnapshot_FullMethodName   = "/quorum.v1.ObserverService/FetchSnapshot"
 	ObserverService_Metadata_FullMethodName        = "/quorum.v1.ObserverService/Metadata"
 	ObserverService_DiscoverBrokers_FullMethodName = "/quorum.v1.ObserverService/DiscoverBrokers"
@@ -48,6 +49,10 @@ type ObserverServiceClient interface {
 	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
 	// over the entries of the earlier one, which is then answered.
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
+	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
+	// request before it reads the next one. A status that ends the stream is the outcome of the
+	// request without an answer. An older node answers UNIMPLEMENTED: use Fetch there.
+	FetchStream(ctx context.Context, opts ...grpc.CallOption) (ObserverService_FetchStreamClient, error)
 	// Reads pieces of snapshots or images (KIP-630; docs/internals/snapshots.md). Any replica that
 	// holds the bytes answers, because they are equal everywhere. A snapshot is a head followed by an
 	// image. The first 8 bytes of the head are its size, lowest byte first, these 8 included. Entry
@@ -86,6 +91,37 @@ func (c *observerServiceClient) Fetch(ctx context.Context, in *FetchRequest, opt
 		return nil, err
 	}
 	return out, nil
+}
+
+func (c *observerServiceClient) FetchStream(ctx context.Context, opts ...grpc.CallOption) (ObserverService_FetchStreamClient, error) {
+	stream, err := c.cc.NewStream(ctx, &ObserverService_ServiceDesc.Streams[0], ObserverService_FetchStream_FullMethodName, opts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &observerServiceFetchStreamClient{stream}
+	return x, nil
+}
+
+type ObserverService_FetchStreamClient interface {
+	Send(*FetchRequest) error
+	Recv() (*FetchResponse, error)
+	grpc.ClientStream
+}
+
+type observerServiceFetchStreamClient struct {
+	grpc.ClientStream
+}
+
+func (x *observerServiceFetchStreamClient) Send(m *FetchRequest) error {
+	return x.ClientStream.SendMsg(m)
+}
+
+func (x *observerServiceFetchStreamClient) Recv() (*FetchResponse, error) {
+	m := new(FetchResponse)
+	if err := x.ClientStream.RecvMsg(m); err != nil {
+		return nil, err
+	}
+	return m, nil
 }
 
 func (c *observerServiceClient) FetchSnapshot(ctx context.Context, in *FetchSnapshotRequest, opts ...grpc.CallOption) (*FetchSnapshotResponse, error) {
@@ -142,6 +178,10 @@ type ObserverServiceServer interface {
 	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
 	// over the entries of the earlier one, which is then answered.
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
+	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
+	// request before it reads the next one. A status that ends the stream is the outcome of the
+	// request without an answer. An older node answers UNIMPLEMENTED: use Fetch there.
+	FetchStream(ObserverService_FetchStreamServer) error
 	// Reads pieces of snapshots or images (KIP-630; docs/internals/snapshots.md). Any replica that
 	// holds the bytes answers, because they are equal everywhere. A snapshot is a head followed by an
 	// image. The first 8 bytes of the head are its size, lowest byte first, these 8 included. Entry
@@ -172,6 +212,9 @@ type UnimplementedObserverServiceServer struct {
 
 func (UnimplementedObserverServiceServer) Fetch(context.Context, *FetchRequest) (*FetchResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Fetch not implemented")
+}
+func (UnimplementedObserverServiceServer) FetchStream(ObserverService_FetchStreamServer) error {
+	return status.Errorf(codes.Unimplemented, "method FetchStream not implemented")
 }
 func (UnimplementedObserverServiceServer) FetchSnapshot(context.Context, *FetchSnapshotRequest) (*FetchSnapshotResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method FetchSnapshot not implemented")
@@ -214,6 +257,32 @@ func _ObserverService_Fetch_Handler(srv interface{}, ctx context.Context, dec fu
 		return srv.(ObserverServiceServer).Fetch(ctx, req.(*FetchRequest))
 	}
 	return interceptor(ctx, in, info, handler)
+}
+
+func _ObserverService_FetchStream_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(ObserverServiceServer).FetchStream(&observerServiceFetchStreamServer{stream})
+}
+
+type ObserverService_FetchStreamServer interface {
+	Send(*FetchResponse) error
+	Recv() (*FetchRequest, error)
+	grpc.ServerStream
+}
+
+type observerServiceFetchStreamServer struct {
+	grpc.ServerStream
+}
+
+func (x *observerServiceFetchStreamServer) Send(m *FetchResponse) error {
+	return x.ServerStream.SendMsg(m)
+}
+
+func (x *observerServiceFetchStreamServer) Recv() (*FetchRequest, error) {
+	m := new(FetchRequest)
+	if err := x.ServerStream.RecvMsg(m); err != nil {
+		return nil, err
+	}
+	return m, nil
 }
 
 func _ObserverService_FetchSnapshot_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
@@ -316,6 +385,13 @@ var ObserverService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _ObserverService_RegisterBroker_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "FetchStream",
+			Handler:       _ObserverService_FetchStream_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+	},
 	Metadata: "quorum/v1/observer.proto",
 }
