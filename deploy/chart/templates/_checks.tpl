@@ -1,0 +1,53 @@
+{{/* Refuses the wrong values that values.schema.json cannot see, or cannot explain. */}}
+{{- define "quorum.check" -}}
+{{- $name := include "quorum.name" . -}}
+{{- /* The name of a CronJob has at most 52 characters, and that of a Job 63. */ -}}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" $name) -}}
+  {{- fail (printf "fullnameOverride: the objects cannot be named %q; set a name of at most 40 small letters, digits and dashes that begins with a letter" $name) -}}
+{{- end -}}
+{{- if eq (int .Values.replicas) 2 -}}
+  {{- fail "replicas: two nodes stop when either of them fails; use 1, or 3 and more" -}}
+{{- end -}}
+{{- if and .Values.backup.restorePod (not (or .Values.backup.enabled .Values.backup.existingClaim)) -}}
+  {{- fail "backup.restorePod: there is no claim with backups; set backup.enabled or backup.existingClaim" -}}
+{{- end -}}
+{{- include "quorum.checkTopics" . -}}
+{{- include "quorum.checkOwnFields" . -}}
+{{- end }}
+
+{{- define "quorum.checkTopics" -}}
+{{- $seen := dict -}}
+{{- range $place, $topic := .Values.topics -}}
+  {{- if hasKey $seen .name -}}
+    {{- fail (printf "topics[%d].name: the list has %q twice" $place .name) -}}
+  {{- end -}}
+  {{- $_ := set $seen .name true -}}
+  {{- if gt (int .replicas) (int $.Values.replicas) -}}
+    {{- fail (printf "topics[%d].replicas: %q cannot have %d replicas on %d nodes; lower it, or raise replicas" $place .name (int .replicas) (int $.Values.replicas)) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A later flag, variable or label of the same name would silently replace that of the chart. */}}
+{{- define "quorum.checkOwnFields" -}}
+{{- range $place, $flag := .Values.extraFlags -}}
+  {{- if regexMatch "^--(data-dir|cluster-id|node-id|(listen|http|advertised)-address)(=|$)" (replace "_" "-" $flag) -}}
+    {{- fail (printf "extraFlags[%d]: the chart sets this flag itself; remove %s" $place $flag) -}}
+  {{- end -}}
+{{- end -}}
+{{- range $place, $variable := .Values.extraEnv -}}
+  {{- if has .name (list "NODE_ID" "NAMESPACE" "POD_IP" "RACK") -}}
+    {{- fail (printf "extraEnv[%d].name: the chart sets this variable itself; remove %s" $place .name) -}}
+  {{- end -}}
+{{- end -}}
+{{- range $value := list "commonLabels" "podLabels" -}}
+  {{- range $label, $_ := index $.Values $value -}}
+    {{- if regexMatch "^app\\.kubernetes\\.io/(name|instance|part-of)$" $label -}}
+      {{- fail (printf "%s: the chart sets this label itself; remove %s" $value $label) -}}
+    {{- end -}}
+    {{- if and (eq $value "podLabels") (hasKey ($.Values.commonLabels | default dict) $label) -}}
+      {{- fail (printf "podLabels: commonLabels has this label already; remove %s" $label) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}

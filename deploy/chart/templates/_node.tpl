@@ -1,0 +1,145 @@
+{{/* The parts of a node's pod. statefulset.yaml puts them together. */}}
+
+{{- define "quorum.identityEnv" -}}
+- name: NODE_ID
+  valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+- name: NAMESPACE
+  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+{{- end }}
+
+{{- define "quorum.identityFlags" -}}
+- --data-dir=/var/lib/quorum/data
+- {{ printf "--cluster-id=%s" (.Values.clusterId | default (include "quorum.name" .)) | quote }}
+- --node-id=$(NODE_ID)
+{{- end }}
+
+{{/*
+The flags name only the first three pods, because a flag that changed with `replicas` would restart
+all pods at each scaling.
+*/}}
+{{- define "quorum.formatContainer" -}}
+# Makes the data directory on a blank volume, and leaves a formatted one alone.
+- name: format
+  command: [quorumd, format]
+  args:
+    {{- include "quorum.identityFlags" . | nindent 4 }}
+    {{- if eq .Values.founding "never" }}
+    - --join
+    {{- else }}
+    - --founder=1@{{ include "quorum.addresses" (list . (list 1) 7101) }}
+    {{- if gt (int .Values.replicas) 1 }}
+    - --found-with={{ include "quorum.addresses" (list . (list 2 3) 7201) }}
+    {{- end }}
+    - --also-ask={{ include "quorum.name" . }}-peers.$(NAMESPACE).svc:7201
+    {{- end }}
+    {{- if include "quorum.marks" . }}
+    - --founding-mark={{ include "quorum.name" . }}-founded
+    - --kube-api={{ .Values.mark.apiServer }}
+    {{- end }}
+  {{- include "quorum.container" . | nindent 2 }}
+  env: {{- include "quorum.identityEnv" . | nindent 4 }}
+  resources: {{- include "quorum.resources" . | nindent 4 }}
+  volumeMounts:
+    - {name: data, mountPath: /var/lib/quorum}
+    {{- if include "quorum.marks" . }}
+    - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+    {{- end }}
+{{- end }}
+
+{{- define "quorum.serveContainer" -}}
+- name: quorumd
+  args:
+    - serve
+    {{- include "quorum.identityFlags" . | nindent 4 }}
+    - --listen-address=[::]:7101
+    - --http-address=[::]:7201
+    # A name would lead to the pod's last address for as long as a DNS cache keeps that.
+    - --advertised-address=$(POD_IP):7101
+    - --bootstrap={{ include "quorum.addresses" (list . (ternary (list 1 2 3) (list 1) (gt (int .Values.replicas) 1)) 7101) }}
+    - --rack=$(RACK)
+    {{- if eq .Values.profile "small" }}
+    - --shards=1
+    {{- end }}
+    {{- range .Values.extraFlags }}
+    - {{ quote . }}
+    {{- end }}
+  {{- include "quorum.container" . | nindent 2 }}
+  env:
+    {{- include "quorum.identityEnv" . | nindent 4 }}
+    - name: POD_IP
+      valueFrom: {fieldRef: {fieldPath: status.podIP}}
+    # Empty unless Kubernetes copies this label from the machine to the pod.
+    - name: RACK
+      valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+    {{- with .Values.extraEnv }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  ports:
+    - {name: grpc, containerPort: 7101}
+    - {name: http, containerPort: 7201}
+  {{- include "quorum.probes" . | nindent 2 }}
+  # Kubernetes stops a pod even if a partition then loses its majority, so the pod waits here.
+  lifecycle:
+    preStop:
+      exec:
+        command:
+          - quorumctl
+          - node
+          - prepare-stop
+          - --http=127.0.0.1:7201
+          - --timeout={{ sub (int .Values.terminationGracePeriodSeconds) 30 }}s
+  resources: {{- include "quorum.resources" . | nindent 4 }}
+  volumeMounts:
+    - {name: data, mountPath: /var/lib/quorum}
+{{- end }}
+
+{{- define "quorum.probes" -}}
+# A node may need minutes to read a large data directory.
+startupProbe:
+  grpc: {port: 7101, service: startup}
+  periodSeconds: 1
+  timeoutSeconds: 3
+  failureThreshold: 600
+# Fails only if the node's own threads hang, and never because of other nodes.
+livenessProbe:
+  grpc: {port: 7101, service: liveness}
+  periodSeconds: 10
+  timeoutSeconds: 5
+  failureThreshold: 6
+# Succeeds when the node has caught up. Rolling updates and evictions wait for that.
+readinessProbe:
+  grpc: {port: 7101, service: readiness}
+  periodSeconds: 2
+  timeoutSeconds: 3
+  failureThreshold: 3
+{{- end }}
+
+{{- define "quorum.placement" -}}
+affinity:
+{{- if .Values.affinity }}
+  {{- toYaml .Values.affinity | nindent 2 }}
+{{- else }}
+  # Two voters on one machine would fail together.
+  podAntiAffinity:
+  {{- if eq .Values.profile "small" }}
+    preferredDuringSchedulingIgnoredDuringExecution:
+      - weight: 100
+        podAffinityTerm:
+          topologyKey: kubernetes.io/hostname
+          labelSelector: {matchLabels: { {{- include "quorum.selector" . }}}}
+  {{- else }}
+    requiredDuringSchedulingIgnoredDuringExecution:
+      - topologyKey: kubernetes.io/hostname
+        labelSelector: {matchLabels: { {{- include "quorum.selector" . }}}}
+  {{- end }}
+{{- end }}
+topologySpreadConstraints:
+{{- if .Values.topologySpreadConstraints }}
+  {{- toYaml .Values.topologySpreadConstraints | nindent 2 }}
+{{- else }}
+  - maxSkew: 1
+    topologyKey: topology.kubernetes.io/zone
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector: {matchLabels: { {{- include "quorum.selector" . }}}}
+{{- end }}
+{{- end }}

@@ -1,0 +1,72 @@
+{{/* The fields that all pods share. */}}
+{{- define "quorum.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+{{- with .Values.podSecurityContext }}
+securityContext: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- with index $.Values $field }}
+{{ $field }}: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all containers share. */}}
+{{- define "quorum.container" -}}
+{{- with .Values.image -}}
+image: {{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
+imagePullPolicy: {{ .pullPolicy }}
+{{- end }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+terminationMessagePolicy: FallbackToLogsOnError
+{{- end }}
+
+{{/* The profiles set no limit of CPU, because a throttled leader delays all its partitions. */}}
+{{- define "quorum.resources" -}}
+{{- if .Values.resources -}}
+{{ toYaml .Values.resources }}
+{{- else if eq .Values.profile "small" -}}
+requests: {cpu: 100m, memory: 256Mi}
+limits: {memory: 512Mi}
+{{- else -}}
+requests: {cpu: "1", memory: 1Gi}
+limits: {memory: 1Gi}
+{{- end -}}
+{{- end }}
+
+{{/*
+The spec of a pod that runs one command. Takes a dict:
+  root      the context of the chart
+  command   a list of words
+  service   optional: the Service at which quorumctl finds the nodes; default: that of ready pods
+  volume    optional: the source of a volume, which the pod has at `path`
+  resources optional: in YAML; default: jobResources
+*/}}
+{{- define "quorum.toolPod" -}}
+{{ include "quorum.pod" .root }}
+restartPolicy: Never
+{{- /* The kernel gives SIGTERM no default action in process 1, so the command must not be it. */}}
+shareProcessNamespace: true
+containers:
+  - name: {{ first .command }}
+    command: {{ toJson .command }}
+    {{- include "quorum.container" .root | nindent 4 }}
+    env:
+      - name: QUORUM_BOOTSTRAP
+        value: {{ .service | default (include "quorum.name" .root) }}:7101
+    resources: {{- .resources | default (toYaml .root.Values.jobResources) | nindent 6 }}
+{{- if .volume }}
+    volumeMounts:
+      - {name: files, mountPath: {{ .path }}}
+volumes:
+  - name: files
+    {{- toYaml .volume | nindent 4 }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,56 @@
+{{- $name := include "quorum.name" . -}}
+{{- $backup := .Values.backup -}}
+{{- $pod := dict "root" . "volume" (dict "persistentVolumeClaim" (dict "claimName" (include "quorum.backupClaim" .))) "path" "/backups" -}}
+{{- if $backup.enabled }}
+{{- $command := list "quorumctl" "backup" "--all" "--into=/backups" (printf "--keep=%d" (int $backup.keep)) "--timeout=5m" }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ $name }}-backup
+  labels: {{- include "quorum.toolLabels" . | nindent 4 }}
+spec:
+  schedule: {{ quote $backup.schedule }}
+  # Backups of a cluster that is not restored yet would push the good ones out.
+  suspend: {{ or $backup.restorePod (eq .Values.recovery true) }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      template:
+        metadata:
+          labels: {{- include "quorum.toolLabels" . | nindent 12 }}
+        spec: {{- include "quorum.toolPod" (merge (dict "command" $command) $pod) | nindent 10 }}
+{{- end }}
+{{- if and $backup.enabled (not $backup.existingClaim) }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: {{ include "quorum.backupClaim" . }}
+  labels: {{- include "quorum.toolLabels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  accessModes: [ReadWriteOnce]
+  {{- with $backup.className }}
+  storageClassName: {{ quote . }}
+  {{- end }}
+  resources:
+    requests:
+      storage: {{ $backup.size }}
+---
+# Most storage classes bind a claim only for its first pod. Without this Job, `--wait` and Argo CD
+# would wait for the first backup.
+{{ include "quorum.job" (merge (dict "name" "bind" "command" (list "quorumctl" "--version")) $pod) }}
+{{- end }}
+{{- if $backup.restorePod }}
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ $name }}-restore
+  labels: {{- include "quorum.toolLabels" . | nindent 4 }}
+spec: {{- include "quorum.toolPod" (merge (dict "command" (list "quorumd" "idle")) $pod) | nindent 2 }}
+{{- end }}

@@ -1,0 +1,25 @@
+{{- if .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "quorum.name" . }}
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "quorum.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 7101}, {port: 7201}]
+      from:
+        - podSelector: {matchLabels: { {{- include "quorum.selector" . }}}}
+        - podSelector: {matchLabels: { {{- include "quorum.toolSelector" . }}}}
+    {{- /* A rule with an empty list would admit everybody, so it is left out. */}}
+    {{- with .Values.networkPolicy.clients }}
+    - ports: [{port: 7101}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - ports: [{port: 7201}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- end }}

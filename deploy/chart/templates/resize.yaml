@@ -1,0 +1,21 @@
+{{- /* A cluster that needs a recovery cannot answer, and would block the upgrade that begins it. */ -}}
+{{- if not .Values.recovery -}}
+{{- $name := include "quorum.name" . -}}
+{{- $command := list "quorumctl" "cluster" "resize" (toString (int .Values.replicas)) "--wait" "--if-running" (printf "--timeout=%s" .Values.drainTimeout) -}}
+# Drains the nodes above `replicas` before their pods stop, and ends the drains of the others.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-resize
+  labels: {{- include "quorum.toolLabels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  template:
+    metadata:
+      labels: {{- include "quorum.toolLabels" . | nindent 8 }}
+    spec: {{- include "quorum.toolPod" (dict "root" . "command" $command "service" (printf "%s-peers" $name)) | nindent 6 }}
+{{- end }}

@@ -1,0 +1,37 @@
+{{- $name := include "quorum.name" . -}}
+# Gives each pod a name. Unready pods have one too, because they become ready only after they have
+# found each other.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-peers
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "quorum.selector" . | nindent 4 }}
+  ports:
+    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
+---
+# The addresses of all ready pods under one name, for clients that spread their calls themselves.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  selector: {{- include "quorum.selector" . | nindent 4 }}
+  ports:
+    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
+---
+# One address that leads to any ready pod. It never changes, so no DNS cache can make it stale.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-any
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "quorum.selector" . | nindent 4 }}
+  ports:
+    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}

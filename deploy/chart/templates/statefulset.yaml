@@ -1,0 +1,60 @@
+{{- include "quorum.check" . -}}
+{{- $name := include "quorum.name" . -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ ternary 0 (int .Values.replicas) (eq .Values.recovery true) }}
+  # Pod N is node N, and node ids start at 1.
+  ordinals: {start: 1}
+  # A pod becomes ready only with a majority, so no pod may wait for another to be ready.
+  podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate}
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
+  selector:
+    matchLabels: {{- include "quorum.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "quorum.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      annotations:
+        {{- $own := dict "prometheus.io/scrape" "true" "prometheus.io/port" "7201" "prometheus.io/path" "/metrics" "kubectl.kubernetes.io/default-container" "quorumd" }}
+        {{- mergeOverwrite $own (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
+    spec:
+      serviceAccountName: {{ $name }}
+      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+      {{- include "quorum.pod" . | nindent 6 }}
+      {{- include "quorum.placement" . | nindent 6 }}
+      initContainers: {{- include "quorum.formatContainer" . | nindent 8 }}
+      containers: {{- include "quorum.serveContainer" . | nindent 8 }}
+      {{- if include "quorum.marks" . }}
+      volumes:
+        # Only the init container gets this token, for the mark.
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap:
+                  name: kube-root-ca.crt
+                  items: [{key: ca.crt, path: ca.crt}]
+              - downwardAPI:
+                  items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
+      {{- end }}
+  # Kubernetes refuses each change of this template, so it has no labels.
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}

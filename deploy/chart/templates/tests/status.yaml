@@ -1,0 +1,10 @@
+# Fails if no node is ready, or if a partition has no leader.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ include "quorum.name" . }}-test
+  labels: {{- include "quorum.toolLabels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+spec: {{- include "quorum.toolPod" (dict "root" . "command" (list "quorumctl" "status" "--timeout=1m")) | nindent 2 }}
