@@ -1,23 +1,8 @@
-// TailStream serves one Tail call from this node's replica, even if that replica does not lead. If
-// this node has no replica, a quarantined one, or one that is joining or leaving the partition, the
-// messages come from another node (tail_relay.h).
+// TailStream is the gRPC call of a Tail. It writes the messages of one PartitionTail, and ends the
+// call exactly once.
 //
-//   Describe -> [ Read -> Write ]* -> Finish
-//       |          |
-//       +----------+--> relay, if this node's replica cannot serve the stream, or no longer can
-//
-// A replica may be unable to vouch for being current (shard::Stall). The stream then sends what the
-// replica has, says so, and leaves it: for a relay, or with an error that makes the client go to
-// another node.
-//
-// Read ends on the thread of the shard, which has no time to encode records. The workers do that.
-//
-// Back-pressure: the next message is read only after the client has taken the one before it, so one
-// message at a time is in memory.
-//
-// Lifecycle: the service makes the stream, and OnDone ends it. Completions of the shard hold a
-// reference: a late one finds that the stream has ended, and does nothing. Thread: any; mutex_
-// makes sure that the stream ends only once.
+// Lifecycle: the service makes the stream, and OnDone ends it. The tail holds a reference, so a
+// late completion of the shard finds that the stream has ended. Thread: any.
 
 #pragma once
 
@@ -26,23 +11,18 @@
 
 #include <memory>
 #include <optional>
-#include <variant>
 
 #include "absl/base/thread_annotations.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
-#include "service/transport/log/answer_watch.h"
-#include "service/transport/log/tail_plan.h"
-#include "service/transport/log/tail_relay.h"
+#include "service/transport/log/partition_tail.h"
+#include "service/transport/log/tail_outlet.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/client_parts.h"
-#include "service/transport/routing/memory_budget.h"
-#include "service/transport/routing/partition_lookup.h"
 
 namespace quorum::transport {
 
-class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
-                   public std::enable_shared_from_this<TailStream> {
+class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>, public TailOutlet {
  public:
   // Begins at once. gRPC keeps the returned pointer until OnDone. `parts` must outlive the server.
   static TailStream* Start(ClientParts& parts, const v1::TailRequest& request,
@@ -52,99 +32,17 @@ class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>,
   void OnCancel() override;
   void OnDone() override;
 
+  void Send(std::shared_ptr<const TailMessage> message) override;
+  void End(const grpc::Status& status) override;
+  bool HasEnded() override;
+
  private:
-  explicit TailStream(ClientParts& parts)
-      : parts_(parts), watch_(std::make_shared<AnswerWatch>(parts.clock)) {}
-
-  void Open();
-  std::variant<FoundPartition, CallError> Find(const CallOptions& options) const;
-  // For the waits before the stream begins.
-  CallOptions Options();
-  void SettleTopicId();
-  void Begin(const CallOptions& options);
-  // Ends the stream if the shard does not take the call, and leaves the replica if the answer does
-  // not come.
-  template <typename Call>
-  void Post(Call call);
-  // Asks this node's replica for its state and its offsets.
-  void Describe();
-  void OnDescribed(const shard::PartitionDescription& description);
-  void DescribeLater();
-  // Gives the plan its position. If that needs a search or a wait, starts it and returns false.
-  bool FindStart(const shard::PartitionDescription& description);
-  // For a replica that is loading, that lacks its image, or that is no voter.
-  void RelayOrStall(const shard::PartitionDescription& description, const CallError& error);
-  // Tells the client why nothing comes, and asks the replica again later.
-  void Stall(const shard::PartitionDescription& description, v1::ErrorReason reason);
-  // For a stream that has nothing to send. If the replica is stalled, tells the client or leaves
-  // the replica, and returns true.
-  bool HandleStall(const shard::ReadResult& standing);
-  void Leave(shard::Stall stall);
-  // Whether another node relays this stream, and can still choose another replica.
-  bool MayRefuse() const { return request_.has_forwarded_by() && !has_sent_; }
-  bool IsProgressDue() const;
-  MonoTime ReadDeadline() const;
-  void ReadImage();
-  void OnImageRead(shard::ReadImageResult read);
-  // Sets the memory that the stream is charged for. Returns false if the stream has ended.
-  bool Hold(size_t bytes);
-  void Read();
-  // Returns true if the replica has refused the position of the reader.
-  bool EndIfPositionIsRefused(const shard::ReadResult& read);
-  void OnRead(const shard::ReadResult& read);
-  void GoOn(const shard::ReadResult& read);
-  // Continues with the replica of another node. If that is forbidden, ends with `error`.
-  void RelayOr(const CallError& error, shard::Stall stall = shard::Stall::kNone);
-  // Ends the stream with the status of the relay, or goes on with the rest that the status names.
-  void OnRelayEnded(const grpc::Status& status);
-  // For a replica that does not exist, or no longer.
-  void RelayWithoutReplica();
-  CallError NoReplica() const;
-
-  // Sends a message with records of this node's replica, as text if the client wants text.
-  void SendRecords(grpc::ByteBuffer message);
-  // Sends one message. OnWriteDone continues the stream.
-  void Send(grpc::ByteBuffer message);
-  // Sends a message without records, with the token and the epoch of the plan's position.
-  void SendWithPosition(v1::TailResponse message);
-  void SendProgress(const shard::ReadResult& read,
-                    std::optional<v1::ErrorReason> stall = std::nullopt);
-  // Ends the stream. Only the first call has an effect.
-  void End(const grpc::Status& status);
-  bool HasEnded();
-  // As HasEnded, but first ends the stream if the node is shutting down.
-  bool MustEnd();
-  // Returns true if the topic was deleted or replaced.
-  bool EndIfTopicIsGone();
-  std::shared_ptr<TailRelay> GetRelay();
-
-  ClientParts& parts_;
-  const std::shared_ptr<AnswerWatch> watch_;
-  std::shared_ptr<TailStream> self_;
-  // The options of the call, without the parts that refer to gRPC's context.
-  CallOptions entered_;
-  v1::TailRequest request_;
-  PartitionId partition_;
-  std::optional<TailPlan> plan_;
-  // The last answer of the replica, without its records. The next read waits until something in it
-  // has changed.
-  std::optional<shard::ReadResult> seen_;
-  MonoTime last_message_;
-  bool has_sent_ = false;
-  // Whether the offset of the start time has been found.
-  bool searched_ = false;
-  // The stall that the last progress message has named.
-  std::optional<v1::ErrorReason> told_stall_;
-  // The same for the stall of the replica itself.
-  shard::Stall told_cause_ = shard::Stall::kNone;
-  // From the last answer of the replica; see shard::Currency.
-  MonoTime stalls_at_ = kNever;
-  grpc::ByteBuffer message_;
-  // The memory of the message that is being written, or of the bytes that are read from an image.
-  MemoryBudget::Charge charge_;
+  // The tail and the stream own each other until OnDone.
+  std::shared_ptr<PartitionTail> tail_;
+  // The message that is being written.
+  std::shared_ptr<const TailMessage> message_;
 
   Mutex mutex_;
-  std::shared_ptr<TailRelay> relay_ ABSL_GUARDED_BY(mutex_);
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
   bool writing_ ABSL_GUARDED_BY(mutex_) = false;
   // The status with which the stream ends after the message that is being written.

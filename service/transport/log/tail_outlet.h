@@ -1,0 +1,38 @@
+// TailOutlet takes the messages of one partition's tail to the client. It is all that PartitionTail
+// knows of the call.
+//
+// Thread: any. End and HasEnded may be called at any time.
+
+#pragma once
+
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/status.h>
+
+#include <memory>
+
+#include "service/transport/routing/memory_budget.h"
+
+namespace quorum::transport {
+
+// An encoded v1::TailResponse. Its bytes count against the budget until the last owner lets go.
+struct TailMessage {
+  TailMessage(MemoryBudget& memory, const grpc::ByteBuffer& encoded)
+      : bytes(encoded), charge(memory.Hold(MemoryUse::kRecords, encoded.Length())) {}
+
+  const grpc::ByteBuffer bytes;
+  const MemoryBudget::Charge charge;
+};
+
+class TailOutlet {
+ public:
+  virtual ~TailOutlet() = default;
+
+  // Sends one message, and calls PartitionTail::OnSent when the client has taken it. That call does
+  // not come if the tail has ended. One message at a time can be sent.
+  virtual void Send(std::shared_ptr<const TailMessage> message) = 0;
+  // Ends the tail, after the message that is being sent. Only the first call has an effect.
+  virtual void End(const grpc::Status& status) = 0;
+  virtual bool HasEnded() = 0;
+};
+
+}  // namespace quorum::transport
