@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/turns/borrower.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/write_encoder.h"
 
@@ -33,11 +34,15 @@ LogWriterThread::~LogWriterThread() {
 }
 
 void LogWriterThread::Submit(WriteSet set, std::function<void()> on_durable) {
-  MutexLock lock(&mutex_);
-  CHECK(!stopping_) << "The store is closed.";
-  queue_.push_back(Queued{std::move(set), std::move(on_durable)});
-  // The writer sleeps only while the queue is empty.
-  if (queue_.size() == 1) changed_.NotifyOne();
+  {
+    MutexLock lock(&mutex_);
+    CHECK(!stopping_) << "The store is closed.";
+    queue_.push_back(Queued{std::move(set), std::move(on_durable)});
+    // The writer sleeps only while the queue is empty.
+    if (queue_.size() > 1) return;
+  }
+  // Without the lock, which the writer would wait for as soon as it wakes.
+  changed_.NotifyOne();
 }
 
 LogWriterThread::Counts LogWriterThread::counts() const {
@@ -129,10 +134,21 @@ void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* writ
   ++syncs_;
 
   if (exact_floor) RaiseFloor();
+  Complete(group);
+}
+
+// The round that follows a sync runs here, unless the next write waits already.
+void LogWriterThread::Complete(const std::vector<Queued>& group) {
+  Borrower borrower;
   for (const Queued& queued : group) {
     TellDeleted(queued.set);
     if (queued.on_durable) queued.on_durable();
   }
+  {
+    MutexLock lock(&mutex_);
+    if (!queue_.empty()) return;
+  }
+  borrower.Run();
 }
 
 void LogWriterThread::SetErasure(const ErasureRule& rule) {

@@ -114,6 +114,7 @@ class LogWriterThread : public LogWriter {
   bool WaitForGroup(std::vector<Queued>* group) ABSL_LOCKS_EXCLUDED(mutex_);
   void TakeGroup(std::vector<Queued>* group) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Commit(const std::vector<Queued>& group, AtomicWrite* write);
+  void Complete(const std::vector<Queued>& group);
   void TellDeleted(const WriteSet& set) const;
   void RaiseFloor();
   bool FloorIsBehind() const { return floor_->number() < synced_number_; }

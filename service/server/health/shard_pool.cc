@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/prng.h"
+#include "service/server/process/lent_loop.h"
 #include "service/server/process/loop_thread.h"
 #include "service/shard/shard.h"
 
@@ -19,10 +20,11 @@ struct ShardPool::Runner {
   Runner(const shard::ShardConfig& config, const Parts& parts, PeerPulse* pulse, PeerLines* lines)
       : clock(parts.clock),
         observer(&stats, &parts.clock, parts.outputs),
+        loop(&parts.clock, [this] { return Round(); }),
         shard(config,
               shard::ShardSeams{parts.clock, parts.writer, parts.reader, parts.transport, observer,
                                 parts.starts, *pulse, *lines, parts.images},
-              [this] { waker.Wake(); }),
+              [this] { loop.Wake(); }),
         taker(CensusTaker::Parts{shard, observer, stats}, config.self, parts.facts_max) {}
 
   MonoTime Round() {
@@ -35,10 +37,9 @@ struct ShardPool::Runner {
   const Clock& clock;
   ShardStats stats;
   NodeObserver observer;
-  Waker waker;
+  LentLoop loop;
   shard::Shard shard;
   CensusTaker taker;
-  std::unique_ptr<LoopThread> thread;
 };
 
 shard::SnapshotConfig ShareOf(const shard::SnapshotConfig& node, size_t count) {
@@ -86,12 +87,7 @@ void ShardPool::Open(const std::vector<storage::RecoveredReplica>& replicas) {
 }
 
 void ShardPool::Start() {
-  for (size_t i = 0; i < runners_.size(); ++i) {
-    Runner* runner = runners_[i].get();
-    runner->thread =
-        std::make_unique<LoopThread>(absl::StrCat("shard-", i), &parts_.clock, &runner->waker,
-                                     [runner] { return runner->Round(); });
-  }
+  for (size_t i = 0; i < runners_.size(); ++i) runners_[i]->loop.Start(absl::StrCat("shard-", i));
 }
 
 bool ShardPool::HandOver(Duration timeout) {
@@ -112,7 +108,7 @@ bool ShardPool::HandOver(Duration timeout) {
 }
 
 void ShardPool::Stop() {
-  for (const auto& runner : runners_) runner->thread.reset();
+  for (const auto& runner : runners_) runner->loop.Stop();
 }
 
 shard::ShardApi& ShardPool::ForPartition(PartitionId partition) {
@@ -149,7 +145,7 @@ Census ShardPool::census() const {
 
 void ShardPool::AskForCensus(MonoTime event) {
   for (const auto& runner : runners_) {
-    if (runner->taker.AskFor(event)) runner->waker.Wake();
+    if (runner->taker.AskFor(event)) runner->loop.Wake();
   }
 }
 
@@ -175,7 +171,7 @@ std::vector<PartitionFacts> ShardPool::facts() const {
 Duration ShardPool::OldestRound(MonoTime now) const {
   Duration oldest = Duration::zero();
   for (const auto& runner : runners_) {
-    if (runner->thread != nullptr) oldest = std::max(oldest, now - runner->thread->last_round());
+    if (runner->loop.started()) oldest = std::max(oldest, now - runner->loop.last_round());
   }
   return oldest;
 }
