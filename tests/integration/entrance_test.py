@@ -41,6 +41,7 @@ REFLECTION = [
 ]
 APPEND = "/quorum.v1.LogService/Append"
 APPEND_BATCH = "/quorum.v1.LogService/AppendBatch"
+APPEND_STREAM = "/quorum.v1.LogService/AppendStream"
 MEMORY_MAX = 128 << 20
 MESSAGE_BYTES = 16_000_000
 
@@ -123,7 +124,7 @@ class RequestTest(unittest.TestCase):
                     with self.within_budget(cluster.processes[1], f"{path}: {name}"):
                         code, _ = call(channel, path, place * (path == APPEND) + request)
                     # The entries of an AppendBatch are refused one by one.
-                    if path != APPEND_BATCH:
+                    if path not in (APPEND_BATCH, APPEND_STREAM):
                         self.assertEqual(code, grpc.StatusCode.INVALID_ARGUMENT, f"{path}: {name}")
 
     def test_a_record_with_millions_of_headers_is_refused_within_the_budget(self):

@@ -24,6 +24,8 @@ CLUSTER_ID = "test"
 # Half of the default timeouts, because the tests spend most of their time waiting for failovers.
 QUICK = ["--election-timeout-ms=500", "--fetch-timeout-ms=1000", "--request-timeout-ms=1000"]
 QUICK += ["--fetch-max-wait-ms=250"]
+# Set by `--config=shards`.
+QUICK += os.environ.get("QUORUM_TEST_FLAG", "").split()
 
 
 def wait_until(what, condition, seconds=WAIT_SECONDS, pause=0.02):

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -95,6 +96,8 @@ std::vector<std::string> Node::ServeWords() const {
                {ProgramPath(kQuorumd), "serve", "--data-dir=" + settings_.data_dir,
                 "--cluster-id=" + settings_.cluster_id, absl::StrCat("--node-id=", settings_.id),
                 "--listen-address=" + address_});
+  // Set by `--config=shards`.
+  if (const char* flag = std::getenv("QUORUM_TEST_FLAG")) words.emplace_back(flag);
   words.insert(words.end(), settings_.flags.begin(), settings_.flags.end());
   return words;
 }

@@ -14,7 +14,7 @@ FILE_BYTES_MAX = 256 * 1024
 # What each part of service/transport may see beside itself.
 _COMMON = [
     "service/base/", "service/raft/", "service/shard/api/", "service/controller/api/",
-    "service/transport/common/", "quorum/v1/",
+    "service/transport/runtime/", "service/transport/common/", "quorum/v1/",
 ]
 _TRANSPORT = _COMMON + ["service/transport/entrance/"]
 _ROUTING = _TRANSPORT + ["service/transport/routing/"]
@@ -42,6 +42,7 @@ LAYERS = {
     "service/controller/": [
         "service/base/", "service/raft/", "service/shard/api/", "service/controller/", "quorum/",
     ],
+    "service/transport/runtime/": ["service/base/", "service/transport/runtime/"],
     "service/transport/common/": _COMMON,
     "service/transport/entrance/": _TRANSPORT,
     "service/transport/routing/": _ROUTING,

@@ -17,8 +17,15 @@
 #include "service/server/process/log_output.h"
 #include "service/server/process/signals.h"
 #include "service/transport/listener/accept_guard.h"
+#include "service/transport/runtime/poller.h"
 
 namespace quorum::server {
+namespace {
+
+// A second poller costs a tenth of the rate of single appends, so a small node has only one.
+constexpr size_t kShardsPerPoller = 4;
+
+}  // namespace
 
 int RunServe(ServeConfig config) {
   // Debian's Abseil checks each lock of gRPC for deadlocks. That is meant for debugging, and costs
@@ -36,6 +43,7 @@ int RunServe(ServeConfig config) {
       << kOpenFilesMin;
   // The other half is for the database, which fails if it cannot open a file.
   transport::SetConnectionFilesMax(static_cast<int>(std::min<uint64_t>(open_files / 2, INT_MAX)));
+  transport::Poller::SetCount(1 + config.shards / kShardsPerPoller);
   std::unique_ptr<Server> server;
   if (auto error = Server::Start(config, &server)) return Report(*error);
   const int signal = WaitForStopSignal();
@@ -46,7 +54,7 @@ int RunServe(ServeConfig config) {
   server.reset();
   LOG(INFO) << "stopped";
   FlushLog();
-  // Threads of gRPC still run (callback_threads.h), so nothing that they use may be destroyed.
+  // The pollers still run (runtime/poller.h), so nothing that they use may be destroyed.
   std::_Exit(kExitStopped);
 }
 

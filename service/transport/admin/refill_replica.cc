@@ -59,7 +59,7 @@ class Refill : public RoutedCall {
   explicit Refill(const ClientCall<v1::RefillReplicaRequest, v1::RefillReplicaResponse>& call)
       : RoutedCall(call.parts, call.options, {/*may_wait=*/call.options.may_forward}),
         request_(call.request),
-        reactor_(*call.reactor) {}
+        answer_(*call.answer) {}
 
  private:
   NodeId node() const { return NodeId(request_.node_id()); }
@@ -110,21 +110,21 @@ class Refill : public RoutedCall {
     Ended(AttemptResult::kDone);
   }
 
-  void Answer() override { reactor_.Finish(status_); }
+  void Answer() override { answer_.Finish(status_); }
 
   void Refuse(const CallError& error) override {
     const bool tried = !partition().replicas.empty();
     if (!tried || error.reason() != v1::ERROR_REASON_LEADER_NOT_AVAILABLE) {
-      return reactor_.Finish(error.ToGrpc());
+      return answer_.Finish(error.ToGrpc());
     }
-    reactor_.Finish(
+    answer_.Finish(
         CallError(error.reason(), absl::StrCat("node ", node().value(),
                                                " was not reached in time: start it, and ask again"))
             .ToGrpc());
   }
 
   const v1::RefillReplicaRequest& request_;
-  grpc::ServerUnaryReactor& reactor_;
+  UnaryAnswer& answer_;
 };
 
 }  // namespace

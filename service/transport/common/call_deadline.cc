@@ -28,8 +28,8 @@ void EncodeDuration(Duration duration, google::protobuf::Duration* message) {
   message->set_nanos(static_cast<int32_t>(duration.count() % kNanosPerSecond));
 }
 
-Duration TimeLeft(const grpc::CallbackServerContext& context) {
-  const gpr_timespec deadline = context.raw_deadline();
+Duration TimeLeft(const ServerCall& context) {
+  const gpr_timespec deadline = context.deadline();
   const gpr_timespec infinity = gpr_inf_future(deadline.clock_type);
   if (gpr_time_cmp(deadline, infinity) == 0) return Duration::max();
   const gpr_timespec left = gpr_time_sub(deadline, gpr_now(deadline.clock_type));

@@ -6,12 +6,12 @@
 #pragma once
 
 #include <google/protobuf/duration.pb.h>
-#include <grpcpp/server_context.h>
 
 #include <chrono>
 #include <optional>
 
 #include "service/base/time.h"
+#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 
@@ -26,6 +26,6 @@ void EncodeDuration(Duration duration, google::protobuf::Duration* message);
 // Returns how long the client of this call still waits; Duration::max() if it set no deadline. The
 // result is a little shorter than the real time, so that the answer arrives before the client's
 // time-out.
-Duration TimeLeft(const grpc::CallbackServerContext& context);
+Duration TimeLeft(const ServerCall& context);
 
 }  // namespace quorum::transport

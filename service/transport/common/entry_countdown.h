@@ -1,6 +1,6 @@
 // EntryCountdown ends a batched call when the last of its entries has been answered.
 //
-//   const auto countdown = std::make_shared<EntryCountdown>([reactor] { reactor->Finish(...); });
+//   const auto countdown = std::make_shared<EntryCountdown>([answer] { answer->Finish(...); });
 //   for (...) { countdown->Add(); ...; }   // Each entry must call End once.
 //   countdown->End();                      // All entries have been added.
 //

@@ -52,14 +52,6 @@ bool WasUnreachable(const grpc::Status& status) {
          status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
 }
 
-std::shared_ptr<PeerRoute> MakeRoute(const std::string& address,
-                                     std::shared_ptr<grpc::Channel> channel) {
-  auto route = std::make_shared<PeerRoute>();
-  route->address = address;
-  route->channel = std::move(channel);
-  return route;
-}
-
 }  // namespace
 
 std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target) {
@@ -100,7 +92,8 @@ PeerChannels::Slot PeerChannels::SlotOf(const Key& key, const std::string& addre
     const auto found = routes.find(address);
     if (found != routes.end()) return found->second;
   }
-  const Slot made{MakeRoute(address, ConnectAgain(address)), nullptr, clock_.Now()};
+  const Slot made{std::make_shared<PeerRoute>(address, ConnectAgain(address)), nullptr,
+                  clock_.Now()};
   // Declared before the lock, so that the dropped routes end after it is released.
   Routes dropped;
   MutexLock lock(&mutex_);
@@ -119,7 +112,7 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Slot& slot) const 
     if (state == GRPC_CHANNEL_READY) return Slot{slot.route, nullptr, slot.made_at};
     const grpc_connectivity_state tried = slot.successor->GetState(/*try_to_connect=*/false);
     if (tried == GRPC_CHANNEL_READY) {
-      Slot next{MakeRoute(route.address, slot.successor), nullptr, slot.made_at};
+      Slot next{std::make_shared<PeerRoute>(route.address, slot.successor), nullptr, slot.made_at};
       next.route->failures.store(route.failures.load());
       return next;
     }

@@ -34,6 +34,7 @@
 #include "service/base/system_clock.h"
 #include "service/base/time.h"
 #include "service/transport/common/address_book.h"
+#include "service/transport/common/kept_streams.h"
 
 namespace quorum::transport {
 
@@ -50,8 +51,12 @@ enum class ChannelUse {
 
 // A connection to one address of a node.
 struct PeerRoute {
-  std::string address;
-  std::shared_ptr<grpc::Channel> channel;
+  PeerRoute(std::string to, std::shared_ptr<grpc::Channel> over)
+      : address(std::move(to)), channel(std::move(over)) {}
+
+  const std::string address;
+  const std::shared_ptr<grpc::Channel> channel;
+  KeptStreams fetches{channel, "/quorum.v1.ObserverService/Fetch"};
   // The number of calls in a row that did not reach the node.
   std::atomic<uint64_t> failures{0};
 };

@@ -1,19 +1,13 @@
 #include "service/transport/common/run_after.h"
 
-#include <grpc/support/time.h>
-#include <grpcpp/alarm.h>
-
 #include <utility>
+
+#include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {
 
 void RunAfter(Duration wait, std::function<void()> run) {
-  auto* alarm = new grpc::Alarm;
-  alarm->Set(gpr_time_from_nanos(wait.count(), GPR_TIMESPAN),
-             [alarm, run = std::move(run)](bool /*expired*/) {
-               run();
-               delete alarm;
-             });
+  Poller::Near().RunAfter(wait, std::move(run));
 }
 
 }  // namespace quorum::transport

@@ -10,7 +10,7 @@
 
 namespace quorum::transport {
 
-// Runs `run` once, on a thread of gRPC, when `wait` has passed.
+// Runs `run` once, when `wait` has passed. It runs on a poller: on the calling one, if that is one.
 void RunAfter(Duration wait, std::function<void()> run);
 
 }  // namespace quorum::transport

@@ -1,15 +1,14 @@
-// StartUnary makes one call to another node, with a deadline, over gRPC's callback API.
+// StartUnary makes one call to another node, with a deadline.
 //
-// Thread: any. `done` runs exactly once, on a thread of gRPC, or on the calling thread if the call
+// Thread: any. `done` runs exactly once, on a poller, or on the calling thread if the call
 // cannot be made. It must return quickly.
 
 #pragma once
 
-#include <grpc/support/time.h>
 #include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
-#include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
+#include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/status.h>
 
 #include <functional>
@@ -21,6 +20,7 @@
 #include "absl/strings/strip.h"
 #include "service/base/time.h"
 #include "service/transport/common/outstanding_calls.h"
+#include "service/transport/runtime/messages.h"
 
 namespace quorum::transport {
 
@@ -37,40 +37,30 @@ const std::string& PathOf() {
   return *path;
 }
 
-// A response of type grpc::ByteBuffer is not parsed. `calls` must outlive the call. If `channel` is
+// The outcomes of calls that were not made.
+grpc::Status ShuttingDownStatus();
+grpc::Status NoAddressStatus();
+
+// StartUnary for bytes.
+void StartUnaryBytes(OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel,
+                     const std::string& path, const grpc::ByteBuffer& request, Duration timeout,
+                     UnaryDone<grpc::ByteBuffer> done,
+                     const std::shared_ptr<grpc::ClientContext>& context);
+
+// `calls` must outlive the call. If `channel` is
 // null, the call fails with UNAVAILABLE and nothing is sent. `context` must not have been used
 // before; a caller that passes its own can ask it for the address of the peer in `done`.
 template <typename Response, typename Request>
 void StartUnary(
-    OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel, Request request,
+    OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel, const Request& request,
     Duration timeout, UnaryDone<Response> done,
-    std::shared_ptr<grpc::ClientContext> context = std::make_shared<grpc::ClientContext>()) {
-  if (channel == nullptr) {
-    done(grpc::Status(grpc::StatusCode::UNAVAILABLE, "the node's address is not known"), {});
-    return;
-  }
-  struct Call {
-    std::shared_ptr<grpc::ClientContext> context;
-    Request request;
+    const std::shared_ptr<grpc::ClientContext>& context = std::make_shared<grpc::ClientContext>()) {
+  const auto parse = [done = std::move(done)](grpc::Status status, grpc::ByteBuffer bytes) {
     Response response;
-    UnaryDone<Response> done;
+    if (status.ok()) status = grpc::SerializationTraits<Response>::Deserialize(&bytes, &response);
+    done(status, std::move(response));
   };
-  auto call = std::make_shared<Call>();
-  call->context = std::move(context);
-  call->request = std::move(request);
-  call->done = std::move(done);
-  call->context->set_deadline(gpr_time_from_nanos(timeout.count(), GPR_TIMESPAN));
-  if (!calls.Add(call->context)) {
-    call->done(grpc::Status(grpc::StatusCode::CANCELLED, "this node is shutting down"), {});
-    return;
-  }
-  grpc::TemplatedGenericStub<Request, Response> stub(channel);
-  stub.UnaryCall(call->context.get(), PathOf<Request>(), grpc::StubOptions(), &call->request,
-                 &call->response, [call, &calls](const grpc::Status& status) {
-                   call->done(status, std::move(call->response));
-                   call->done = nullptr;
-                   calls.Remove(call->context);
-                 });
+  StartUnaryBytes(calls, channel, PathOf<Request>(), Serialized(request), timeout, parse, context);
 }
 
 }  // namespace quorum::transport

@@ -7,23 +7,15 @@
 
 #include <cstddef>
 #include <string>
-#include <type_traits>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/transport/common/wire_limits.h"
 #include "service/transport/entrance/request_parser.h"
+#include "service/transport/runtime/messages.h"
 
 namespace quorum::transport {
 namespace {
-
-// ByteBuffer has no getter for this. Its only member is the pointer to gRPC's C structure.
-bool IsCompressed(const grpc::ByteBuffer& message) {
-  static_assert(std::is_standard_layout_v<grpc::ByteBuffer>);
-  static_assert(sizeof(grpc::ByteBuffer) == sizeof(void*));
-  const grpc_byte_buffer* buffer = *reinterpret_cast<grpc_byte_buffer* const*>(&message);
-  return buffer->data.raw.compression != GRPC_COMPRESS_NONE;
-}
 
 // Takes both formats of gRPC, gzip and deflate.
 std::optional<CallError> Decompress(absl::string_view compressed, std::string* plain) {
@@ -59,7 +51,7 @@ std::optional<CallError> Decompress(absl::string_view compressed, std::string* p
 
 std::optional<CallError> FlatMessage::Take(grpc::ByteBuffer* message) {
   if (!message->Valid()) return Unparsable();
-  const bool compressed = IsCompressed(*message);
+  const bool compressed = CoreOf(*message)->data.raw.compression != GRPC_COMPRESS_NONE;
   const bool taken =
       message->TrySingleSlice(&slice_).ok() || message->DumpToSingleSlice(&slice_).ok();
   message->Clear();

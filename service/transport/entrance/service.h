@@ -14,183 +14,179 @@
 //   2. No handler gets a request that RequestParser has refused. A handler of a stream of requests
 //      gets bytes, and the parser for them.
 //
-// Thread: methods are added before the server starts. Handlers run on gRPC's threads.
+// Thread: methods are added before the server starts. Handlers run on a poller.
 
 #pragma once
 
 #include <google/protobuf/descriptor.h>
-#include <grpcpp/impl/codegen/proto_utils.h>
-#include <grpcpp/impl/codegen/server_callback_handlers.h>
-#include <grpcpp/impl/rpc_service_method.h>
-#include <grpcpp/impl/serialization_traits.h>
-#include <grpcpp/impl/service_type.h>
-#include <grpcpp/server_context.h>
 #include <grpcpp/support/byte_buffer.h>
-#include <grpcpp/support/server_callback.h>
 
 #include <cstddef>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "service/transport/common/call_error.h"
+#include "service/transport/entrance/exchange.h"
 #include "service/transport/entrance/methods.h"
 #include "service/transport/entrance/request_parser.h"
+#include "service/transport/runtime/messages.h"
+#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 
 // The --memory-max of a service that is not told the real one.
 inline constexpr size_t kMemoryMaxDefault = size_t{1} << 30;
 
-// The single request of a call. gRPC owns this object until the call is done.
+// A parsed request. It lives until it is answered.
 template <typename Request>
 struct Arrival {
-  // Empty once the request is parsed.
-  grpc::ByteBuffer wire;
   Request request;
   // The memory that `request` takes.
   size_t parsed_bytes = 0;
-  // An object of the handler that must live as long as the request.
-  std::shared_ptr<void> kept;
 };
 
-}  // namespace quorum::transport
-
-namespace grpc {
-
-// Makes gRPC hand over the bytes of a request instead of parsing them.
-template <typename Request>
-class SerializationTraits<quorum::transport::Arrival<Request>, void> {
- public:
-  static Status Deserialize(ByteBuffer* buffer, quorum::transport::Arrival<Request>* arrival) {
-    arrival->wire.Swap(buffer);
-    return Status::OK;
-  }
-};
-
-}  // namespace grpc
-
-namespace quorum::transport {
-
-// Returns a reactor that ends its call with `error`.
-template <typename Reactor>
-Reactor* Refusing(const CallError& error) {
-  struct Ended final : Reactor {
-    void OnDone() override { delete this; }
-  };
-  Reactor* const reactor = new Ended;
-  reactor->Finish(error.ToGrpc());
-  return reactor;
-}
-
-// One unary call whose request is parsed. A completion may keep a copy. The references and the
+// One request that is parsed, and its answer. A completion may keep a copy. The references and the
 // pointers are valid until the call is finished.
 template <typename Request, typename Response>
 struct ServedCall {
   // One of these must be called, once.
-  void Finish(const grpc::Status& status) const { reactor->Finish(status); }
-  void Fail(const CallError& error) const { reactor->Finish(error.ToGrpc()); }
+  void Finish(const grpc::Status& status) const { answer->Finish(status); }
+  void Fail(const CallError& error) const { answer->Finish(error.ToGrpc()); }
 
   // Returns a completion that finishes the call, after `response` has been filled.
   std::function<void()> Filled() const {
-    return [to = reactor] { to->Finish(grpc::Status::OK); };
+    return [to = answer] { to->Finish(grpc::Status::OK); };
   }
 
-  grpc::CallbackServerContext& context;
+  ServerCall& context;
   const Request& request;
   Response* response;
-  grpc::ServerUnaryReactor* reactor;
+  UnaryAnswer* answer;
 };
 
-class Service : public grpc::Service {
- protected:
-  using Context = grpc::CallbackServerContext;
+class Service {
+ public:
+  using Handlers = std::map<std::string, std::function<void(ServerCall&)>>;
 
+  virtual ~Service() = default;
+  Service(const Service&) = delete;
+  Service& operator=(const Service&) = delete;
+
+  // By "/package.Service/Method".
+  const Handlers& handlers() const { return handlers_; }
+
+ protected:
   // `name` is the full name of the service. `memory_max` is the value of --memory-max.
   explicit Service(std::string name, size_t memory_max = kMemoryMaxDefault)
       : name_(std::move(name)), memory_max_(memory_max) {}
 
   // A method with one request and one response. `serve` is called as
-  // `grpc::ServerUnaryReactor* serve(Context*, Arrival<Request>&, Response*)`.
+  // `serve(const ServedCall<Request, Response>&, size_t parsed_bytes)`.
   template <typename Request, typename Response, typename Serve>
   void AddUnary(const char* name, Serve serve) {
-    const RequestParser* parser = ParserFor(name, *Request::descriptor());
-    Register(*parser, grpc::internal::RpcMethod::NORMAL_RPC,
-             new grpc::internal::CallbackUnaryHandler<Arrival<Request>, Response>(
-                 [parser, serve](Context* context, const Arrival<Request>* given,
-                                 Response* response) -> grpc::ServerUnaryReactor* {
-                   auto& arrival = const_cast<Arrival<Request>&>(*given);
-                   const std::optional<CallError> error =
-                       parser->Parse(&arrival.wire, &arrival.request, &arrival.parsed_bytes);
-                   if (error.has_value()) return Refusing<grpc::ServerUnaryReactor>(*error);
-                   return serve(context, arrival, response);
-                 }));
+    const RequestParser& parser = ReadsAtOnce(ParserFor(name, *Request::descriptor()));
+    Register(parser, [make = Exchanges<Request, Response>(parser, serve)](ServerCall& call) {
+      ServeUnary(call, make());
+    });
   }
 
   // The same for a member function of `self`.
   template <typename Self, typename Request, typename Response>
   void AddUnary(const char* name, Self* self,
                 void (Self::*serve)(const ServedCall<Request, Response>&)) {
-    AddUnary<Request, Response>(
-        name, [self, serve](Context* context, Arrival<Request>& arrival, Response* response) {
-          grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-          (self->*serve)({*context, arrival.request, response, reactor});
-          return reactor;
-        });
+    AddUnary<Request, Response>(name, Bound(self, serve));
+  }
+
+  // A method whose stream carries one call of `serve` after the other.
+  template <typename Self, typename Request, typename Response>
+  void AddKept(const char* name, Self* self,
+               void (Self::*serve)(const ServedCall<Request, Response>&)) {
+    const RequestParser& parser = ReadsAtOnce(ParserFor(name, *Request::descriptor()));
+    Register(parser, [make = Exchanges<Request, Response>(parser, Bound(self, serve))](
+                         ServerCall& call) { ServeKept(call, make); });
   }
 
   // A method with one request and a stream of responses. `serve` is called as
-  // `grpc::ServerWriteReactor<Response>* serve(Context*, Arrival<Request>&)`.
-  template <typename Request, typename Response, typename Serve>
+  // `serve(ServerCall&, const Arrival<Request>&)`, and makes a reactor or ends the call.
+  template <typename Request, typename Serve>
   void AddResponseStream(const char* name, Serve serve) {
-    using Reactor = grpc::ServerWriteReactor<Response>;
-    const RequestParser* parser = ParserFor(name, *Request::descriptor());
-    Register(*parser, grpc::internal::RpcMethod::SERVER_STREAMING,
-             new grpc::internal::CallbackServerStreamingHandler<Arrival<Request>, Response>(
-                 [parser, serve](Context* context, const Arrival<Request>* given) -> Reactor* {
-                   auto& arrival = const_cast<Arrival<Request>&>(*given);
-                   const std::optional<CallError> error =
-                       parser->Parse(&arrival.wire, &arrival.request, &arrival.parsed_bytes);
-                   if (error.has_value()) return Refusing<Reactor>(*error);
-                   return serve(context, arrival);
-                 }));
+    const RequestParser& parser = ReadsAtOnce(ParserFor(name, *Request::descriptor()));
+    Register(parser, [&parser, serve](ServerCall& call) {
+      ReadRequest(call, [&parser, &call, serve](grpc::ByteBuffer* wire) {
+        const auto arrival = std::make_shared<Arrival<Request>>();
+        call.Keep(arrival);
+        const auto error = parser.Parse(wire, &arrival->request, &arrival->parsed_bytes);
+        error.has_value() ? call.Finish(error->ToGrpc()) : serve(call, *arrival);
+      });
+    });
   }
 
-  // A method with a stream of requests and one response. `serve` is called as
-  // `grpc::ServerReadReactor<grpc::ByteBuffer>* serve(Context*, const RequestParser&, Response*)`.
-  template <typename Request, typename Response, typename Serve>
+  // A method with a stream of requests, or any other method whose handler decides when a request
+  // is read. `serve` is called as `serve(ServerCall&, const RequestParser&)`, and makes a reactor.
+  template <typename Request, typename Serve>
   void AddRequestStream(const char* name, Serve serve) {
-    const RequestParser* parser = ParserFor(name, *Request::descriptor());
-    Register(*parser, grpc::internal::RpcMethod::CLIENT_STREAMING,
-             new grpc::internal::CallbackClientStreamingHandler<grpc::ByteBuffer, Response>(
-                 [parser, serve](Context* context, Response* response) {
-                   return serve(context, *parser, response);
-                 }));
-  }
-
-  // A method with streams in both directions, or any other method whose handler decides when a
-  // request is read. `serve` is called as
-  // `grpc::ServerBidiReactor<grpc::ByteBuffer, Response>* serve(Context*, const RequestParser&)`.
-  template <typename Request, typename Response, typename Serve>
-  void AddTwoWayStream(const char* name, Serve serve) {
-    const RequestParser* parser = ParserFor(name, *Request::descriptor());
-    Register(*parser, grpc::internal::RpcMethod::BIDI_STREAMING,
-             new grpc::internal::CallbackBidiHandler<grpc::ByteBuffer, Response>(
-                 [parser, serve](Context* context) { return serve(context, *parser); }));
+    const RequestParser& parser = ParserFor(name, *Request::descriptor());
+    Register(parser, [&parser, serve](ServerCall& call) { serve(call, parser); });
   }
 
  private:
-  const RequestParser* ParserFor(const char* name, const google::protobuf::Descriptor& request);
-  // Takes the ownership of `handler`.
-  void Register(const RequestParser& parser, grpc::internal::RpcMethod::RpcType type,
-                grpc::internal::MethodHandler* handler);
+  template <typename Request, typename Response, typename Handler>
+  class ParsedExchange final : public Exchange {
+   public:
+    ParsedExchange(const RequestParser& parser, const Handler& serve)
+        : parser_(parser), serve_(serve) {}
+
+    void Serve(ServerCall& call, grpc::ByteBuffer* wire, UnaryAnswer* answer) override {
+      const auto error = parser_.Parse(wire, &arrival_.request, &arrival_.parsed_bytes);
+      if (error.has_value()) return answer->Finish(error->ToGrpc());
+      serve_(ServedCall<Request, Response>{call, arrival_.request, &response_, answer},
+             arrival_.parsed_bytes);
+    }
+
+    grpc::ByteBuffer TakeResponse() override {
+      if constexpr (std::is_same_v<Response, grpc::ByteBuffer>) {
+        grpc::ByteBuffer taken;
+        taken.Swap(&response_);
+        return taken;
+      } else {
+        return Serialized(response_);
+      }
+    }
+
+   private:
+    const RequestParser& parser_;
+    const Handler& serve_;
+    Arrival<Request> arrival_;
+    Response response_;
+  };
+
+  template <typename Request, typename Response, typename Serve>
+  static MakeExchange Exchanges(const RequestParser& parser, Serve serve) {
+    return [&parser, serve] {
+      return std::make_unique<ParsedExchange<Request, Response, Serve>>(parser, serve);
+    };
+  }
+
+  template <typename Self, typename Call>
+  static auto Bound(Self* self, void (Self::*serve)(const Call&)) {
+    return [self, serve](const Call& call, size_t /*parsed_bytes*/) { (self->*serve)(call); };
+  }
+
+  const RequestParser& ParserFor(const char* name, const google::protobuf::Descriptor& request);
+  // Checks that the requests of the method may be read without a wait for memory.
+  static const RequestParser& ReadsAtOnce(const RequestParser& parser);
+  void Register(const RequestParser& parser, std::function<void(ServerCall&)> handler);
 
   const std::string name_;
   const size_t memory_max_;
   std::list<RequestParser> parsers_;
+  Handlers handlers_;
 };
 
 }  // namespace quorum::transport

@@ -10,36 +10,6 @@
 namespace quorum::transport {
 namespace {
 
-class Interceptor : public grpc::experimental::Interceptor {
- public:
-  explicit Interceptor(ErrorCounts* counts) : counts_(*counts) {}
-
-  void Intercept(grpc::experimental::InterceptorBatchMethods* methods) override {
-    if (methods->QueryInterceptionHookPoint(
-            grpc::experimental::InterceptionHookPoints::PRE_SEND_STATUS)) {
-      counts_.Note(methods->GetSendStatus());
-    }
-    methods->Proceed();
-  }
-
- private:
-  ErrorCounts& counts_;
-};
-
-class Factory : public grpc::experimental::ServerInterceptorFactoryInterface {
- public:
-  explicit Factory(ErrorCounts* counts) : counts_(counts) {}
-
-  grpc::experimental::Interceptor* CreateServerInterceptor(
-      grpc::experimental::ServerRpcInfo* /*info*/) override {
-    // gRPC deletes it with the call.
-    return new Interceptor(counts_);
-  }
-
- private:
-  ErrorCounts* const counts_;
-};
-
 v1::ErrorReason ReasonOf(const grpc::Status& status) {
   const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(RpcStatusOf(status));
   v1::ErrorReason reason = v1::ERROR_REASON_UNSPECIFIED;
@@ -75,13 +45,6 @@ std::vector<std::pair<std::string, uint64_t>> ErrorCounts::Counts() const {
     counts.emplace_back(absl::StrCat("GRPC_", google::rpc::Code_Name(code)), by_code_[i].load());
   }
   return counts;
-}
-
-std::vector<std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>>
-ErrorCounts::Interceptors() {
-  std::vector<std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>> factories;
-  factories.push_back(std::make_unique<Factory>(this));
-  return factories;
 }
 
 }  // namespace quorum::transport

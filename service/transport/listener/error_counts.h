@@ -1,23 +1,17 @@
 // ErrorCounts counts the calls that this server has answered with an error, by reason. The reason
-// comes from the ErrorInfo if there is one, and is the name of the gRPC code otherwise. An
-// interceptor between the services and gRPC counts, so no service can forget it. A batched call
-// whose entries are refused succeeds as a whole, so these refusals are not counted here but by the
-// shards.
-//
-//   ErrorCounts counts;                            // Outlives the server.
-//   builder.experimental().SetInterceptorCreators(counts.Interceptors());
+// comes from the ErrorInfo if there is one, and is the name of the gRPC code otherwise. The server
+// counts, so no service can forget it. A batched call whose entries are refused succeeds as a
+// whole, so these refusals are not counted here but by the shards.
 //
 // Thread: any.
 
 #pragma once
 
-#include <grpcpp/support/server_interceptor.h>
 #include <grpcpp/support/status.h>
 
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,9 +27,6 @@ class ErrorCounts {
 
   // Returns all known reasons with their counts, including those with count 0.
   std::vector<std::pair<std::string, uint64_t>> Counts() const;
-
-  std::vector<std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>>
-  Interceptors();
 
  private:
   // gRPC codes go from 0 to 16.

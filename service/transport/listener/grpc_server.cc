@@ -1,9 +1,7 @@
 #include "service/transport/listener/grpc_server.h"
 
-#include <grpc/support/time.h>
 #include <grpcpp/resource_quota.h>
-#include <grpcpp/security/server_credentials.h>
-#include <grpcpp/server_builder.h>
+#include <grpcpp/support/channel_arguments.h>
 
 #include <algorithm>
 #include <utility>
@@ -12,40 +10,37 @@
 #include "absl/strings/str_cat.h"
 #include "service/transport/common/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
-#include "service/transport/listener/callback_threads.h"
 
 namespace quorum::transport {
 namespace {
 
-void Bound(const GrpcServerOptions& options, grpc::ServerBuilder* builder) {
-  builder->SetMaxReceiveMessageSize(kClientMessageBytesMax);
-  builder->SetMaxSendMessageSize(kPeerMessageBytesMax);
-  builder->AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, 10'000);
-  builder->AddChannelArgument(GRPC_ARG_MAX_METADATA_SIZE, 16 << 10);
+void Bound(const GrpcServerOptions& options, grpc::ChannelArguments* arguments) {
+  arguments->SetMaxReceiveMessageSize(kClientMessageBytesMax);
+  arguments->SetMaxSendMessageSize(kPeerMessageBytesMax);
+  arguments->SetInt(GRPC_ARG_MAX_CONCURRENT_STREAMS, 10'000);
+  arguments->SetInt(GRPC_ARG_MAX_METADATA_SIZE, 16 << 10);
   // The entrance decompresses requests, with a limit (entrance/flat_message.cc).
-  builder->AddChannelArgument(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
+  arguments->SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
   // With this probe, gRPC lets the window of each stream grow to megabytes. Clients would fill it
   // with messages that the server has not asked for yet (budgeted_call.h). A message that the
   // server reads gets a window of its own size anyway. Without the probe, a connection carries
   // 64 KiB of small messages in each round trip, and gRPC has no setting for that window alone.
-  builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, options.grow_windows ? 1 : 0);
-  builder->AddChannelArgument(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES,
-                              static_cast<int>(kStreamWindowBytes));
-  builder->SetResourceQuota(grpc::ResourceQuota("quorum").Resize(options.memory_max));
+  arguments->SetInt(GRPC_ARG_HTTP2_BDP_PROBE, options.grow_windows ? 1 : 0);
+  arguments->SetInt(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, static_cast<int>(kStreamWindowBytes));
+  arguments->SetResourceQuota(grpc::ResourceQuota("quorum").Resize(options.memory_max));
 }
 
-void Listen(const GrpcServerOptions& options, grpc::ServerBuilder* builder, int* port) {
+void Listen(grpc::ChannelArguments* arguments) {
   // By default gRPC lets a second process share the port. It would get half of the calls.
-  builder->AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
+  arguments->SetInt(GRPC_ARG_ALLOW_REUSEPORT, 0);
   // By default gRPC closes a connection that is pinged more often than every five minutes.
-  builder->AddChannelArgument(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS,
-                              kServerPingIntervalMinMs);
-  builder->AddChannelArgument(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
+  arguments->SetInt(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS,
+                    kServerPingIntervalMinMs);
+  arguments->SetInt(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
   // These pings find clients that have gone without closing their connection, and end their
   // streams.
-  builder->AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, 30'000);
-  builder->AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 10'000);
-  builder->AddListeningPort(options.address, grpc::InsecureServerCredentials(), port);
+  arguments->SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 30'000);
+  arguments->SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 10'000);
 }
 
 }  // namespace
@@ -60,36 +55,25 @@ size_t GrpcMemoryMax(size_t budget, size_t process_max) {
 }
 
 absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(
-    const GrpcServerOptions& options, const std::vector<grpc::Service*>& services) {
-  KeepCallbackThreads();
+    const GrpcServerOptions& options, const std::vector<Service*>& services) {
   GuardListeners();
-  grpc::ServerBuilder builder;
-  int port = 0;
-  Bound(options, &builder);
-  Listen(options, &builder, &port);
-  if (options.errors != nullptr) {
-    builder.experimental().SetInterceptorCreators(options.errors->Interceptors());
+  CallServer::Options served;
+  served.address = options.address;
+  Bound(options, &served.arguments);
+  Listen(&served.arguments);
+  if (ErrorCounts* errors = options.errors) {
+    served.on_status = [errors](const grpc::Status& status) { errors->Note(status); };
   }
-  for (grpc::Service* service : services) builder.RegisterService(service);
-  std::unique_ptr<grpc::Server> server = builder.BuildAndStart();
-  if (server == nullptr || port == 0) {
+  for (const Service* service : services) {
+    served.handlers.insert(service->handlers().begin(), service->handlers().end());
+  }
+  std::unique_ptr<CallServer> server = CallServer::Start(std::move(served));
+  if (server == nullptr) {
     return absl::UnavailableError(absl::StrCat(
         "cannot listen on ", options.address,
         ": another process uses the port, or the address does not belong to this machine"));
   }
-  return std::unique_ptr<GrpcServer>(new GrpcServer(std::move(server), port));
-}
-
-GrpcServer::GrpcServer(std::unique_ptr<grpc::Server> server, int port)
-    : server_(std::move(server)), port_(port) {}
-
-GrpcServer::~GrpcServer() { Shutdown(Duration::zero()); }
-
-void GrpcServer::Shutdown(Duration grace) {
-  if (server_ == nullptr) return;
-  server_->Shutdown(gpr_time_from_nanos(grace.count(), GPR_TIMESPAN));
-  server_->Wait();
-  server_.reset();
+  return std::unique_ptr<GrpcServer>(new GrpcServer(std::move(server)));
 }
 
 }  // namespace quorum::transport

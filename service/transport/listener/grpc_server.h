@@ -1,21 +1,21 @@
 // GrpcServer listens on one port and serves the given services. It does not share the port with
-// another process, limits all sizes, and accepts frequent pings from other nodes. The first
-// GrpcServer makes the process keep gRPC's callback threads until its end (callback_threads.h).
+// another process, limits all sizes, and accepts frequent pings from other nodes.
 //
-// Thread: Start and Shutdown from one thread; the services run on gRPC's.
+// Thread: Start and Shutdown from one thread; the services run on the pollers.
 
 #pragma once
-
-#include <grpcpp/server.h>
 
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "service/base/time.h"
+#include "service/transport/entrance/service.h"
 #include "service/transport/listener/error_counts.h"
+#include "service/transport/runtime/call_server.h"
 
 namespace quorum::transport {
 
@@ -41,25 +41,20 @@ class GrpcServer {
  public:
   // Begins to serve. Fails with UNAVAILABLE, and a message for the operator, if it cannot listen on
   // the port. The services must outlive the server.
-  static absl::StatusOr<std::unique_ptr<GrpcServer>> Start(
-      const GrpcServerOptions& options, const std::vector<grpc::Service*>& services);
+  static absl::StatusOr<std::unique_ptr<GrpcServer>> Start(const GrpcServerOptions& options,
+                                                           const std::vector<Service*>& services);
 
-  // Calls Shutdown without grace.
-  ~GrpcServer();
-  GrpcServer(const GrpcServer&) = delete;
-  GrpcServer& operator=(const GrpcServer&) = delete;
-
-  int port() const { return port_; }
+  int port() const { return server_->port(); }
 
   // Refuses new calls, and cancels the calls that run longer than `grace`. Returns when the last
-  // call has been answered, so the threads that answer them must still run.
-  void Shutdown(Duration grace);
+  // call has been answered, so the threads that answer them must still run. The destructor
+  // does the same without grace.
+  void Shutdown(Duration grace) { server_->Shutdown(grace); }
 
  private:
-  GrpcServer(std::unique_ptr<grpc::Server> server, int port);
+  explicit GrpcServer(std::unique_ptr<CallServer> server) : server_(std::move(server)) {}
 
-  std::unique_ptr<grpc::Server> server_;
-  int port_;
+  const std::unique_ptr<CallServer> server_;
 };
 
 }  // namespace quorum::transport

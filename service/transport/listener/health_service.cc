@@ -11,24 +11,25 @@ using grpc::health::v1::HealthCheckRequest;
 using grpc::health::v1::HealthCheckResponse;
 
 // One call of Watch. Sends the newest status if it differs from the last one that was sent.
-class HealthService::Watcher : public grpc::ServerWriteReactor<HealthCheckResponse>,
-                               public std::enable_shared_from_this<Watcher> {
+class HealthService::Watcher : public Reactor, public std::enable_shared_from_this<Watcher> {
  public:
-  Watcher(HealthService& service, std::string watched)
-      : service_(service), name_(std::move(watched)) {}
+  Watcher(HealthService& service, ServerCall& call, std::string watched)
+      : Reactor(call), service_(service), name_(std::move(watched)) {}
 
   const std::string& name() const { return name_; }
 
   void Refresh() {
+    HealthCheckResponse message;
     {
       MutexLock lock(&mutex_);
       const ServingStatus status = service_.Find(name_);
       if (writing_ || ended_ || told_ == status) return;
       writing_ = true;
       told_ = status;
-      message_.set_status(status);
+      message.set_status(status);
     }
-    StartWrite(&message_);
+    grpc::ByteBuffer bytes = Serialized(message);
+    server_call().Write(&bytes);
   }
 
   void OnWriteDone(bool ok) override {
@@ -39,17 +40,17 @@ class HealthService::Watcher : public grpc::ServerWriteReactor<HealthCheckRespon
       ended_ = ended_ || !ok;
       ended = ended_;
     }
-    ended ? Finish(grpc::Status::CANCELLED) : Refresh();
+    ended ? server_call().Finish(grpc::Status::CANCELLED) : Refresh();
   }
 
-  // gRPC destroys the stream after Finish, and Refresh starts its write outside of the lock. So
+  // The call is destroyed after Finish, and Refresh starts its write outside of the lock. So
   // during a write, OnWriteDone finishes the call.
   void OnCancel() override {
     {
       MutexLock lock(&mutex_);
       if (std::exchange(ended_, true) || writing_) return;
     }
-    Finish(grpc::Status::CANCELLED);
+    server_call().Finish(grpc::Status::CANCELLED);
   }
 
   void OnDone() override { service_.Remove(shared_from_this()); }
@@ -57,7 +58,6 @@ class HealthService::Watcher : public grpc::ServerWriteReactor<HealthCheckRespon
  private:
   HealthService& service_;
   const std::string name_;
-  HealthCheckResponse message_;
   Mutex mutex_;
   bool writing_ ABSL_GUARDED_BY(mutex_) = false;
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
@@ -68,9 +68,9 @@ HealthService::HealthService(const std::vector<std::string>& names)
     : Service("grpc.health.v1.Health") {
   for (const std::string& name : names) statuses_[name] = HealthCheckResponse::NOT_SERVING;
   AddUnary("Check", this, &HealthService::Check);
-  AddResponseStream<HealthCheckRequest, HealthCheckResponse>(
-      "Watch", [this](Context* context, Arrival<HealthCheckRequest>& arrival) {
-        return Watch(context, &arrival.request);
+  AddResponseStream<HealthCheckRequest>(
+      "Watch", [this](ServerCall& call, const Arrival<HealthCheckRequest>& arrival) {
+        Watch(call, arrival.request);
       });
 }
 HealthService::~HealthService() = default;
@@ -95,12 +95,10 @@ void HealthService::Check(const ServedCall<HealthCheckRequest, HealthCheckRespon
   call.Finish(grpc::Status::OK);
 }
 
-grpc::ServerWriteReactor<HealthCheckResponse>* HealthService::Watch(
-    grpc::CallbackServerContext* /*context*/, const HealthCheckRequest* request) {
-  const auto watcher = std::make_shared<Watcher>(*this, request->service());
+void HealthService::Watch(ServerCall& call, const HealthCheckRequest& request) {
+  const auto watcher = std::make_shared<Watcher>(*this, call, request.service());
   Add(watcher);
   watcher->Refresh();
-  return watcher.get();
 }
 
 HealthService::ServingStatus HealthService::Find(const std::string& name) const {

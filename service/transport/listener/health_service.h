@@ -33,8 +33,7 @@ class HealthService : public Service {
   void Check(const ServedCall<grpc::health::v1::HealthCheckRequest,
                               grpc::health::v1::HealthCheckResponse>& call);
   // Sends the status now and after each change; SERVICE_UNKNOWN for an unknown name.
-  grpc::ServerWriteReactor<grpc::health::v1::HealthCheckResponse>* Watch(
-      grpc::CallbackServerContext* context, const grpc::health::v1::HealthCheckRequest* request);
+  void Watch(ServerCall& call, const grpc::health::v1::HealthCheckRequest& request);
 
  private:
   using ServingStatus = grpc::health::v1::HealthCheckResponse::ServingStatus;

@@ -115,40 +115,34 @@ void Answer(const std::vector<std::string>& services, const Request& request, Re
   response->mutable_error_response()->set_error_message("message_request is required");
 }
 
-// Answers one request after the other, until the caller closes the stream. No lock is needed:
-// reads and writes take turns, so only one of them can end the call.
+// Answers one request after the other, until the caller closes the stream.
 template <typename Request, typename Response>
-class Reactor : public grpc::ServerBidiReactor<grpc::ByteBuffer, Response> {
+class Reflector final : public Reactor {
  public:
-  Reactor(const std::vector<std::string>& services, const RequestParser& parser)
-      : services_(services), parser_(parser) {
-    this->StartRead(&wire_);
+  static void Start(const std::vector<std::string>& services, ServerCall& call,
+                    const RequestParser& parser) {
+    call.Read(&(new Reflector(services, call, parser))->wire_);
   }
 
   void OnReadDone(bool ok) override {
-    if (!ok) {
-      this->Finish(grpc::Status::OK);
-      return;
-    }
+    ServerCall& call = server_call();
+    if (!ok) return call.Finish(grpc::Status::OK);
     Request request;
-    if (const auto error = parser_.Parse(&wire_, &request)) return this->Finish(error->ToGrpc());
-    Answer(services_, request, &response_);
-    this->StartWrite(&response_);
-  }
-  void OnWriteDone(bool ok) override {
-    if (ok) {
-      this->StartRead(&wire_);
-    } else {
-      this->Finish(grpc::Status::CANCELLED);
-    }
+    if (const auto error = parser_.Parse(&wire_, &request)) return call.Finish(error->ToGrpc());
+    Response response;
+    Answer(services_, request, &response);
+    grpc::ByteBuffer bytes = Serialized(response);
+    call.WriteAndRead(&bytes, &wire_);
   }
   void OnDone() override { delete this; }
 
  private:
+  Reflector(const std::vector<std::string>& services, ServerCall& call, const RequestParser& parser)
+      : Reactor(call), services_(services), parser_(parser) {}
+
   const std::vector<std::string>& services_;
   const RequestParser& parser_;
   grpc::ByteBuffer wire_;
-  Response response_;
 };
 
 }  // namespace
@@ -157,10 +151,10 @@ ReflectionV1::ReflectionV1(std::vector<std::string> services)
     : Service("grpc.reflection.v1.ServerReflection") {
   using Request = grpc::reflection::v1::ServerReflectionRequest;
   using Response = grpc::reflection::v1::ServerReflectionResponse;
-  AddTwoWayStream<Request, Response>(
+  AddRequestStream<Request>(
       "ServerReflectionInfo",
-      [names = Share(std::move(services))](Context*, const RequestParser& parser) {
-        return new Reactor<Request, Response>(*names, parser);
+      [names = Share(std::move(services))](ServerCall& call, const RequestParser& parser) {
+        Reflector<Request, Response>::Start(*names, call, parser);
       });
 }
 
@@ -168,10 +162,10 @@ ReflectionV1Alpha::ReflectionV1Alpha(std::vector<std::string> services)
     : Service("grpc.reflection.v1alpha.ServerReflection") {
   using Request = grpc::reflection::v1alpha::ServerReflectionRequest;
   using Response = grpc::reflection::v1alpha::ServerReflectionResponse;
-  AddTwoWayStream<Request, Response>(
+  AddRequestStream<Request>(
       "ServerReflectionInfo",
-      [names = Share(std::move(services))](Context*, const RequestParser& parser) {
-        return new Reactor<Request, Response>(*names, parser);
+      [names = Share(std::move(services))](ServerCall& call, const RequestParser& parser) {
+        Reflector<Request, Response>::Start(*names, call, parser);
       });
 }
 

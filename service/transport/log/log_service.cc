@@ -37,11 +37,6 @@ using BatchResponse = v1::AppendBatchResponse;
 // A request whose records are not parsed.
 template <typename Message>
 struct WithRecords {
-  std::optional<CallError> Parse(const RequestParser& parser, absl::string_view wire,
-                                 size_t* parsed_bytes) {
-    return ParseAppend(parser, wire, &message, &records, parsed_bytes);
-  }
-
   Message message;
   // One for each batch, in the order of `message`.
   std::vector<WireRecords> records;
@@ -179,31 +174,58 @@ void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsRe
 // For the parts of a request that are not records, such as names and producer stamps.
 constexpr size_t kRequestBesideRecords = 64 << 10;
 
+template <typename Request, typename Response,
+          void (*kServe)(ClientParts&, const WithRecords<Request>&, const CallOptions&, Response*,
+                         const Answer&)>
+class AppendCall final : public BudgetedRequest {
+ public:
+  static std::unique_ptr<BudgetedRequest> Make() { return std::make_unique<AppendCall>(); }
+
+  std::optional<CallError> Parse(const RequestParser& parser, absl::string_view wire,
+                                 size_t* parsed_bytes) override {
+    return ParseAppend(parser, wire, &request_.message, &request_.records, parsed_bytes);
+  }
+
+  void Serve(ClientParts& parts, ServerCall& call, const Answer& answer) override {
+    CallOptions options;
+    std::optional<CallError> error = ReadOptions(parts, call, request_.message, &options);
+    if (error.has_value()) return answer(error->Refused().ToGrpc());
+    kServe(parts, request_, options, &response_, answer);
+  }
+
+  const google::protobuf::MessageLite& response() const override { return response_; }
+
+ private:
+  WithRecords<Request> request_;
+  Response response_;
+};
+
 }  // namespace
 
-template <typename Request, typename Response, typename Serve>
-void LogService::AddAppend(const char* name, Serve serve) {
+template <typename Request>
+void LogService::AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*make)(),
+                           bool kept) {
   // An AppendBatch may be larger, but most are smaller, above all single appends that another node
   // has forwarded. If each one held room for the largest, a small node would take one at a time.
-  const size_t usual_max = parts_.limits.batch_bytes_max + kRequestBesideRecords;
-  AddTwoWayStream<Request, grpc::ByteBuffer>(
-      name, [this, usual_max, serve](Context* context, const RequestParser& parser) {
-        return BudgetedCall<WithRecords<Request>, Response>::Start(parts_, context, parser,
-                                                                   usual_max, serve);
-      });
+  const BudgetedMethod method{make, parts_.limits.batch_bytes_max + kRequestBesideRecords, kept};
+  AddRequestStream<Request>(name, [this, method](ServerCall& call, const RequestParser& parser) {
+    ServeBudgeted(parts_, call, parser, method);
+  });
 }
 
 LogService::LogService(ClientParts& parts) : ClientService("quorum.v1.LogService", parts) {
-  AddAppend<v1::AppendRequest, v1::AppendResponse>("Append", ServeAppend);
-  AddAppend<BatchRequest, BatchResponse>("AppendBatch", ServeAppendBatch);
+  using Single = AppendCall<v1::AppendRequest, v1::AppendResponse, ServeAppend>;
+  using Batch = AppendCall<BatchRequest, BatchResponse, ServeAppendBatch>;
+  AddAppend<v1::AppendRequest>("Append", Single::Make, /*kept=*/false);
+  AddAppend<BatchRequest>("AppendBatch", Batch::Make, /*kept=*/false);
+  AddAppend<BatchRequest>("AppendStream", Batch::Make, /*kept=*/true);
   AddStream("Tail", TailStream::Start);
   Add("Read", ServeRead);
   Add("ListOffsets", ServeListOffsets);
   Add("InitProducer", InitProducer);
-  AddRequestStream<v1::UploadSnapshotRequest, v1::UploadSnapshotResponse>(
-      "UploadSnapshot",
-      [this](Context* context, const RequestParser& parser, v1::UploadSnapshotResponse* response) {
-        return ServeUpload(parts_, restore_checks_, *context, parser, response);
+  AddRequestStream<v1::UploadSnapshotRequest>(
+      "UploadSnapshot", [this](ServerCall& call, const RequestParser& parser) {
+        ServeUpload(parts_, restore_checks_, call, parser);
       });
 }
 

@@ -8,7 +8,10 @@
 
 #pragma once
 
+#include <memory>
+
 #include "service/transport/log/restore_checks.h"
+#include "service/transport/routing/budgeted_call.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/client_service.h"
 
@@ -21,8 +24,8 @@ class LogService : public ClientService {
 
  private:
   // Serves a unary method with records as a stream of one message each way.
-  template <typename Request, typename Response, typename Serve>
-  void AddAppend(const char* name, Serve serve);
+  template <typename Request>
+  void AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*make)(), bool kept);
 
   RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
 };

@@ -25,13 +25,6 @@ namespace quorum::transport {
 
 namespace {
 
-// Holds the memory of the answer until gRPC has sent it.
-struct ReadReactor final : grpc::ServerUnaryReactor {
-  void OnDone() override { delete this; }
-
-  MemoryBudget::Charge charge;
-};
-
 // Checks the request as that of a Tail, whose fields have the same names and ranges.
 std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* start) {
   if (request.start_case() == v1::ReadRequest::START_NOT_SET) {
@@ -62,11 +55,13 @@ std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* st
 
 class RangeRead : public RoutedCall {
  public:
-  // The parts of the call that live until the reactor is done.
+  // The parts of the call that live until it is finished.
   struct Call {
     const v1::ReadRequest& request;
     v1::ReadResponse& response;
-    ReadReactor& reactor;
+    UnaryAnswer& answer;
+    // Holds the memory of the answer until gRPC has sent it.
+    MemoryBudget::Charge& charge;
   };
 
   // `start` names the id of the topic.
@@ -196,7 +191,7 @@ class RangeRead : public RoutedCall {
     call.from = plan_->next();
     call.position = plan_->position();
     call.max_bytes = PageBytes();
-    call_.reactor.charge.Resize(call.max_bytes);
+    call_.charge.Resize(call.max_bytes);
     Ask(std::move(call), &RangeRead::OnLogRead);
   }
 
@@ -230,7 +225,7 @@ class RangeRead : public RoutedCall {
     const ImageCursor& cursor = plan_->cursor();
     if (cursor.done()) return Succeed();
     shard::ReadImageCall call = cursor.NextRead(PageBytes());
-    call_.reactor.charge.Resize(cursor.pending_bytes() + call.max_bytes);
+    call_.charge.Resize(cursor.pending_bytes() + call.max_bytes);
     Ask(std::move(call), &RangeRead::OnImageRead);
   }
 
@@ -281,7 +276,7 @@ class RangeRead : public RoutedCall {
     request.set_topic_id(partition().id.topic.value());
     const size_t bytes = std::max<size_t>(PageBytes(), 1);
     request.set_max_bytes(static_cast<int64_t>(bytes));
-    call_.reactor.charge.Resize(bytes);
+    call_.charge.Resize(bytes);
     // The attempt is short, so that time is left for another one if the node hangs.
     const MonoTime deadline = std::min(options().deadline, parts_.clock.Now() + 2 * kReadMax);
     ForwardCall<v1::ReadResponse>(
@@ -296,15 +291,15 @@ class RangeRead : public RoutedCall {
 
   // The answer is in memory twice: as a message, and as its bytes.
   void Answer() override {
-    call_.reactor.charge.Resize(call_.response.SpaceUsedLong() + call_.response.ByteSizeLong());
-    call_.reactor.Finish(status_);
+    call_.charge.Resize(call_.response.SpaceUsedLong() + call_.response.ByteSizeLong());
+    call_.answer.Finish(status_);
   }
 
   // A Read needs no leader, so the error of a replica says more than one about the leader.
   void Refuse(const CallError& error) override {
     const bool gave_up = error.reason() == v1::ERROR_REASON_NOT_LEADER ||
                          error.reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
-    call_.reactor.Finish(gave_up && !status_.ok() ? status_ : error.ToGrpc());
+    call_.answer.Finish(gave_up && !status_.ok() ? status_ : error.ToGrpc());
   }
 
   const Call call_;
@@ -321,12 +316,12 @@ void Begin(ClientParts& parts, const CallOptions& options, RangeRead::Call call,
   const std::variant<FoundPartition, CallError> found = WithTopicId(
       parts, options, topic, start.topic_id, LookUp(parts, topic, call.request.partition()));
   if (const auto* error = std::get_if<CallError>(&found)) {
-    return call.reactor.Finish(error->ToGrpc());
+    return call.answer.Finish(error->ToGrpc());
   }
   const PartitionId partition = std::get<FoundPartition>(found).id;
   start.topic_id = partition.topic;
   auto read = [&parts, options, call, start](const grpc::Status& status, Offset watermark) mutable {
-    if (!status.ok()) return call.reactor.Finish(status);
+    if (!status.ok()) return call.answer.Finish(status);
     start.min_offset = std::max(start.min_offset, watermark);
     std::make_shared<RangeRead>(parts, options, call, start)->Start();
   };
@@ -336,18 +331,17 @@ void Begin(ClientParts& parts, const CallOptions& options, RangeRead::Call call,
 
 }  // namespace
 
-grpc::ServerUnaryReactor* ServeRead(ClientParts& parts, const v1::ReadRequest& request,
-                                    const CallOptions& options, v1::ReadResponse* response) {
-  auto* reactor = new ReadReactor;
-  reactor->charge = parts.memory.Take(MemoryUse::kRecords, request.SpaceUsedLong());
+void ServeRead(const ClientCall<v1::ReadRequest, v1::ReadResponse>& served) {
+  ClientParts& parts = served.parts;
+  const v1::ReadRequest& request = served.request;
+  const CallOptions& options = served.options;
+  const auto charge = Share(parts.memory.Take(MemoryUse::kRecords, request.SpaceUsedLong()));
+  served.context.Keep(charge);
   TailStart start;
   std::optional<CallError> error = CheckRead(request, &start);
-  if (!error.has_value() && !reactor->charge) error = NoMemoryForReaders();
-  if (error.has_value()) {
-    reactor->Finish(error->ToGrpc());
-    return reactor;
-  }
-  const RangeRead::Call call{request, *response, *reactor};
+  if (!error.has_value() && !*charge) error = NoMemoryForReaders();
+  if (error.has_value()) return served.Fail(*error);
+  const RangeRead::Call call{request, *served.response, *served.answer, *charge};
   const auto known = [&parts, &request] {
     return parts.catalog.FindTopic(request.topic()) != nullptr;
   };
@@ -356,7 +350,6 @@ grpc::ServerUnaryReactor* ServeRead(ClientParts& parts, const v1::ReadRequest& r
         parts, options, IsAheadOfCatalog(parts, call.request.topic(), start.topic_id),
         [&parts, call, start](const CallOptions& settled) { Begin(parts, settled, call, start); });
   });
-  return reactor;
 }
 
 }  // namespace quorum::transport

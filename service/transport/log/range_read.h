@@ -5,20 +5,15 @@
 // This node's own replica is asked first. If it cannot answer, the call is forwarded, with the
 // leader's watermark as its `min_offset`.
 //
-// Thread: gRPC's; the answer is made on a worker.
+// Thread: a poller; the answer is made on a worker.
 
 #pragma once
 
-#include <grpcpp/support/server_callback.h>
-
 #include "quorum/v1/log.pb.h"
-#include "service/transport/routing/call_options.h"
-#include "service/transport/routing/client_parts.h"
+#include "service/transport/routing/client_service.h"
 
 namespace quorum::transport {
 
-// Returns the reactor for gRPC. `request` and `response` live until that reactor is done.
-grpc::ServerUnaryReactor* ServeRead(ClientParts& parts, const v1::ReadRequest& request,
-                                    const CallOptions& options, v1::ReadResponse* response);
+void ServeRead(const ClientCall<v1::ReadRequest, v1::ReadResponse>& served);
 
 }  // namespace quorum::transport

@@ -12,6 +12,8 @@
 #include "service/transport/log/stall_error.h"
 #include "service/transport/log/tail_plan.h"
 #include "service/transport/routing/topic_ids.h"
+#include "service/transport/runtime/messages.h"
+#include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {
 namespace {
@@ -64,26 +66,24 @@ std::optional<v1::TailRequest> RestIn(const grpc::Status& status) {
   return std::nullopt;
 }
 
-// One stream to one node. It lives from Start to OnDone.
+// One stream to one node. It lives until its status has come.
 //
-// The next read begins when this node's client has taken the last message. Until then no read is
-// pending, and gRPC could end the call (OnDone) before Next uses it. AddHold prevents that. The
-// hold must be removed exactly once: by the read that fails, or by Cancel if no read is pending.
-// `released_` says whether that has happened.
-class TailRelay::Call : public grpc::ClientBidiReactor<v1::TailRequest, grpc::ByteBuffer> {
+// The next read begins when this node's client has taken the last message. The status is asked for
+// exactly once: after the read that fails, or by Cancel if no read is pending. `released_` says
+// whether that has happened.
+class TailRelay::Call {
  public:
   Call(std::shared_ptr<TailRelay> relay, const v1::TailRequest& request)
-      : relay_(std::move(relay)), request_(request) {}
+      : relay_(std::move(relay)), request_(Serialized(request)) {}
 
   void Start(const std::shared_ptr<Call>& self, const std::shared_ptr<grpc::Channel>& channel) {
     self_ = self;
-    grpc::TemplatedGenericStub<v1::TailRequest, grpc::ByteBuffer> stub(channel);
-    stub.PrepareBidiStreamingCall(&context_, "/quorum.v1.LogService/Tail", grpc::StubOptions(),
-                                  this);
-    AddHold();
-    StartWriteLast(&request_, grpc::WriteOptions());
-    StartRead(&message_);
-    StartCall();
+    // Sends the headers together with the request, so StartCall has no event of its own.
+    context_.set_initial_metadata_corked(true);
+    stream_ = grpc::GenericStub(channel).PrepareCall(&context_, "/quorum.v1.LogService/Tail",
+                                                     Poller::Near().queue());
+    stream_->StartCall(nullptr);
+    stream_->Write(request_, grpc::WriteOptions().set_last_message(), sent_.tag());
   }
 
   void Next() {
@@ -92,7 +92,7 @@ class TailRelay::Call : public grpc::ClientBidiReactor<v1::TailRequest, grpc::By
       if (released_) return;
       reading_ = true;
     }
-    StartRead(&message_);
+    stream_->Read(&message_, read_.tag());
   }
 
   void Cancel() {
@@ -103,16 +103,20 @@ class TailRelay::Call : public grpc::ClientBidiReactor<v1::TailRequest, grpc::By
       release = !reading_ && !released_;
       released_ = released_ || release;
     }
-    if (release) RemoveHold();
+    if (release) AskForStatus();
   }
 
-  // A read is pending, and releases the hold when it fails.
+  // A read is pending, and asks for the status when it fails.
   void EndSilence() {
     silent_ = true;
     context_.TryCancel();
   }
 
-  void OnReadDone(bool ok) override {
+ private:
+  void AskForStatus() { stream_->Finish(&status_, finished_.tag()); }
+  void OnSent(bool /*ok*/) { stream_->Read(&message_, read_.tag()); }
+
+  void OnRead(bool ok) {
     bool release = false;
     {
       MutexLock lock(&mutex_);
@@ -122,25 +126,30 @@ class TailRelay::Call : public grpc::ClientBidiReactor<v1::TailRequest, grpc::By
       released_ = released_ || release;
     }
     if (ok) relay_->OnCallMessage(message_);
-    if (release) RemoveHold();
+    if (release) AskForStatus();
   }
 
-  void OnDone(const grpc::Status& status) override {
+  void OnFinished(bool /*ok*/) {
     bool begun = false;
     {
       MutexLock lock(&mutex_);
       begun = begun_;
     }
     const std::shared_ptr<Call> self = std::move(self_);
-    relay_->OnCallDone(status, begun, silent_.load());
+    relay_->OnCallDone(status_, begun, silent_.load());
   }
 
- private:
   const std::shared_ptr<TailRelay> relay_;
-  const v1::TailRequest request_;
+  const grpc::ByteBuffer request_;
   std::shared_ptr<Call> self_;
   grpc::ClientContext context_;
+  // Lies in memory that belongs to `context_`.
+  std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;
   grpc::ByteBuffer message_;
+  grpc::Status status_;
+  MemberEvent<Call, &Call::OnSent> sent_{this};
+  MemberEvent<Call, &Call::OnRead> read_{this};
+  MemberEvent<Call, &Call::OnFinished> finished_{this};
   std::atomic<bool> silent_{false};
   Mutex mutex_;
   bool reading_ ABSL_GUARDED_BY(mutex_) = true;

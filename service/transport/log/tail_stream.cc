@@ -1,18 +1,15 @@
 #include "service/transport/log/tail_stream.h"
 
-#include <grpcpp/impl/codegen/proto_utils.h>
-
 #include <utility>
 
 namespace quorum::transport {
 
-TailStream* TailStream::Start(ClientParts& parts, const v1::TailRequest& request,
-                              const CallOptions& options) {
-  const auto stream = std::make_shared<TailStream>();
+void TailStream::Start(ClientParts& parts, const v1::TailRequest& request,
+                       const CallOptions& options) {
+  const auto stream = std::make_shared<TailStream>(*options.context);
   const auto tail = std::make_shared<PartitionTail>(parts, request, options, stream);
   stream->tail_ = tail;
   tail->Open();
-  return stream.get();
 }
 
 void TailStream::Send(std::shared_ptr<const TailMessage> message) {
@@ -22,7 +19,8 @@ void TailStream::Send(std::shared_ptr<const TailMessage> message) {
     writing_ = true;
   }
   message_ = std::move(message);
-  StartWrite(&message_->bytes);
+  grpc::ByteBuffer bytes = message_->bytes;
+  server_call().Write(&bytes);
 }
 
 void TailStream::OnWriteDone(bool ok) {
@@ -36,7 +34,7 @@ void TailStream::OnWriteDone(bool ok) {
     status = status_;
     if (status.has_value()) ended_ = true;
   }
-  if (status.has_value()) return Finish(*status);
+  if (status.has_value()) return server_call().Finish(*status);
   if (!ok) return OnCancel();
   tail->OnSent();
 }
@@ -58,7 +56,7 @@ void TailStream::End(const grpc::Status& status) {
     }
     ended_ = true;
   }
-  Finish(status);
+  server_call().Finish(status);
 }
 
 bool TailStream::HasEnded() {

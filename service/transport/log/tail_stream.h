@@ -7,7 +7,6 @@
 #pragma once
 
 #include <grpcpp/support/byte_buffer.h>
-#include <grpcpp/support/server_callback.h>
 
 #include <memory>
 #include <optional>
@@ -19,14 +18,16 @@
 #include "service/transport/log/tail_outlet.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/client_parts.h"
+#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 
-class TailStream : public grpc::ServerWriteReactor<grpc::ByteBuffer>, public TailOutlet {
+class TailStream : public Reactor, public TailOutlet {
  public:
-  // Begins at once. gRPC keeps the returned pointer until OnDone. `parts` must outlive the server.
-  static TailStream* Start(ClientParts& parts, const v1::TailRequest& request,
-                           const CallOptions& options);
+  // Begins at once. `parts` must outlive the server.
+  static void Start(ClientParts& parts, const v1::TailRequest& request, const CallOptions& options);
+
+  explicit TailStream(ServerCall& call) : Reactor(call) {}
 
   void OnWriteDone(bool ok) override;
   void OnCancel() override;

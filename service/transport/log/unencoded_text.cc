@@ -41,18 +41,13 @@ bool ProvesEncoding(const std::string& bytes) {
 }
 
 // Whether the caller is a tool that takes messages as JSON, according to its user agent.
-bool TakesJson(const grpc::CallbackServerContext& context) {
-  const auto agent = context.client_metadata().find("user-agent");
-  if (agent == context.client_metadata().end()) return false;
-  const absl::string_view name(agent->second.data(), agent->second.size());
+bool TakesJson(const ServerCall& context) {
+  const absl::string_view name = context.Header("user-agent").value_or("");
   return absl::StrContains(name, "grpcurl/") || absl::StrContains(name, "grpcui/") ||
          absl::StrContains(name, "buf/");
 }
 
-bool SaysBase64(const grpc::CallbackServerContext& context) {
-  const auto bytes = context.client_metadata().find("quorum-bytes");
-  return bytes != context.client_metadata().end() && bytes->second == "base64";
-}
+bool SaysBase64(const ServerCall& context) { return context.Header("quorum-bytes") == "base64"; }
 
 }  // namespace
 
@@ -77,9 +72,7 @@ std::optional<UnencodedText> FindUnencodedText(
   return found;
 }
 
-bool WantsWarnings(const grpc::CallbackServerContext& context) {
-  return TakesJson(context) && !SaysBase64(context);
-}
+bool WantsWarnings(const ServerCall& context) { return TakesJson(context) && !SaysBase64(context); }
 
 std::optional<std::string> WarnOfUnencodedText(
     const google::protobuf::RepeatedPtrField<v1::Record>& records) {

@@ -12,13 +12,12 @@
 
 #pragma once
 
-#include <grpcpp/server_context.h>
-
 #include <optional>
 #include <string>
 
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
+#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 
@@ -40,7 +39,7 @@ std::optional<UnencodedText> FindUnencodedText(
 
 // True if the caller is a tool that takes JSON. The caller can send the metadata
 // "quorum-bytes: base64" to say that its bytes are meant.
-bool WantsWarnings(const grpc::CallbackServerContext& context);
+bool WantsWarnings(const ServerCall& context);
 
 // Returns a warning for an append with unencoded text. The append is not refused, because the bytes
 // may be meant.

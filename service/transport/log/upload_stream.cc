@@ -17,6 +17,7 @@
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/current_catalog.h"
 #include "service/transport/routing/topic_ids.h"
+#include "service/transport/runtime/messages.h"
 
 namespace quorum::transport {
 
@@ -68,12 +69,11 @@ std::optional<CallError> CheckHeader(const Header& header) {
 
 // At any time the stream either waits for a message or stores a piece. Other threads end it only
 // while it waits, so a piece never outlives the context of its call.
-class UploadStream final : public grpc::ServerReadReactor<grpc::ByteBuffer>,
-                           public std::enable_shared_from_this<UploadStream> {
+class UploadStream final : public Reactor, public std::enable_shared_from_this<UploadStream> {
  public:
-  UploadStream(ClientParts& parts, RestoreChecks& checks, grpc::CallbackServerContext& context,
-               const RequestParser& parser, v1::UploadSnapshotResponse* response)
-      : parts_(parts), checks_(checks), context_(context), parser_(parser), response_(*response) {}
+  UploadStream(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
+               const RequestParser& parser)
+      : Reactor(context), parts_(parts), checks_(checks), parser_(parser) {}
 
   void Start() {
     self_ = shared_from_this();
@@ -112,7 +112,7 @@ class UploadStream final : public grpc::ServerReadReactor<grpc::ByteBuffer>,
     lingering_ = parts_.memory.Linger(now, [self = shared_from_this(), now] {
       self->EndWait(now, Throttled("the upload is slow, and other calls need its memory"));
     });
-    StartRead(&wire_);
+    server_call().Read(&wire_);
   }
 
   // Ends the call if it has been waiting for a message since `since` or longer.
@@ -171,7 +171,7 @@ class UploadStream final : public grpc::ServerReadReactor<grpc::ByteBuffer>,
   }
 
   void OnLastMessage() {
-    if (context_.IsCancelled()) return End(grpc::Status::CANCELLED);
+    if (server_call().IsCancelled()) return End(grpc::Status::CANCELLED);
     if (!header_.has_value()) return Fail(InvalidField("header", "is required"));
     if (header_->has_size_bytes()) return End(grpc::Status::OK);
     closed_ = true;
@@ -199,7 +199,7 @@ class UploadStream final : public grpc::ServerReadReactor<grpc::ByteBuffer>,
 
   void Store(uint64_t position, std::string data) {
     CallOptions options;
-    const std::optional<CallError> error = ReadOptions(parts_, context_, *header_, &options);
+    const std::optional<CallError> error = ReadOptions(parts_, server_call(), *header_, &options);
     if (error.has_value()) return Fail(*error);
     const auto piece = std::make_shared<v1::UploadSnapshotRequest>();
     *piece->mutable_header() = *header_;
@@ -229,15 +229,16 @@ class UploadStream final : public grpc::ServerReadReactor<grpc::ByteBuffer>,
       MutexLock lock(&mutex_);
       ended_ = true;
     }
-    Finish(status);
+    if (!status.ok()) return server_call().Finish(status);
+    grpc::ByteBuffer answer = Serialized(response_);
+    server_call().Close(&answer, status);
   }
 
   ClientParts& parts_;
   RestoreChecks& checks_;
-  grpc::CallbackServerContext& context_;
   const RequestParser& parser_;
   // The last answer of the leader.
-  v1::UploadSnapshotResponse& response_;
+  v1::UploadSnapshotResponse response_;
   std::shared_ptr<UploadStream> self_;
   MemoryBudget::Charge charge_;
   uint64_t lingering_ = 0;
@@ -260,13 +261,9 @@ class UploadStream final : public grpc::ServerReadReactor<grpc::ByteBuffer>,
 
 }  // namespace
 
-grpc::ServerReadReactor<grpc::ByteBuffer>* ServeUpload(ClientParts& parts, RestoreChecks& checks,
-                                                       grpc::CallbackServerContext& context,
-                                                       const RequestParser& parser,
-                                                       v1::UploadSnapshotResponse* response) {
-  const auto stream = std::make_shared<UploadStream>(parts, checks, context, parser, response);
-  stream->Start();
-  return stream.get();
+void ServeUpload(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
+                 const RequestParser& parser) {
+  std::make_shared<UploadStream>(parts, checks, context, parser)->Start();
 }
 
 }  // namespace quorum::transport

@@ -11,25 +11,21 @@
 
 #pragma once
 
-#include <grpcpp/server_context.h>
-#include <grpcpp/support/server_callback.h>
-
 #include <cstddef>
 
 #include "quorum/v1/log.pb.h"
 #include "service/transport/entrance/request_parser.h"
 #include "service/transport/log/restore_checks.h"
 #include "service/transport/routing/client_parts.h"
+#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 
 // The most data in one message.
 inline constexpr size_t kUploadPieceBytesMax = size_t{1} << 20;
 
-// Returns the reactor for gRPC. The other arguments live until that reactor is done.
-grpc::ServerReadReactor<grpc::ByteBuffer>* ServeUpload(ClientParts& parts, RestoreChecks& checks,
-                                                       grpc::CallbackServerContext& context,
-                                                       const RequestParser& parser,
-                                                       v1::UploadSnapshotResponse* response);
+// The arguments live until the call is done.
+void ServeUpload(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
+                 const RequestParser& parser);
 
 }  // namespace quorum::transport

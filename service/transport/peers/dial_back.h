@@ -6,11 +6,9 @@
 // it asks each voter to open a new connection to its address, and to check who answers there. An
 // existing connection proves nothing, because a firewall or a name may have changed since.
 //
-// Thread: any. Completions run on gRPC's threads, or on the caller's if no call can be made.
+// Thread: any. Completions run on a poller, or on the caller's if no call can be made.
 
 #pragma once
-
-#include <grpcpp/server_context.h>
 
 #include <chrono>
 #include <cstddef>

@@ -10,8 +10,6 @@
 
 #pragma once
 
-#include <grpcpp/server_context.h>
-
 #include <vector>
 
 #include "quorum/v1/observer.pb.h"

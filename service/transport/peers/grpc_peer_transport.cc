@@ -19,6 +19,7 @@
 #include "service/transport/peers/fetch_answer_codec.h"
 #include "service/transport/peers/refusal_probe.h"
 #include "service/transport/peers/request_codec.h"
+#include "service/transport/runtime/messages.h"
 
 namespace quorum::transport {
 namespace {
@@ -47,38 +48,28 @@ bool IsFenced(KnownStarts* starts, const shard::PeerIdentity& peer) {
 }  // namespace
 
 template <typename Response>
-UnaryDone<Response> GrpcPeerTransport::Answer(const ReplicaKey& asked,
-                                              std::shared_ptr<PeerRoute> route,
-                                              shard::PeerDone done) const {
-  return [this, asked, route = std::move(route), done = std::move(done),
-          answers = channels_.addresses().Answers(asked.id)](const grpc::Status& status,
-                                                             const Response& response) {
-    if (route != nullptr) channels_.OnDone(asked.id, *route, status, answers);
-    if (!status.ok()) {
-      const google::rpc::Status details = RpcStatusOf(status);
-      if (founding_ != nullptr && HasReason(details, v1::ERROR_REASON_INCONSISTENT_FOUNDING)) {
-        founding_->OnRefused(status.error_message());
-      }
-      if (HasReason(details, v1::ERROR_REASON_FENCED_INCARNATION)) {
-        done(shard::LaneResponse{{}, shard::RefusedRequest{shard::EnvelopeError::kFencedStart}});
-      } else {
-        done(FailureOf(status));
-      }
-      return;
+shard::PeerResult GrpcPeerTransport::ResultOf(const Asked& asked, const grpc::Status& status,
+                                              const Response& response) const {
+  if (asked.route != nullptr) {
+    channels_.OnDone(asked.key.id, *asked.route, status, asked.answers_before);
+  }
+  if (!status.ok()) {
+    const google::rpc::Status details = RpcStatusOf(status);
+    if (founding_ != nullptr && HasReason(details, v1::ERROR_REASON_INCONSISTENT_FOUNDING)) {
+      founding_->OnRefused(status.error_message());
     }
-    absl::StatusOr<shard::LaneResponse> answer;
-    if constexpr (std::is_same_v<Response, grpc::ByteBuffer>) {
-      answer = DecodeFetchAnswer(response);
-    } else {
-      answer = Decode(response);
-    }
-    if (!answer.ok()) {
-      done(raft::PeerFailure::kUnknown);
-      return;
-    }
-    Note(asked, *route, answers, *answer);
-    done(*std::move(answer));
-  };
+    if (!HasReason(details, v1::ERROR_REASON_FENCED_INCARNATION)) return FailureOf(status);
+    return shard::LaneResponse{{}, shard::RefusedRequest{shard::EnvelopeError::kFencedStart}};
+  }
+  absl::StatusOr<shard::LaneResponse> answer;
+  if constexpr (std::is_same_v<Response, grpc::ByteBuffer>) {
+    answer = DecodeFetchAnswer(response);
+  } else {
+    answer = Decode(response);
+  }
+  if (!answer.ok()) return raft::PeerFailure::kUnknown;
+  Note(asked.key, *asked.route, asked.answers_before, *answer);
+  return *std::move(answer);
 }
 
 template <typename Request>
@@ -102,29 +93,31 @@ void GrpcPeerTransport::Note(const ReplicaKey& asked, const PeerRoute& route,
   for (const KnownAddress& known : answer.addresses) channels_.addresses().Learn(known);
 }
 
-shard::PeerDone GrpcPeerTransport::Explain(NodeId node,
-                                           std::shared_ptr<grpc::ClientContext> context,
-                                           shard::PeerDone done) {
-  return
-      [this, node, context = std::move(context), done = std::move(done)](shard::PeerResult result) {
-        const bool answered = result.response.has_value();
-        if (answered ? result.response->responder.key.id != node
-                     : result.failure != raft::PeerFailure::kConnectionBroke) {
-          done(std::move(result));
-          return;
-        }
-        std::string peer = context->peer();
-        if (!answered && !IsIpPeer(peer)) {
-          ExplainRefusal(node, done);
-          return;
-        }
-        // An answer counts too, because the process may end while no Fetch is on its way.
-        {
-          MutexLock lock(&mutex_);
-          fetched_at_[node] = std::move(peer);
-        }
-        done(std::move(result));
-      };
+void GrpcPeerTransport::Fetch(const Asked& asked, const grpc::ByteBuffer& request, Duration timeout,
+                              shard::PeerDone done) {
+  auto then = [this, asked, done = std::move(done)](const grpc::Status& status,
+                                                    const grpc::ByteBuffer& answer,
+                                                    const std::string& peer) {
+    Explain(asked.key.id, peer, ResultOf(asked, status, answer), done);
+  };
+  if (asked.route == nullptr) return then(NoAddressStatus(), {}, "");
+  asked.route->fetches.Call(calls_, request, timeout, std::move(then));
+}
+
+void GrpcPeerTransport::Explain(NodeId node, const std::string& peer, shard::PeerResult result,
+                                const shard::PeerDone& done) {
+  const bool answered = result.response.has_value();
+  if (answered ? result.response->responder.key.id != node
+               : result.failure != raft::PeerFailure::kConnectionBroke) {
+    return done(std::move(result));
+  }
+  if (!answered && !IsIpPeer(peer)) return ExplainRefusal(node, done);
+  // An answer counts too, because the process may end while no Fetch is on its way.
+  {
+    MutexLock lock(&mutex_);
+    fetched_at_[node] = peer;
+  }
+  done(std::move(result));
 }
 
 void GrpcPeerTransport::ExplainRefusal(NodeId node, const shard::PeerDone& done) {
@@ -160,19 +153,20 @@ void GrpcPeerTransport::DialBack(const ReplicaKey& voter, Duration timeout,
 void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone done) {
   const shard::Envelope& envelope = request.envelope;
   const ReplicaKey& to = envelope.to.key;
-  const ChannelUse use = UseOf(request.body);
-  std::shared_ptr<PeerRoute> route = channels_.Find(to, use);
-  const std::shared_ptr<grpc::Channel> channel = route == nullptr ? nullptr : route->channel;
+  const Asked asked{to, channels_.Find(to, UseOf(request.body)),
+                    channels_.addresses().Answers(to.id)};
   const auto own_address = [&] {
     return channels_.addresses().Find(envelope.from.key.id).value_or("");
   };
-  const auto context = std::make_shared<grpc::ClientContext>();
-  if (use == ChannelUse::kFetch) done = Explain(to.id, context, std::move(done));
   // `response` only names the type of the answer.
   const auto send = [&](auto message, const auto& response) {
     using Response = std::decay_t<decltype(response)>;
-    StartUnary<Response>(calls_, channel, Signed(std::move(message)), timeout,
-                         Answer<Response>(to, std::move(route), std::move(done)), context);
+    StartUnary<Response>(
+        calls_, asked.route == nullptr ? nullptr : asked.route->channel, Signed(std::move(message)),
+        timeout,
+        [this, asked, done = std::move(done)](const grpc::Status& status, const Response& answer) {
+          done(ResultOf(asked, status, answer));
+        });
   };
   std::visit(Overloaded{
                  [&](const shard::VoteBatch& batch) {
@@ -189,7 +183,8 @@ void GrpcPeerTransport::Send(shard::LaneRequest request, Duration timeout, shard
                    send(EncodeEnd(envelope, batch, own_address()), v1::EndQuorumEpochResponse());
                  },
                  [&](const shard::FetchBatch& batch) {
-                   send(EncodeFetch(envelope, batch), grpc::ByteBuffer());
+                   Fetch(asked, Serialized(Signed(EncodeFetch(envelope, batch))), timeout,
+                         std::move(done));
                  },
                  [&](const shard::SnapshotBatch& batch) {
                    send(EncodeFetchSnapshot(envelope, batch), v1::FetchSnapshotResponse());

@@ -8,12 +8,12 @@
 // machine refuses a new one to the same IP address, because no process listens there. So if a Fetch
 // fails, the shard is told whether its connection broke, or whether a new one is refused.
 //
-// Thread: Send from any shard thread. Completions run on gRPC's threads. The destructor cancels
+// Thread: Send from any shard thread. Completions run on the pollers. The destructor cancels
 // what is outstanding and waits for the completions, so the shards must outlive it.
 
 #pragma once
 
-#include <grpcpp/client_context.h>
+#include <grpcpp/support/byte_buffer.h>
 
 #include <functional>
 #include <map>
@@ -59,10 +59,20 @@ class GrpcPeerTransport : public shard::PeerTransport {
   void Shutdown() { calls_.CancelAndWait(); }
 
  private:
-  // Returns the completion of a call, which gives the shard the answer or the kind of failure.
+  // One call. `route` is null if the address is not known.
+  struct Asked {
+    ReplicaKey key;
+    std::shared_ptr<PeerRoute> route;
+    // AddressBook::Answers before the call.
+    uint64_t answers_before;
+  };
+
+  void Fetch(const Asked& asked, const grpc::ByteBuffer& request, Duration timeout,
+             shard::PeerDone done);
+  // Returns the answer or the kind of failure, for the shard.
   template <typename Response>
-  UnaryDone<Response> Answer(const ReplicaKey& asked, std::shared_ptr<PeerRoute> route,
-                             shard::PeerDone done) const;
+  shard::PeerResult ResultOf(const Asked& asked, const grpc::Status& status,
+                             const Response& response) const;
   // Returns the request with the hash of this node's founding voters.
   template <typename Request>
   Request Signed(Request request) const;
@@ -70,10 +80,9 @@ class GrpcPeerTransport : public shard::PeerTransport {
   void Note(const ReplicaKey& asked, const PeerRoute& route, uint64_t answers_before,
             const shard::LaneResponse& answer) const;
 
-  // Returns a completion that first finds out why the call of `context` failed, if it did, and then
-  // calls `done`.
-  shard::PeerDone Explain(NodeId node, std::shared_ptr<grpc::ClientContext> context,
-                          shard::PeerDone done);
+  // Finds out why a Fetch to the address `peer` has failed, if it has, and then calls `done`.
+  void Explain(NodeId node, const std::string& peer, shard::PeerResult result,
+               const shard::PeerDone& done);
   // For a call that never had a connection: tests whether the address of the last Fetch that had
   // one refuses new connections.
   void ExplainRefusal(NodeId node, const shard::PeerDone& done);

@@ -115,6 +115,7 @@ ObserverService::ObserverService(Receiver self, Incarnation incarnation, const P
       incarnation_(incarnation),
       parts_(parts) {
   AddUnary("Fetch", this, &ObserverService::Fetch);
+  AddKept("FetchStream", this, &ObserverService::Fetch);
   AddUnary("FetchSnapshot", this, &ObserverService::FetchSnapshot);
   AddUnary("Metadata", this, &ObserverService::Metadata);
   AddUnary("DiscoverBrokers", this, &ObserverService::DiscoverBrokers);
@@ -124,7 +125,7 @@ ObserverService::ObserverService(Receiver self, Incarnation incarnation, const P
 void ObserverService::Fetch(const ServedCall<v1::FetchRequest, grpc::ByteBuffer>& call) {
   absl::StatusOr<shard::LaneRequest> decoded = Decode(call.request, self_);
   if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
-  PostToLane(parts_.shards, *std::move(decoded), self_, call.reactor, [this, call](auto answer) {
+  PostToLane(parts_.shards, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
     workers_.Run(CountEntries(*answer), [this, call, answer] {
       *call.response =
           EncodeFetchAnswer(answer->responder, std::get<shard::FetchAnswer>(answer->body),
@@ -139,7 +140,7 @@ void ObserverService::FetchSnapshot(
   absl::StatusOr<shard::LaneRequest> decoded = Decode(call.request, self_);
   if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
 
-  PostToLane(parts_.shards, *std::move(decoded), self_, call.reactor, [this, call](auto answer) {
+  PostToLane(parts_.shards, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
     snapshot_workers_.Post([call, answer] {
       Encode(answer->responder, std::get<shard::SnapshotAnswer>(answer->body), call.request,
              call.response);

@@ -4,7 +4,6 @@
 
 #pragma once
 
-#include <grpcpp/support/server_callback.h>
 #include <grpcpp/support/status.h>
 
 #include <utility>
@@ -16,6 +15,7 @@
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/receiver.h"
 #include "service/transport/common/workers.h"
+#include "service/transport/entrance/exchange.h"
 
 namespace quorum::transport {
 
@@ -31,15 +31,15 @@ grpc::Status RefusalOf(shard::EnvelopeError error, const Receiver& receiver);
 // `done` gets the answer, on the shard's thread, and must finish the call.
 template <typename Done>
 void PostToLane(shard::ShardDirectory& shards, shard::LaneRequest request, const Receiver& receiver,
-                grpc::ServerUnaryReactor* reactor, Done done) {
+                UnaryAnswer* call, Done done) {
   shard::ShardApi& owner = shards.ForLane(request.envelope.lane);
   const bool taken =
-      owner.Post(std::move(request), [&receiver, reactor, done](shard::LaneResponse answer) {
+      owner.Post(std::move(request), [&receiver, call, done](shard::LaneResponse answer) {
         const auto* refused = std::get_if<shard::RefusedRequest>(&answer.body);
-        if (refused != nullptr) return reactor->Finish(RefusalOf(refused->error, receiver));
+        if (refused != nullptr) return call->Finish(RefusalOf(refused->error, receiver));
         done(Share(std::move(answer)));
       });
-  if (!taken) reactor->Finish(RefusalOf(shard::EnvelopeError::kThrottled, receiver));
+  if (!taken) call->Finish(RefusalOf(shard::EnvelopeError::kThrottled, receiver));
 }
 
 }  // namespace quorum::transport

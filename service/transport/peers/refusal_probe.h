@@ -6,7 +6,7 @@
 // connection of its own. If the machine is up, it answers within a round trip. A machine that is
 // down, or cut off by the network, does not answer, and then nothing is known about the process.
 //
-// Thread: any. `done` runs exactly once, on the calling thread or on one of gRPC. It must return
+// Thread: any. `done` runs exactly once, on the calling thread or on a poller. It must return
 // quickly.
 
 #pragma once

@@ -23,7 +23,7 @@ void VoterService::Serve(const ServedCall<Request, Response>& call) {
   if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
   const shard::PeerIdentity& from = decoded->envelope.from;
   addresses_.Learn({from.key, from.incarnation.value_or(Incarnation(0)), decoded->sender_address});
-  PostToLane(shards_, *std::move(decoded), self_, call.reactor, [this, call](auto answer) {
+  PostToLane(shards_, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
     workers_.Run(std::get<shard::HeaderAnswer>(answer->body).entries.size(), [this, call, answer] {
       Encode(answer->responder, std::get<shard::HeaderAnswer>(answer->body), call.response);
       EncodeAddresses(LeaderAddresses(addresses_, *answer),

@@ -6,7 +6,7 @@
 // wait. Calls about known topics go on at once, because otherwise a catalog without a quorum would
 // stop all reads.
 //
-// Thread: any. A completion runs before the function returns, or on a thread of gRPC.
+// Thread: any. A completion runs before the function returns, or on a poller.
 
 #pragma once
 

@@ -5,8 +5,6 @@
 
 #pragma once
 
-#include <grpcpp/server_context.h>
-
 #include <algorithm>
 #include <functional>
 #include <optional>
@@ -18,6 +16,7 @@
 #include "service/transport/common/call_error.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/partition_lookup.h"
+#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 
@@ -37,7 +36,7 @@ struct CallOptions {
   // The deadline of the gRPC call, without the time-outs of the request and of this node.
   MonoTime caller_deadline = kNever;
   // The call with its metadata. Null in options that may outlive their call.
-  grpc::CallbackServerContext* context = nullptr;
+  ServerCall* context = nullptr;
 };
 
 // Returns the end of a wait that begins now, and that the request's time-out does not limit.
@@ -62,7 +61,7 @@ struct IsForwardable<Request, std::void_t<decltype(std::declval<Request>().forwa
 // Fills `options`, or returns the error with which the whole call is refused. `parts` and `context`
 // must outlive the options.
 template <typename Request>
-std::optional<CallError> ReadOptions(const ClientParts& parts, grpc::CallbackServerContext& context,
+std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& context,
                                      const Request& request, CallOptions* options) {
   if (std::optional<CallError> error = RefuseCall(parts, request.cluster_id())) return error;
   const MonoTime now = parts.clock.Now();

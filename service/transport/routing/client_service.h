@@ -12,9 +12,6 @@
 
 #pragma once
 
-#include <grpcpp/server_context.h>
-#include <grpcpp/support/server_callback.h>
-
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -26,6 +23,7 @@
 #include "service/transport/entrance/service.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/client_parts.h"
+#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 
@@ -34,11 +32,10 @@ template <typename Request, typename Response>
 struct ClientCall : ServedCall<Request, Response> {
   // Returns a completion that finishes the call with its arguments.
   std::function<void(const grpc::Status&, Response)> Reply() const {
-    return
-        [to = this->reactor, into = this->response](const grpc::Status& status, Response result) {
-          *into = std::move(result);
-          to->Finish(status);
-        };
+    return [to = this->answer, into = this->response](const grpc::Status& status, Response result) {
+      *into = std::move(result);
+      to->Finish(status);
+    };
   }
 
   ClientParts& parts;
@@ -65,24 +62,17 @@ class ClientService : public Service {
     });
   }
 
-  // For a handler with a reactor of its own.
-  template <typename Request, typename Response>
-  void Add(const char* name, grpc::ServerUnaryReactor* (*serve)(ClientParts&, const Request&,
-                                                                const CallOptions&, Response*)) {
-    AddEntered<Request, Response>(name, serve);
-  }
-
-  // For a method with a stream of responses. The handler encodes them itself.
-  template <typename Request, typename Stream>
+  // For a method with a stream of responses. The handler makes a reactor.
+  template <typename Request>
   void AddStream(const char* name,
-                 Stream* (*serve)(ClientParts&, const Request&, const CallOptions&)) {
-    using Reactor = grpc::ServerWriteReactor<grpc::ByteBuffer>;
-    AddResponseStream<Request, grpc::ByteBuffer>(
-        name, [this, serve](Context* context, Arrival<Request>& arrival) -> Reactor* {
+                 void (*serve)(ClientParts&, const Request&, const CallOptions&)) {
+    AddResponseStream<Request>(
+        name, [this, serve](ServerCall& context, const Arrival<Request>& arrival) {
           CallOptions options;
-          const std::optional<CallError> error = this->Enter(*context, &arrival, &options);
-          if (error.has_value()) return Refusing<Reactor>(*error);
-          return serve(parts_, arrival.request, options);
+          const std::optional<CallError> error =
+              this->Enter(context, arrival.request, arrival.parsed_bytes, &options);
+          if (error.has_value()) return context.Finish(error->ToGrpc());
+          serve(parts_, arrival.request, options);
         });
   }
 
@@ -94,40 +84,26 @@ class ClientService : public Service {
 
   template <typename Request, typename Response, typename Serve>
   void AddCall(const char* name, Serve serve) {
-    AddEntered<Request, Response>(name, [serve](ClientParts& parts, const Request& request,
-                                                const CallOptions& options, Response* response) {
-      grpc::ServerUnaryReactor* reactor = options.context->DefaultReactor();
-      serve(ClientCall<Request, Response>{
-          {*options.context, request, response, reactor}, parts, options});
-      return reactor;
-    });
-  }
-
-  template <typename Request, typename Response, typename Serve>
-  void AddEntered(const char* name, Serve serve) {
-    AddUnary<Request, Response>(name,
-                                [this, serve](Context* context, Arrival<Request>& arrival,
-                                              Response* response) -> grpc::ServerUnaryReactor* {
-                                  CallOptions options;
-                                  const std::optional<CallError> error =
-                                      this->Enter(*context, &arrival, &options);
-                                  if (error.has_value())
-                                    return Refusing<grpc::ServerUnaryReactor>(*error);
-                                  return serve(parts_, arrival.request, options, response);
-                                });
+    AddUnary<Request, Response>(
+        name, [this, serve](const ServedCall<Request, Response>& served, size_t parsed_bytes) {
+          ClientCall<Request, Response> call{served, parts_, {}};
+          const std::optional<CallError> error =
+              this->Enter(served.context, served.request, parsed_bytes, &call.options);
+          error.has_value() ? served.Fail(*error) : serve(call);
+        });
   }
 
   template <typename Request>
-  std::optional<CallError> Enter(Context& context, Arrival<Request>* arrival,
+  std::optional<CallError> Enter(ServerCall& context, const Request& request, size_t parsed_bytes,
                                  CallOptions* options) {
-    std::optional<CallError> error = ReadOptions(parts_, context, arrival->request, options);
+    std::optional<CallError> error = ReadOptions(parts_, context, request, options);
     if (error.has_value()) return error->Refused();
-    if (arrival->parsed_bytes <= kFreeBytesMax) return std::nullopt;
+    if (parsed_bytes <= kFreeBytesMax) return std::nullopt;
     // Not the share of appends, because those queue for it and would leave nothing.
     MemoryBudget::Charge charge =
-        parts_.memory.Take(MemoryUse::kRecords, kRequestCopies * arrival->parsed_bytes);
+        parts_.memory.Take(MemoryUse::kRecords, kRequestCopies * parsed_bytes);
     if (!charge) return Throttled("this node has no memory left for long requests").Refused();
-    arrival->kept = Share(std::move(charge));
+    context.Keep(Share(std::move(charge)));
     return std::nullopt;
   }
 };

@@ -21,13 +21,12 @@ template <typename Response, typename Request>
 void ForwardCall(
     ClientParts& parts, const std::shared_ptr<grpc::Channel>& channel, Request request,
     MonoTime deadline, UnaryDone<Response> done,
-    std::shared_ptr<grpc::ClientContext> context = std::make_shared<grpc::ClientContext>()) {
+    const std::shared_ptr<grpc::ClientContext>& context = std::make_shared<grpc::ClientContext>()) {
   request.set_forwarded_by(parts.self.self.id.value());
   request.set_cluster_id(parts.self.cluster_id);
   const Duration left = std::max<Duration>(deadline - parts.clock.Now(), Duration(1));
   if constexpr (HasTimeout<Request>::value) EncodeDuration(left, request.mutable_timeout());
-  StartUnary<Response>(parts.calls, channel, std::move(request), left + kHopSlack, std::move(done),
-                       std::move(context));
+  StartUnary<Response>(parts.calls, channel, request, left + kHopSlack, std::move(done), context);
 }
 
 }  // namespace quorum::transport

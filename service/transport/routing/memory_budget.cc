@@ -150,14 +150,39 @@ uint64_t MemoryBudget::Linger(MonoTime since, std::function<void()> end) {
 }
 
 void MemoryBudget::Settled(uint64_t lingering) {
-  std::function<void()> unused;
+  // Destroyed after the lock is released.
+  std::map<uint64_t, Lingering>::node_type unused;
+  MutexLock lock(&mutex_);
+  unused = lingering_.extract(lingering);
+  if (unused.empty()) unused = idle_.extract(lingering);
+}
+
+uint64_t MemoryBudget::Idle(Charge* charge, size_t bytes, std::function<void()> end) {
+  CHECK(charge->budget_ == this);
+  const auto use = static_cast<size_t>(charge->use_);
+  MutexLock lock(&mutex_);
+  const size_t others = held_[use] - charge->bytes_;
+  if (!waiting_[use].empty() || others + bytes > ShareOf(charge->use_)) return 0;
+  held_[use] = others + bytes;
+  charge->bytes_ = bytes;
+  idle_.emplace(++last_number_, Lingering{MonoTime(), std::move(end)});
+  return last_number_;
+}
+
+void MemoryBudget::CountAsIdle(uint64_t lingering) {
+  MutexLock lock(&mutex_);
+  idle_.insert(lingering_.extract(lingering));
+}
+
+void MemoryBudget::EndIdle(size_t count) {
+  std::vector<std::function<void()>> ends;
   {
     MutexLock lock(&mutex_);
-    const auto found = lingering_.find(lingering);
-    if (found == lingering_.end()) return;
-    unused = std::move(found->second.end);
-    lingering_.erase(found);
+    while (ends.size() < count && !idle_.empty()) {
+      ends.push_back(std::move(idle_.extract(idle_.begin()).mapped().end));
+    }
   }
+  for (const std::function<void()>& end : ends) end();
 }
 
 void MemoryBudget::EndSlow(MonoTime since) {

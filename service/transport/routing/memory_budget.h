@@ -108,6 +108,14 @@ class MemoryBudget {
   // Ends the registered calls that began before `since`.
   void EndSlow(MonoTime since);
 
+  // Changes `charge` to `bytes`, for a stream that waits for its next request, and registers the
+  // stream as Linger does. Returns 0, and changes nothing, if there is no room or a call waits.
+  uint64_t Idle(Charge* charge, size_t bytes, std::function<void()> end);
+  // Makes a call that was registered by Linger count as an idle stream.
+  void CountAsIdle(uint64_t lingering);
+  // Ends up to `count` idle streams, the oldest first.
+  void EndIdle(size_t count);
+
   size_t bytes_max() const { return bytes_max_; }
   size_t ShareOf(MemoryUse use) const;
   size_t Held(MemoryUse use) const;
@@ -143,6 +151,7 @@ class MemoryBudget {
   MonoTime last_retry_ ABSL_GUARDED_BY(mutex_);
   // Bounded by the charges.
   std::map<uint64_t, Lingering> lingering_ ABSL_GUARDED_BY(mutex_);
+  std::map<uint64_t, Lingering> idle_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

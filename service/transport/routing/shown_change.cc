@@ -20,8 +20,7 @@ constexpr Duration kShownWaitMax = std::chrono::seconds(1);
 
 void TellCatalogPosition(const ClientParts& parts, const CallOptions& options) {
   if (!options.forwarded || options.context == nullptr) return;
-  options.context->AddTrailingMetadata(kCatalogPositionKey,
-                                       absl::StrCat(parts.catalog.Position().value()));
+  options.context->AddTrailer(kCatalogPositionKey, absl::StrCat(parts.catalog.Position().value()));
 }
 
 void AwaitShown(ClientParts& parts, const CallOptions& options,

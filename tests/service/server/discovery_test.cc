@@ -119,15 +119,19 @@ TEST(FoundersInTest, OnlyTheFirstSetOfAWholeLogNamesThem) {
 }
 
 // Node 2. It names node 3 as the founder.
-class Peer : public v1::ObserverService::Service {
+class Peer : public transport::Service {
  public:
-  grpc::Status DiscoverBrokers(grpc::ServerContext*, const v1::DiscoverBrokersRequest*,
-                               v1::DiscoverBrokersResponse* response) override {
+  Peer() : Service("quorum.v1.ObserverService") {
+    AddUnary("DiscoverBrokers", this, &Peer::DiscoverBrokers);
+  }
+
+  void DiscoverBrokers(
+      const transport::ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call) {
     ++asked;
-    response->mutable_responder()->set_node_id(2);
-    response->mutable_responder()->set_directory_id(kSecond.ToBytes());
-    transport::EncodeFounders(Only(kOther), response->mutable_founders());
-    return grpc::Status::OK;
+    call.response->mutable_responder()->set_node_id(2);
+    call.response->mutable_responder()->set_directory_id(kSecond.ToBytes());
+    transport::EncodeFounders(Only(kOther), call.response->mutable_founders());
+    call.Finish(grpc::Status::OK);
   }
 
   std::atomic<int> asked{0};

@@ -21,6 +21,7 @@
 #include "quorum/v1/log.grpc.pb.h"
 #include "quorum/v1/observer.grpc.pb.h"
 #include "quorum/v1/voter.grpc.pb.h"
+#include "service/base/mutex.h"
 #include "service/base/overloaded.h"
 #include "service/base/record_batch.h"
 #include "service/base/record_codec.h"
@@ -58,20 +59,26 @@ class Meter {
  public:
   template <typename Completion>
   void Run(const Completion& completion) {
+    // The completion answers the test, which must not look at the meter before this has ended.
+    MutexLock lock(&mutex_);
     const size_t before = allocated;
     completion();
-    const size_t took = allocated - before;
-    size_t most = most_.load();
-    while (took > most && !most_.compare_exchange_weak(most, took)) {
-    }
+    most_ = std::max(most_, allocated - before);
     ++runs_;
   }
-  size_t most() const { return most_; }
-  int runs() const { return runs_; }
+  size_t most() const {
+    MutexLock lock(&mutex_);
+    return most_;
+  }
+  int runs() const {
+    MutexLock lock(&mutex_);
+    return runs_;
+  }
 
  private:
-  std::atomic<size_t> most_{0};
-  std::atomic<int> runs_{0};
+  mutable Mutex mutex_;
+  size_t most_ ABSL_GUARDED_BY(mutex_) = 0;
+  int runs_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 // Returns a batch with about 4 MiB of small records.

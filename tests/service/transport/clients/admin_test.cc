@@ -1,5 +1,7 @@
 // AdminService over a real connection. Changes go to the controller, and questions to the leader.
 
+#include <grpcpp/security/server_credentials.h>
+#include <grpcpp/server_builder.h>
 #include <gtest/gtest.h>
 
 #include <atomic>
@@ -119,9 +121,12 @@ TEST_F(AdminTest, AControllerThatNamesNoPositionIsAskedForItsHighWatermark) {
   one_.catalog.follows = true;
   EarlierController admin;
   EarlierCatalogLeader log;
-  const auto earlier = GrpcServer::Start({"127.0.0.1:0"}, {&admin, &log});
-  ASSERT_TRUE(earlier.ok());
-  one_.addresses.Learn(At(2, "127.0.0.1:" + std::to_string((*earlier)->port()), 2));
+  int port = 0;
+  grpc::ServerBuilder builder;
+  builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port);
+  const auto earlier = builder.RegisterService(&admin).RegisterService(&log).BuildAndStart();
+  ASSERT_NE(earlier, nullptr);
+  one_.addresses.Learn(At(2, "127.0.0.1:" + std::to_string(port), 2));
   one_.controller.result.error = ControllerError::kNotController;
   one_.controller.result.hint = {KeyOf(2), Epoch(5)};
   one_.hints.Note(kMetadataPartition, {KeyOf(2), Epoch(5)});

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
 #include "service/transport/listener/reflection_service.h"
+#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 namespace {
@@ -122,38 +124,37 @@ TEST_F(HealthReflectionTest, AWatcherGetsEachChange) {
 }
 
 // Stands for gRPC's side of one Watch.
-class WatchStream : public grpc::ServerCallbackWriter<HealthCheckResponse> {
+class WatchStream : public ServerCall {
  public:
-  explicit WatchStream(grpc::ServerWriteReactor<HealthCheckResponse>* watcher) : watcher_(watcher) {
-    BindReactor(watcher);
-  }
-
-  void Write(const HealthCheckResponse*, grpc::WriteOptions) override {
-    if (cancel_before_write) watcher_->OnCancel();
+  gpr_timespec deadline() const override { return gpr_inf_future(GPR_CLOCK_MONOTONIC); }
+  std::optional<absl::string_view> Header(absl::string_view) const override { return {}; }
+  bool IsCancelled() const override { return false; }
+  bool IsStopping() const override { return false; }
+  void AddTrailer(const char*, const std::string&) override {}
+  void Keep(std::shared_ptr<void>) override {}
+  void Bind(Reactor* reactor) override { watcher = reactor; }
+  void Read(grpc::ByteBuffer*) override { calls += "read "; }
+  void Write(grpc::ByteBuffer*) override {
+    if (cancel_before_write) watcher->OnCancel();
     calls += "write ";
   }
-  void Finish(grpc::Status) override { calls += "finish "; }
-  void WriteAndFinish(const HealthCheckResponse*, grpc::WriteOptions, grpc::Status) override {
-    calls += "write finish ";
-  }
-  void SendInitialMetadata() override {}
+  void WriteAndRead(grpc::ByteBuffer*, grpc::ByteBuffer*) override { calls += "write read "; }
+  void Finish(const grpc::Status&) override { calls += "finish "; }
+  void Close(grpc::ByteBuffer*, const grpc::Status&) override { calls += "close "; }
+  void Cancel() override { calls += "cancel "; }
 
   // The caller cancels after the watcher has decided to write, and before gRPC gets the write.
   bool cancel_before_write = false;
   std::string calls;
-
- private:
-  grpc::internal::ServerReactor* reactor() override { return watcher_; }
-  void CallOnDone() override {}
-
-  grpc::ServerWriteReactor<HealthCheckResponse>* const watcher_;
+  Reactor* watcher = nullptr;
 };
 
 TEST_F(HealthReflectionTest, AWatcherThatIsCancelledDuringAWriteFinishesAfterIt) {
   HealthCheckRequest request;
   request.set_service("startup");
-  grpc::ServerWriteReactor<HealthCheckResponse>* watcher = health_.Watch(nullptr, &request);
-  WatchStream stream(watcher);
+  WatchStream stream;
+  health_.Watch(stream, request);
+  Reactor* const watcher = stream.watcher;
   watcher->OnWriteDone(true);
   stream.cancel_before_write = true;
   health_.Set("startup", true);

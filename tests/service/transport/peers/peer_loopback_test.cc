@@ -281,6 +281,18 @@ TEST_F(PeerLoopbackTest, ANodeThatEndsBetweenTwoFetchesIsKnownToRefuse) {
   EXPECT_EQ(failure_, raft::PeerFailure::kRefused);
 }
 
+TEST_F(PeerLoopbackTest, AnIdleStreamDoesNotDelayTheShutdown) {
+  Prng prng(41);
+  shards_.on_request = [&](const shard::LaneRequest&, const shard::PeerReply& reply) {
+    reply({{TestReceiver().self, Incarnation(5)}, shard::FetchAnswer{}});
+  };
+  shard::LaneRequest request{RandomEnvelope(&prng), shard::FetchBatch{}};
+  request.envelope.to.key = TestReceiver().self;
+  ASSERT_TRUE(Send(request).has_value());
+  server_->Shutdown(std::chrono::hours(1));
+  EXPECT_EQ(ErrorsOf("SHUTTING_DOWN"), 0u) << "no request has failed";
+}
+
 TEST_F(PeerLoopbackTest, ShutdownEndsOutstandingCalls) {
   Prng prng(37);
   Latch arrived;

@@ -1,0 +1,123 @@
+#include "service/transport/runtime/call_server.h"
+
+#include <grpc/grpc_security.h>
+
+#include <chrono>
+#include <utility>
+
+#include "absl/container/flat_hash_set.h"
+#include "service/transport/runtime/core_call.h"
+
+#if __has_include(<grpc/credentials.h>)
+#include <grpc/credentials.h>
+#endif
+
+namespace quorum::transport {
+namespace {
+
+// So many calls can arrive at a poller before it has taken one. gRPC queues further ones.
+constexpr int kCallsAwaited = 32;
+
+}  // namespace
+
+// The calls of the server on one poller. Only that poller uses `calls_` and `stopping_`.
+class CallServer::Desk final : public CoreCall::Host {
+ public:
+  Desk(CallServer* server, Poller* poller) : server_(*server), poller_(*poller) {}
+
+  void AwaitCall() {
+    ++server_.open_;
+    CoreCall::AwaitNext(server_.server_, poller_, this);
+  }
+
+  void StopCalls() {
+    ++server_.open_;
+    poller_.RunAfter(Duration::zero(), [this] {
+      stopping_ = true;
+      for (CoreCall* call : calls_) call->Stop();
+      server_.Leave();
+    });
+  }
+
+  void OnArrived(CoreCall* call, absl::string_view path) override {
+    AwaitCall();
+    calls_.insert(call);
+    const auto handler = server_.options_.handlers.find(path);
+    if (handler == server_.options_.handlers.end()) {
+      return call->Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));
+    }
+    handler->second(*call);
+    if (stopping_) call->Stop();
+  }
+
+  void OnStatus(const grpc::Status& status) override {
+    if (server_.options_.on_status) server_.options_.on_status(status);
+  }
+
+  void OnGone(const CoreCall* call) override {
+    calls_.erase(call);
+    server_.Leave();
+  }
+
+ private:
+  CallServer& server_;
+  Poller& poller_;
+  absl::flat_hash_set<CoreCall*> calls_;
+  bool stopping_ = false;
+};
+
+CallServer::CallServer(Options options) : options_(std::move(options)) {}
+
+CallServer::~CallServer() { Shutdown(Duration::zero()); }
+
+std::unique_ptr<CallServer> CallServer::Start(Options options) {
+  // The pollers initialise gRPC.
+  const std::vector<Poller*>& pollers = Poller::All();
+  std::unique_ptr<CallServer> self(new CallServer(std::move(options)));
+  const grpc_channel_args arguments = self->options_.arguments.c_channel_args();
+  grpc_server* const server = grpc_server_create(&arguments, nullptr);
+  for (Poller* poller : pollers) {
+    grpc_server_register_completion_queue(server, poller->queue()->cq(), nullptr);
+  }
+  grpc_server_credentials* const plaintext = grpc_insecure_server_credentials_create();
+  self->port_ = grpc_server_add_http2_port(server, self->options_.address.c_str(), plaintext);
+  grpc_server_credentials_release(plaintext);
+  if (self->port_ == 0) {
+    grpc_server_destroy(server);
+    return nullptr;
+  }
+  self->server_ = server;
+  grpc_server_start(server);
+  for (Poller* poller : pollers) {
+    Desk& desk = *self->desks_.emplace_back(std::make_unique<Desk>(self.get(), poller));
+    for (int i = 0; i < kCallsAwaited; ++i) desk.AwaitCall();
+  }
+  return self;
+}
+
+void CallServer::Shutdown(Duration grace) {
+  if (server_ == nullptr) return;
+  for (const std::unique_ptr<Desk>& desk : desks_) desk->StopCalls();
+  grpc_server_shutdown_and_notify(server_, Poller::Near().queue()->cq(), shut_down_.tag());
+  for (Duration wait = grace; !AwaitEnd(wait); wait = std::chrono::seconds(1)) {
+    grpc_server_cancel_all_calls(server_);
+  }
+  grpc_server_destroy(std::exchange(server_, nullptr));
+}
+
+void CallServer::Leave() {
+  if (--open_ > 0) return;
+  MutexLock lock(&mutex_);
+  ended_ = true;
+  changed_.NotifyAll();
+}
+
+bool CallServer::AwaitEnd(Duration wait) {
+  using Steady = std::chrono::steady_clock;
+  const Steady::time_point end = Steady::now() + wait;
+  MutexLock lock(&mutex_);
+  while (!ended_ && Steady::now() < end) changed_.WaitFor(&mutex_, end - Steady::now());
+  return ended_;
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,76 @@
+// CallServer takes the calls of one port, and gives each to the handler of its method, on a poller.
+//
+// Thread: Start and Shutdown from one thread that is no poller.
+
+#pragma once
+
+#include <grpc/grpc.h>
+#include <grpcpp/support/channel_arguments.h>
+#include <grpcpp/support/status.h>
+
+#include <atomic>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_map.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/transport/runtime/poller.h"
+#include "service/transport/runtime/server_call.h"
+
+namespace quorum::transport {
+
+// Must see to it that the call is ended. Nothing of the request has been read.
+using CallHandler = std::function<void(ServerCall&)>;
+
+class CallServer {
+ public:
+  struct Options {
+    // `host:port`.
+    std::string address;
+    grpc::ChannelArguments arguments;
+    // By "/package.Service/Method". Other methods are answered with UNIMPLEMENTED.
+    absl::flat_hash_map<std::string, CallHandler> handlers;
+    // Gets the status of each ServerCall::Finish, on any thread. May be empty.
+    std::function<void(const grpc::Status&)> on_status;
+  };
+
+  // Returns null if it cannot listen at the address.
+  static std::unique_ptr<CallServer> Start(Options options);
+
+  // Calls Shutdown without grace.
+  ~CallServer();
+  CallServer(const CallServer&) = delete;
+  CallServer& operator=(const CallServer&) = delete;
+
+  int port() const { return port_; }
+
+  // Refuses new calls, and cancels those that run longer than `grace`. Returns when all have ended.
+  void Shutdown(Duration grace);
+
+ private:
+  class Desk;
+
+  explicit CallServer(Options options);
+  void OnShutDown(bool /*ok*/) { Leave(); }
+  void Leave();
+  // Returns false if something is still open after `wait`.
+  bool AwaitEnd(Duration wait);
+
+  const Options options_;
+  grpc_server* server_ = nullptr;
+  int port_ = 0;
+  std::vector<std::unique_ptr<Desk>> desks_;
+  // All that will still use this object on a poller. The end of the shutdown counts from the start.
+  std::atomic<size_t> open_{1};
+  MemberEvent<CallServer, &CallServer::OnShutDown> shut_down_{this};
+  Mutex mutex_;
+  CondVar changed_;
+  bool ended_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,99 @@
+// CoreCall is a ServerCall on gRPC's C API. Unlike the C++ API, that one can write and read in one
+// operation, and leaves it to us when a request is read.
+//
+// Lifecycle: it is made to wait for the next call of a server, and destroys itself.
+//
+// Thread: as ServerCall.
+
+#pragma once
+
+#include <grpc/grpc.h>
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/transport/runtime/poller.h"
+#include "service/transport/runtime/server_call.h"
+
+namespace quorum::transport {
+
+class CoreCall final : public ServerCall {
+ public:
+  // The server's side. OnStatus runs on any thread, and the others on the call's poller.
+  class Host {
+   public:
+    virtual ~Host() = default;
+    // Must see to it that the call is ended.
+    virtual void OnArrived(CoreCall* call, absl::string_view path) = 0;
+    virtual void OnStatus(const grpc::Status& status) = 0;
+    // The call has been destroyed, or the server has shut down before one came.
+    virtual void OnGone(const CoreCall* call) = 0;
+  };
+
+  static void AwaitNext(grpc_server* server, Poller& poller, Host* host);
+
+  // Tells the call that its server shuts down. Only on the call's poller.
+  void Stop();
+
+  gpr_timespec deadline() const override { return details_.deadline; }
+  std::optional<absl::string_view> Header(absl::string_view key) const override;
+  bool IsCancelled() const override { return cancelled_; }
+  bool IsStopping() const override { return stopping_; }
+  void AddTrailer(const char* key, const std::string& value) override;
+  void Keep(std::shared_ptr<void> object) override { kept_.push_back(std::move(object)); }
+  void Bind(Reactor* reactor) override { reactor_ = reactor; }
+  void Read(grpc::ByteBuffer* into) override;
+  void Write(grpc::ByteBuffer* message) override;
+  void WriteAndRead(grpc::ByteBuffer* message, grpc::ByteBuffer* into) override;
+  void Finish(const grpc::Status& status) override;
+  void Close(grpc::ByteBuffer* last, const grpc::Status& status) override;
+  void Cancel() override;
+
+ private:
+  class Batch;
+
+  explicit CoreCall(Host* host);
+  ~CoreCall() override;
+
+  // Adds the headers, if they are not sent yet, and the message, if there is one.
+  void AddSend(grpc::ByteBuffer* message, Batch* batch);
+  void AddRead(grpc::ByteBuffer* into, Batch* batch);
+  void OnArrived(bool ok);
+  void OnRead(bool ok);
+  void OnWritten(bool ok);
+  void OnClosed(bool ok);
+  void OnEnded(bool ok);
+  void Release();
+
+  Host& host_;
+  grpc_call* call_ = nullptr;
+  grpc_call_details details_;
+  grpc_metadata_array headers_;
+  Reactor* reactor_ = nullptr;
+  std::vector<std::shared_ptr<void>> kept_;
+  // The operations that have not ended. The status counts from the start.
+  std::atomic<int> open_{2};
+  std::atomic<bool> cancelled_{false};
+  std::atomic<bool> stopping_{false};
+  std::atomic<bool> ending_{false};
+  bool headers_sent_ = false;
+
+  // gRPC refers to these until their operation has ended.
+  int closed_by_cancel_ = 0;
+  grpc::ByteBuffer* read_into_ = nullptr;
+  grpc::ByteBuffer written_;
+  std::vector<grpc_metadata> trailers_;
+  grpc_slice status_text_;
+
+  MemberEvent<CoreCall, &CoreCall::OnArrived> arrived_{this};
+  MemberEvent<CoreCall, &CoreCall::OnRead> read_{this};
+  MemberEvent<CoreCall, &CoreCall::OnWritten> write_{this};
+  MemberEvent<CoreCall, &CoreCall::OnClosed> closed_{this};
+  MemberEvent<CoreCall, &CoreCall::OnEnded> ended_{this};
+};
+
+}  // namespace quorum::transport

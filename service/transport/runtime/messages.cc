@@ -1,0 +1,14 @@
+#include "service/transport/runtime/messages.h"
+
+#include <grpcpp/support/slice.h>
+
+namespace quorum::transport {
+
+grpc::ByteBuffer Serialized(const google::protobuf::MessageLite& message) {
+  grpc_slice bytes = grpc_slice_malloc(message.ByteSizeLong());
+  message.SerializeWithCachedSizesToArray(GRPC_SLICE_START_PTR(bytes));
+  const grpc::Slice slice(bytes, grpc::Slice::STEAL_REF);
+  return grpc::ByteBuffer(&slice, 1);
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,26 @@
+// Messages as gRPC carries them.
+//
+// Thread: any.
+
+#pragma once
+
+#include <google/protobuf/message_lite.h>
+#include <grpc/byte_buffer.h>
+#include <grpcpp/support/byte_buffer.h>
+
+#include <type_traits>
+
+namespace quorum::transport {
+
+// Returns the bytes of `message`.
+grpc::ByteBuffer Serialized(const google::protobuf::MessageLite& message);
+
+// The C structure of a buffer, which is null if the buffer is not valid. ByteBuffer has no getter
+// for it, but it is its only member.
+inline grpc_byte_buffer*& CoreOf(grpc::ByteBuffer& buffer) {
+  static_assert(std::is_standard_layout_v<grpc::ByteBuffer>);
+  static_assert(sizeof(grpc::ByteBuffer) == sizeof(void*));
+  return *reinterpret_cast<grpc_byte_buffer**>(&buffer);
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,98 @@
+#include "service/transport/runtime/poller.h"
+
+#include <grpc/support/time.h>
+#include <grpcpp/alarm.h>
+#include <pthread.h>
+
+#include <atomic>
+#include <chrono>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/check.h"
+#include "service/base/turns/borrower.h"
+
+namespace quorum::transport {
+namespace {
+
+// While events keep coming for longer than this, the poller is busy, and wakes the shard instead.
+constexpr Duration kGatherMax = std::chrono::microseconds(500);
+
+std::atomic<size_t> g_poller_count{1};
+thread_local Poller* t_poller = nullptr;
+
+class Timer final : public Event {
+ public:
+  explicit Timer(std::function<void()> run) : run_(std::move(run)) {}
+
+  void Set(grpc::CompletionQueue* queue, Duration wait) {
+    alarm_.Set(queue, gpr_time_from_nanos(wait.count(), GPR_TIMESPAN), tag());
+  }
+
+  void OnEvent(bool /*ok*/) override {
+    run_();
+    delete this;
+  }
+
+ private:
+  const std::function<void()> run_;
+  grpc::Alarm alarm_;
+};
+
+}  // namespace
+
+void Poller::SetCount(size_t count) {
+  CHECK_GT(count, 0u);
+  g_poller_count = count;
+}
+
+const std::vector<Poller*>& Poller::All() {
+  static const std::vector<Poller*>* const all = [] {
+    auto* pollers = new std::vector<Poller*>;
+    for (size_t i = 0; i < g_poller_count; ++i) {
+      Poller* const poller = pollers->emplace_back(new Poller);
+      std::thread([poller, name = absl::StrCat("poller-", i)] {
+        pthread_setname_np(pthread_self(), name.c_str());
+        poller->Run();
+      }).detach();
+    }
+    return pollers;
+  }();
+  return *all;
+}
+
+Poller& Poller::Near() {
+  if (t_poller != nullptr) return *t_poller;
+  static std::atomic<size_t> next{0};
+  return *All()[next++ % All().size()];
+}
+
+void Poller::RunAfter(Duration wait, std::function<void()> run) {
+  (new Timer(std::move(run)))->Set(&queue_, wait);
+}
+
+void Poller::Run() {
+  using Steady = std::chrono::steady_clock;
+  t_poller = this;
+  for (;;) {
+    Borrower borrower;
+    RunNext(gpr_inf_future(GPR_CLOCK_MONOTONIC));
+    if (!borrower.has_round()) continue;
+    const Steady::time_point end = Steady::now() + kGatherMax;
+    bool busy = true;
+    while (busy && Steady::now() < end) busy = RunNext(gpr_inf_past(GPR_CLOCK_MONOTONIC));
+    if (!busy) borrower.Run();
+  }
+}
+
+bool Poller::RunNext(gpr_timespec deadline) {
+  void* tag = nullptr;
+  bool ok = false;
+  if (queue_.AsyncNext(&tag, &ok, deadline) != grpc::CompletionQueue::GOT_EVENT) return false;
+  static_cast<Event*>(static_cast<grpc::internal::CompletionQueueTag*>(tag))->OnEvent(ok);
+  return true;
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,90 @@
+// ServerCall is one call that has come in. A Reactor serves it: it starts operations, and its hooks
+// tell their ends.
+//
+// Guarantees:
+//   1. All hooks of a call run on one poller, after the handler that made the reactor has returned.
+//   2. OnDone is the last hook. It runs after Finish or Close, when all operations have ended. The
+//      call is destroyed after it.
+//
+// Rules: at most one read and one write are outstanding. Each call is ended exactly once, also a
+// cancelled one, and no operation begins after or during that. A write may still be outstanding.
+//
+// Thread: any, within these rules. No hook runs inside a function of this class.
+
+#pragma once
+
+#include <grpc/support/time.h>
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/status.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/strings/string_view.h"
+
+namespace quorum::transport {
+
+class Reactor;
+
+class ServerCall {
+ public:
+  virtual ~ServerCall() = default;
+
+  virtual gpr_timespec deadline() const = 0;
+  // The first value of a header of the request. It lives as long as the call.
+  virtual std::optional<absl::string_view> Header(absl::string_view key) const = 0;
+  // The caller has gone, or the deadline has passed.
+  virtual bool IsCancelled() const = 0;
+  // The server has begun to shut down.
+  virtual bool IsStopping() const = 0;
+
+  // `key` must be a constant.
+  virtual void AddTrailer(const char* key, const std::string& value) = 0;
+  // Keeps an object until the call is destroyed.
+  virtual void Keep(std::shared_ptr<void> object) = 0;
+  // Sets the object that gets the hooks from now on; null for none. Only on the call's poller.
+  virtual void Bind(Reactor* reactor) = 0;
+
+  // `into` must live until OnReadDone.
+  virtual void Read(grpc::ByteBuffer* into) = 0;
+  // The functions that write take the bytes out of `message`.
+  virtual void Write(grpc::ByteBuffer* message) = 0;
+  // Writes and reads as one operation, which ends with OnReadDone alone. gRPC sends a packet for
+  // each read that begins by itself, so this halves the packets.
+  virtual void WriteAndRead(grpc::ByteBuffer* message, grpc::ByteBuffer* into) = 0;
+
+  // Ends the call with the outcome of a request. The server counts it if it is an error.
+  virtual void Finish(const grpc::Status& status) = 0;
+  // Ends a call in which no request has failed, after `last` unless that is null.
+  virtual void Close(grpc::ByteBuffer* last, const grpc::Status& status) = 0;
+  // Makes all operations end at once. It does not replace Finish or Close.
+  virtual void Cancel() = 0;
+};
+
+class Reactor {
+ public:
+  virtual ~Reactor() = default;
+  Reactor(const Reactor&) = delete;
+  Reactor& operator=(const Reactor&) = delete;
+
+  // `ok` is false if the caller has sent its last message, or has gone.
+  virtual void OnReadDone(bool /*ok*/) {}
+  virtual void OnWriteDone(bool /*ok*/) {}
+  // IsCancelled has become true before the call was ended.
+  virtual void OnCancel() {}
+  // IsStopping has become true.
+  virtual void OnStop() {}
+  virtual void OnDone() = 0;
+
+ protected:
+  explicit Reactor(ServerCall& call) : call_(call) { call.Bind(this); }
+
+  // Valid until OnDone returns.
+  ServerCall& server_call() const { return call_; }
+
+ private:
+  ServerCall& call_;
+};
+
+}  // namespace quorum::transport

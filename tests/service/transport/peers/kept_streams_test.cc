@@ -1,0 +1,132 @@
+// KeptStreams against scripted nodes: it keeps its streams, and each failure is that of one call.
+
+#include "service/transport/common/kept_streams.h"
+
+#include <grpcpp/grpcpp.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <chrono>
+#include <memory>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "quorum/v1/observer.grpc.pb.h"
+#include "service/transport/common/peer_channels.h"
+#include "service/transport/runtime/messages.h"
+#include "tests/service/transport/common/fakes.h"
+
+namespace quorum::transport {
+namespace {
+
+// The cluster id of a request says what the node does with it.
+class ScriptedNode : public v1::ObserverService::Service {
+ public:
+  grpc::Status Fetch(grpc::ServerContext* /*context*/, const v1::FetchRequest* request,
+                     v1::FetchResponse* /*response*/) override {
+    ++unary_calls;
+    return request->envelope().cluster_id() == "refuse" ? Refusal() : grpc::Status::OK;
+  }
+
+  grpc::Status FetchStream(
+      grpc::ServerContext* /*context*/,
+      grpc::ServerReaderWriter<v1::FetchResponse, v1::FetchRequest>* stream) override {
+    ++streams;
+    if (old) return {grpc::StatusCode::UNIMPLEMENTED, ""};
+    for (v1::FetchRequest request; stream->Read(&request);) {
+      const std::string& order = request.envelope().cluster_id();
+      if (order == "refuse") return Refusal();
+      if (order == "end") break;
+      if (order != "ignore") stream->Write(v1::FetchResponse());
+    }
+    return grpc::Status::OK;
+  }
+
+  static grpc::Status Refusal() { return {grpc::StatusCode::ABORTED, "no"}; }
+
+  std::atomic<bool> old{false};
+  std::atomic<int> streams{0};
+  std::atomic<int> unary_calls{0};
+};
+
+class KeptStreamsTest : public testing::Test {
+ protected:
+  KeptStreamsTest() {
+    int port = 0;
+    grpc::ServerBuilder builder;
+    builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port);
+    builder.RegisterService(&node_);
+    server_ = builder.BuildAndStart();
+    const std::string address = absl::StrCat("127.0.0.1:", port);
+    route_ = std::make_unique<PeerRoute>(address, ConnectAgain(address));
+  }
+
+  grpc::StatusCode Call(const std::string& order, Duration timeout = std::chrono::seconds(60)) {
+    v1::FetchRequest request;
+    request.mutable_envelope()->set_cluster_id(order);
+    const auto ended = std::make_shared<Latch>();
+    const auto code = std::make_shared<grpc::StatusCode>();
+    route_->fetches.Call(calls_, Serialized(request), timeout,
+                         [ended, code](const grpc::Status& status, const auto&, const auto&) {
+                           *code = status.error_code();
+                           ended->Set();
+                         });
+    EXPECT_TRUE(ended->Wait());
+    return *code;
+  }
+
+  ScriptedNode node_;
+  std::unique_ptr<grpc::Server> server_;
+  std::unique_ptr<PeerRoute> route_;
+  OutstandingCalls calls_;
+};
+
+TEST_F(KeptStreamsTest, OneStreamCarriesOneCallAfterTheOther) {
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  EXPECT_EQ(node_.streams, 1);
+  EXPECT_EQ(node_.unary_calls, 0);
+}
+
+TEST_F(KeptStreamsTest, TheStatusOfAStreamIsTheOutcomeOfOneCall) {
+  EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  EXPECT_EQ(Call("refuse"), grpc::StatusCode::ABORTED);
+  EXPECT_EQ(Call("end"), grpc::StatusCode::INTERNAL);
+  EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  EXPECT_EQ(node_.streams, 3);
+}
+
+TEST_F(KeptStreamsTest, AShortTimeOutHoldsAfterALongOne) {
+  EXPECT_EQ(Call("answer", std::chrono::hours(1)), grpc::StatusCode::OK);
+  EXPECT_EQ(Call("ignore", std::chrono::milliseconds(20)), grpc::StatusCode::DEADLINE_EXCEEDED);
+  EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  EXPECT_EQ(node_.streams, 2);
+}
+
+TEST_F(KeptStreamsTest, AnOlderNodeGetsUnaryCallsUntilOneFails) {
+  node_.old = true;
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  EXPECT_EQ(node_.streams, 1);
+  EXPECT_EQ(node_.unary_calls, 3);
+  node_.old = false;
+  EXPECT_EQ(Call("refuse"), grpc::StatusCode::ABORTED);
+  EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  EXPECT_EQ(node_.streams, 2);
+  EXPECT_EQ(node_.unary_calls, 4);
+}
+
+TEST_F(KeptStreamsTest, TheEndOfARouteEndsItsIdleStreams) {
+  EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  route_.reset();
+  // Waits for all streams, without a deadline.
+  server_->Shutdown();
+  EXPECT_EQ(node_.streams, 1);
+}
+
+TEST_F(KeptStreamsTest, NoCallIsMadeAfterTheShutdown) {
+  EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
+  calls_.CancelAndWait();
+  EXPECT_EQ(Call("answer"), grpc::StatusCode::CANCELLED);
+}
+
+}  // namespace
+}  // namespace quorum::transport
