@@ -1,5 +1,5 @@
 // Caller: one client, which makes one kind of call to one node, and has at most one call open.
-// Every system is measured through this interface, so that the same loop drives all of them.
+// The loops drive every kind of call through this interface.
 //
 // Thread: Call from one thread at a time. `done` runs once for each Call, on a thread of gRPC, and
 // may use Call again.

@@ -8,19 +8,17 @@
 #include "tests/bench/channels.h"
 #include "tests/bench/poll.h"
 #include "tests/bench/unary_caller.h"
+#include "tests/bench/workload.h"
 
 namespace quorum::bench {
 namespace {
 
-// The default of etcd's flag --max-txn-ops.
-constexpr size_t kTransactionMax = 128;
-
 class PutCaller : public UnaryCaller<etcdserverpb::KV::Stub, etcdserverpb::PutRequest,
                                      etcdserverpb::PutResponse> {
  public:
-  PutCaller(const std::shared_ptr<grpc::Channel>& channel, Shape shape, Duration time_max)
+  PutCaller(const std::shared_ptr<grpc::Channel>& channel, Duration time_max)
       : UnaryCaller(etcdserverpb::KV::NewStub(channel), time_max),
-        value_(ValueOf(shape.value_bytes)) {}
+        value_(ValueOf(Shape().value_bytes)) {}
 
   uint64_t records() const override { return 1; }
 
@@ -38,41 +36,6 @@ class PutCaller : public UnaryCaller<etcdserverpb::KV::Stub, etcdserverpb::PutRe
     return grpc::Status(grpc::StatusCode::INTERNAL, "a put without a revision");
   }
 
-  const std::string value_;
-  uint64_t number_ = 0;
-};
-
-class TxnCaller : public UnaryCaller<etcdserverpb::KV::Stub, etcdserverpb::TxnRequest,
-                                     etcdserverpb::TxnResponse> {
- public:
-  TxnCaller(const std::shared_ptr<grpc::Channel>& channel, Shape shape, Duration time_max)
-      : UnaryCaller(etcdserverpb::KV::NewStub(channel), time_max),
-        puts_(shape.records),
-        value_(ValueOf(shape.value_bytes)) {
-    CHECK_LE(puts_, kTransactionMax);
-  }
-
-  uint64_t records() const override { return puts_; }
-
- private:
-  void Fill(etcdserverpb::TxnRequest* request) override {
-    while (request->success_size() < static_cast<int>(puts_)) {
-      request->add_success()->mutable_request_put()->set_value(value_);
-    }
-    for (auto& operation : *request->mutable_success()) {
-      operation.mutable_request_put()->set_key(KeyOf(number_++));
-    }
-  }
-  void Start(Async* async, grpc::ClientContext* context, const etcdserverpb::TxnRequest* request,
-             etcdserverpb::TxnResponse* response, std::function<void(grpc::Status)> done) override {
-    async->Txn(context, request, response, std::move(done));
-  }
-  grpc::Status Judge(const etcdserverpb::TxnResponse& response) override {
-    if (response.succeeded()) return grpc::Status::OK;
-    return grpc::Status(grpc::StatusCode::INTERNAL, "a transaction that did not succeed");
-  }
-
-  const size_t puts_;
   const std::string value_;
   uint64_t number_ = 0;
 };
@@ -105,10 +68,9 @@ size_t WaitForEtcdLeader(const Clock& clock, const std::vector<std::string>& add
   return leader;
 }
 
-std::unique_ptr<Caller> MakeEtcdCaller(const std::shared_ptr<grpc::Channel>& channel, Shape shape,
+std::unique_ptr<Caller> MakeEtcdCaller(const std::shared_ptr<grpc::Channel>& channel,
                                        Duration time_max) {
-  if (shape.records == 1) return std::make_unique<PutCaller>(channel, shape, time_max);
-  return std::make_unique<TxnCaller>(channel, shape, time_max);
+  return std::make_unique<PutCaller>(channel, time_max);
 }
 
 }  // namespace quorum::bench

@@ -1,5 +1,5 @@
-// Callers for etcd, which use its own gRPC API. The same loop drives them as the callers for
-// Quorum.
+// Callers for etcd, which use its own gRPC API. They probe it after its leader was killed, in the
+// same way as Quorum is probed.
 //
 // Thread: as Caller; the other functions block.
 
@@ -14,7 +14,6 @@
 
 #include "service/base/time.h"
 #include "tests/bench/caller.h"
-#include "tests/bench/workload.h"
 
 namespace quorum::bench {
 
@@ -22,9 +21,8 @@ namespace quorum::bench {
 // without one.
 size_t WaitForEtcdLeader(const Clock& clock, const std::vector<std::string>& addresses);
 
-// Makes a caller of Put if a call has one record. Otherwise it uses Txn, with at most 128 records,
-// because etcd replicates a transaction as one entry.
-std::unique_ptr<Caller> MakeEtcdCaller(const std::shared_ptr<grpc::Channel>& channel, Shape shape,
+// Makes a caller of Put.
+std::unique_ptr<Caller> MakeEtcdCaller(const std::shared_ptr<grpc::Channel>& channel,
                                        Duration time_max);
 
 }  // namespace quorum::bench

@@ -1,5 +1,5 @@
 // quorum_bench: the load generator of ./dev bench. Each start of the program makes one run, and
-// prints the result as one line of JSON.
+// prints the result as one line of JSON. Lines before it announce events of the run.
 
 #include <gflags/gflags.h>
 #include <glog/logging.h>
@@ -8,6 +8,7 @@
 #include <cmath>
 #include <iostream>
 #include <limits>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -17,7 +18,7 @@
 #include "tests/bench/echo.h"
 #include "tests/bench/runs.h"
 
-DEFINE_string(system, "quorum", "quorum, etcd or echo.");
+DEFINE_string(system, "quorum", "quorum; for load also echo, and for gap also etcd.");
 DEFINE_string(addresses, "",
               "HOST:PORT of the servers, separated by commas, in order of node ids.");
 DEFINE_string(pids, "", "Process ids of the servers, in the same order.");
@@ -34,26 +35,28 @@ DEFINE_uint64(calls, 0, "load: the measured part also ends after so many calls; 
 DEFINE_string(topic, "bench",
               "load, idle, failover, gap: the topic. Only failover does not create it.");
 DEFINE_uint32(partitions, 1, "load, idle, failover, gap, install: partitions of the topic.");
-DEFINE_bool(append_batch, false, "load: one AppendBatch to all partitions of a leader per call.");
-DEFINE_bool(idempotent, false, "load: appends with a producer id. Not with --append_batch.");
+DEFINE_string(client, "append",
+              "load: append, idempotent, batch or producer (tests/bench/runs.h).");
+DEFINE_uint64(tails, 1000, "tails: number of streams.");
 DEFINE_double(settle_seconds, 5, "idle, space, install, topics, voters: pause between two parts.");
 DEFINE_uint32(busy_ms, 0, "gap: the leader is killed under a load that has run for so long.");
 DEFINE_uint32(victim, 1, "failover: number of the node that is killed. The first node is 1.");
 DEFINE_uint64(bytes, 4096, "fsync: size of an append.");
 DEFINE_string(listen_address, "", "echo-server: HOST:PORT at which it serves.");
-DEFINE_uint64(updates, 5'000'000, "compact, space: records that are written to the topic.");
+DEFINE_uint64(updates, 5'000'000,
+              "compact, space, catch-up: records that are written to the topic.");
 DEFINE_uint64(segment_bytes, 0, "compact: segment.bytes of the topic; 0 for the default.");
 DEFINE_bool(shared, false, "space: a second topic shares the files.");
-DEFINE_uint32(rate, 300, "install: appends a second.");
+DEFINE_uint32(rate, 0, "load, install: calls a second. A load without a rate is a closed loop.");
 DEFINE_uint64(topics, 10, "topics, start: topics that the cluster has ever had.");
 DEFINE_uint32(nodes, 3, "start: so many nodes are started.");
-DEFINE_uint32(round, 0, "Any run: the number of the round, which is copied to the result.");
 
 namespace quorum::bench {
 namespace {
 
 constexpr char kUsage[] =
-    "usage: quorum_bench (load | fsync | idle | failover | gap | compact | space | install | "
+    "usage: quorum_bench (load | tails | catch-up | fsync | idle | failover | gap | compact | "
+    "space | install | "
     "topics | start | voters | echo-server) [FLAGS]; see --help";
 
 Duration Span(double seconds) { return std::chrono::nanoseconds(std::llround(seconds * 1e9)); }
@@ -89,11 +92,15 @@ LoadSpec LoadFromFlags() {
   spec.loop.calls_max = FLAGS_calls;
   spec.topic = FLAGS_topic;
   spec.partitions = FLAGS_partitions;
-  spec.append_batch = FLAGS_append_batch;
-  spec.idempotent = FLAGS_idempotent;
+  spec.rate = FLAGS_rate;
+  const std::map<std::string, Way> ways = {{"append", Way::kAppend},
+                                           {"idempotent", Way::kIdempotent},
+                                           {"batch", Way::kAppendBatch},
+                                           {"producer", Way::kProducer}};
+  CHECK_EQ(ways.count(FLAGS_client), 1u) << "--client is append, idempotent, batch or producer";
+  spec.way = ways.at(FLAGS_client);
   CHECK(spec.outstanding > 0 && spec.shape.records > 0 && spec.channels > 0 && spec.partitions > 0)
       << "--outstanding, --records, --channels and --partitions are at least 1";
-  CHECK(!spec.idempotent || !spec.append_batch) << "--idempotent does not work with --append_batch";
   return spec;
 }
 
@@ -126,6 +133,10 @@ nlohmann::json Run(const std::string& verb, const Clock& clock) {
   if (verb == "install") {
     return RunInstall(clock, SystemFromFlags(), {FLAGS_partitions, FLAGS_rate, settle, time});
   }
+  if (verb == "tails") {
+    return RunTails(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions, FLAGS_tails);
+  }
+  if (verb == "catch-up") return RunCatchUp(clock, SystemFromFlags(), FLAGS_updates);
   if (verb == "topics") return RunTopics(clock, SystemFromFlags(), FLAGS_topics, settle);
   if (verb == "start") return RunStart(clock, SystemFromFlags(), FLAGS_topics, FLAGS_nodes);
   if (verb == "voters") return RunVoters(clock, SystemFromFlags(), settle);
@@ -143,7 +154,6 @@ int Main(const std::string& verb) {
     std::cerr << kUsage << "\n";
     return 2;
   }
-  result["round"] = FLAGS_round;
   std::cout << result.dump() << std::endl;
   return 0;
 }

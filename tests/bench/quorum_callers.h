@@ -1,5 +1,4 @@
-// Callers that append to Quorum. They use the generated stubs and not our client library, so that
-// both systems are measured in the same way.
+// Callers that append to Quorum. They use the generated stubs, as a program in any language can.
 //
 // Thread: as Caller.
 

@@ -1,10 +1,5 @@
 #include "tests/bench/resources.h"
 
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
-#include <unistd.h>
-
-#include <algorithm>
 #include <fstream>
 #include <sstream>
 
@@ -35,8 +30,6 @@ double Number(const std::string& word) {
   return absl::SimpleAtod(word, &value) ? value : 0;
 }
 
-double TicksToSeconds(double ticks) { return ticks / static_cast<double>(sysconf(_SC_CLK_TCK)); }
-
 // The number after `name` in a file with lines like "VmRSS: 123 kB"; 0 if there is none.
 uint64_t Field(const std::string& text, const std::string& name) {
   for (absl::string_view line : absl::StrSplit(text, '\n')) {
@@ -44,31 +37,6 @@ uint64_t Field(const std::string& text, const std::string& name) {
     if (words.size() >= 2 && words[0] == name) return static_cast<uint64_t>(Number(words[1]));
   }
   return 0;
-}
-
-double MachineCpuSeconds() {
-  const std::vector<std::string> words = Words(ReadFile("/proc/stat"));
-  // The columns are: cpu user nice system idle iowait irq softirq steal. Idle time and the time of
-  // other guests of the host do not count.
-  CHECK_GT(words.size(), 8u);
-  double ticks = 0;
-  for (const size_t index : {1u, 2u, 3u, 6u, 7u}) ticks += Number(words[index]);
-  return TicksToSeconds(ticks);
-}
-
-std::optional<double> DeviceFlushes(const std::string& path) {
-  struct stat status = {};
-  if (path.empty() || stat(path.c_str(), &status) != 0) return std::nullopt;
-  for (absl::string_view line : absl::StrSplit(ReadFile("/proc/diskstats"), '\n')) {
-    const std::vector<std::string> words = Words(line);
-    // The 19th field counts flushes. It exists since Linux 5.5.
-    if (words.size() < 20 || words[0] != absl::StrCat(major(status.st_dev)) ||
-        words[1] != absl::StrCat(minor(status.st_dev))) {
-      continue;
-    }
-    return Number(words[18]);
-  }
-  return std::nullopt;
 }
 
 std::optional<double> Syncs(const Subjects& subjects) {
@@ -88,24 +56,6 @@ std::optional<double> Syncs(const Subjects& subjects) {
 
 }  // namespace
 
-double Usage::ServersCpu() const {
-  double sum = 0;
-  for (const ProcessUsage& server : servers) sum += server.cpu_seconds;
-  return sum;
-}
-
-uint64_t Usage::ServersWritten() const {
-  uint64_t sum = 0;
-  for (const ProcessUsage& server : servers) sum += server.written_bytes;
-  return sum;
-}
-
-uint64_t Usage::LargestRss() const {
-  uint64_t largest = 0;
-  for (const ProcessUsage& server : servers) largest = std::max(largest, server.rss_bytes);
-  return largest;
-}
-
 std::optional<ProcessUsage> ReadProcess(int pid) {
   const std::string folder = absl::StrCat("/proc/", pid, "/");
   const std::string stat_line = ReadFile(folder + "stat");
@@ -114,9 +64,8 @@ std::optional<ProcessUsage> ReadProcess(int pid) {
   const size_t name_end = stat_line.rfind(')');
   if (name_end == std::string::npos) return std::nullopt;
   const std::vector<std::string> words = Words(stat_line.substr(name_end + 1));
-  if (words.size() < 13 || words[0] == "Z") return std::nullopt;
+  if (words.empty() || words[0] == "Z") return std::nullopt;
   ProcessUsage usage;
-  usage.cpu_seconds = TicksToSeconds(Number(words[11]) + Number(words[12]));
   usage.rss_bytes = Field(ReadFile(folder + "status"), "VmRSS:") * 1024;
   usage.written_bytes = Field(ReadFile(folder + "io"), "write_bytes:");
   return usage;
@@ -129,10 +78,7 @@ Usage Measure(const Subjects& subjects) {
     CHECK(server.has_value()) << "server process " << pid << " is gone";
     usage.servers.push_back(*server);
   }
-  usage.self = ReadProcess(getpid()).value_or(ProcessUsage());
-  usage.machine_cpu_seconds = MachineCpuSeconds();
   usage.syncs = Syncs(subjects);
-  usage.flushes = DeviceFlushes(subjects.data_dir);
   return usage;
 }
 

@@ -22,18 +22,9 @@ TEST(ResourcesTest, SumsTheRowsOfACounter) {
 }
 
 TEST(ResourcesTest, ReadsThisProcess) {
-  const std::optional<ProcessUsage> before = ReadProcess(getpid());
-  ASSERT_TRUE(before.has_value());
-  EXPECT_GT(before->rss_bytes, 100'000u);
-  volatile uint64_t work = 0;
-  std::optional<ProcessUsage> after = before;
-  // The kernel counts CPU time in steps of 10 ms.
-  while (after.has_value() && after->cpu_seconds == before->cpu_seconds) {
-    for (int i = 0; i < 1'000'000; ++i) work = work + 1;
-    after = ReadProcess(getpid());
-  }
-  ASSERT_TRUE(after.has_value());
-  EXPECT_GT(after->cpu_seconds, before->cpu_seconds);
+  const std::optional<ProcessUsage> usage = ReadProcess(getpid());
+  ASSERT_TRUE(usage.has_value());
+  EXPECT_GT(usage->rss_bytes, 100'000u);
 }
 
 TEST(ResourcesTest, AProcessThatIsGoneIsNone) { EXPECT_FALSE(ReadProcess(-1).has_value()); }
@@ -43,9 +34,7 @@ TEST(ResourcesTest, MeasuresWithoutAPage) {
   subjects.pids = {getpid()};
   const Usage usage = Measure(subjects);
   EXPECT_EQ(usage.servers.size(), 1u);
-  EXPECT_GT(usage.machine_cpu_seconds, 0);
   EXPECT_EQ(usage.syncs, std::nullopt);
-  EXPECT_EQ(usage.LargestRss(), usage.servers[0].rss_bytes);
 }
 
 }  // namespace

@@ -174,19 +174,16 @@ nlohmann::json RunIdle(const Clock& clock, const System& system, const IdleSpec&
   Pause(spec.settle);
   const Usage before = Measure(system.subjects);
   const MonoTime measured = clock.Now();
+  Announce("begin");
   Pause(spec.time_max);
-  const Usage after = Measure(system.subjects);
+  Announce("end");
   const double seconds = Milliseconds(clock.Now() - measured) / 1000;
-  nlohmann::json shares = nlohmann::json::array();
-  for (size_t i = 0; i < after.servers.size(); ++i) {
-    shares.push_back((after.servers[i].cpu_seconds - before.servers[i].cpu_seconds) / seconds);
-  }
+  const Usage after = Measure(system.subjects);
   nlohmann::json report = {{"run", "idle"},
                            {"system", system.name},
                            {"partitions", spec.partitions},
                            {"created_and_led_ms", Milliseconds(led - began)},
                            {"seconds", seconds},
-                           {"cpu_share_by_node", shares},
                            {"rss_mib_by_node", Mebibytes(after)},
                            {"rss_mib_by_node_empty", Mebibytes(empty)}};
   const std::optional<double> won = ElectionsWon(system);
@@ -234,7 +231,7 @@ nlohmann::json RunGap(const Clock& clock, const System& system, const std::strin
   }
   const auto make_probe = [&](const std::shared_ptr<grpc::Channel>& channel) {
     return is_quorum ? MakeAppendCaller(channel, topic, 0, Shape(), std::nullopt, kProbeTimeMax)
-                     : MakeEtcdCaller(channel, Shape(), kProbeTimeMax);
+                     : MakeEtcdCaller(channel, kProbeTimeMax);
   };
   std::vector<std::shared_ptr<grpc::Channel>> channels;
   for (const size_t node : Survivors(system, victim)) {

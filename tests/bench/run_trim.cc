@@ -1,4 +1,4 @@
-// The runs `space`, `install`, `topics` and `start`; see runs.h.
+// The runs `space`, `install`, `catch-up`, `topics` and `start`; see runs.h.
 
 #include <algorithm>
 #include <chrono>
@@ -212,6 +212,30 @@ nlohmann::json RunInstall(const Clock& clock, const System& system, const Instal
   Pause(spec.settle);
   report["after"] = appends.During([&] { Pause(spec.time_max); });
   return report;
+}
+
+nlohmann::json RunCatchUp(const Clock& clock, const System& system, uint64_t records) {
+  const Scenario scenario(clock, system);
+  scenario.Create("lagging", 1);
+  const size_t leader = scenario.LeaderOf("lagging");
+  const size_t away = (leader + 1) % 3;
+  scenario.Kill(away);
+  InParallel(records / 100, [&](uint64_t) { scenario.AppendHundred(leader, "lagging", 0); });
+  // The last flush of the appends is no part of the catch-up.
+  Pause(std::chrono::milliseconds(500));
+  const int64_t end = scenario.Describe(leader, "lagging").partitions(0).high_watermark();
+  const MonoTime began = clock.Now();
+  scenario.Start(away);
+  scenario.Await(
+      "the catch-up",
+      [&] {
+        return CountBehind(scenario, away, "lagging", {0, 1}, end) == 0;
+      },
+      std::chrono::milliseconds(20));
+  const double seconds = Seconds(clock.Now() - began);
+  const double mib = MiB(records / 100 * 100 * (8 + 256));
+  return {
+      {"run", "catchup"}, {"mib", mib}, {"seconds", seconds}, {"mib_per_second", mib / seconds}};
 }
 
 nlohmann::json RunTopics(const Clock& clock, const System& system, uint64_t topics,

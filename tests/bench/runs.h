@@ -1,5 +1,5 @@
-// The kinds of runs that main.cc can start. Each run returns one JSON object for report.py. The
-// names of its fields end with their unit.
+// The kinds of runs that main.cc can start. Each run returns one JSON object for the driver
+// (tests/bench/driver/main.py). The names of its fields end with their unit.
 //
 // Errors: if a run is not possible, or if too many of its calls fail, the process ends without a
 // result. Thread: any; each function blocks it.
@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <iostream>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -19,6 +20,10 @@
 
 namespace quorum::bench {
 
+// Tells the driver about an event of the run. It reads the CPU time of all processes at "begin" and
+// at "end".
+inline void Announce(const std::string& event) { std::cout << event << std::endl; }
+
 // The servers under test. Node N has the Nth address and the Nth of `subjects.pids`.
 struct System {
   // quorum, etcd or echo.
@@ -27,8 +32,22 @@ struct System {
   Subjects subjects;
 };
 
+// The way in which a load appends to Quorum.
+enum class Way {
+  // An Append to one partition.
+  kAppend,
+  // The same, and each caller has a producer id.
+  kIdempotent,
+  // An AppendBatch to all partitions of a leader.
+  kAppendBatch,
+  // An append of the client library's Producer.
+  kProducer,
+};
+
 struct LoadSpec {
   size_t outstanding = 1;
+  // The calls a second of an open loop (open_loop.h), or 0 for a closed loop (closed_loop.h).
+  uint32_t rate = 0;
   Shape shape;
   // The highest number of connections. The callers share them.
   size_t channels = 4;
@@ -37,14 +56,16 @@ struct LoadSpec {
   // spreads the callers over its partitions.
   std::string topic;
   uint32_t partitions = 1;
-  // Whether a call is an AppendBatch to all partitions of a leader, instead of an Append to one.
-  bool append_batch = false;
-  // Whether each caller appends with a producer id.
-  bool idempotent = false;
+  Way way = Way::kAppend;
 };
 
-// Measures appends in a closed loop (closed_loop.h).
+// Measures appends to Quorum, or calls of the echo server.
 nlohmann::json RunLoad(const Clock& clock, const System& system, const LoadSpec& spec);
+
+// Opens `count` Tails at the end of partition 0, spread over the nodes, and announces "ready". Then
+// it measures how far they are behind the appends of another process, until its input ends.
+nlohmann::json RunTails(const Clock& clock, const System& system, const std::string& topic,
+                        uint32_t partitions, size_t count);
 
 struct SyncSpec {
   std::string folder;
@@ -79,7 +100,7 @@ nlohmann::json RunFailover(const Clock& clock, const System& system, const std::
 nlohmann::json RunGap(const Clock& clock, const System& system, const std::string& topic,
                       uint32_t partitions, Duration busy_time);
 
-// The runs below need a new cluster, and a script that starts nodes on request (scenario.h).
+// The runs below need a new cluster, and a driver that starts nodes on request (scenario.h).
 
 struct CompactSpec {
   uint64_t updates = 0;
@@ -115,6 +136,10 @@ struct InstallSpec {
 
 // Measures appends before, while and after a returning node installs a snapshot of each partition.
 nlohmann::json RunInstall(const Clock& clock, const System& system, const InstallSpec& spec);
+
+// Appends `records` while a follower is away, starts it, and measures the time until it has
+// committed them.
+nlohmann::json RunCatchUp(const Clock& clock, const System& system, uint64_t records);
 
 // Creates so many topics, deletes all except ten, and waits for `settle`.
 nlohmann::json RunTopics(const Clock& clock, const System& system, uint64_t topics,

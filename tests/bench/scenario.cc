@@ -10,7 +10,6 @@
 #include <filesystem>
 #include <functional>
 #include <future>
-#include <iostream>
 #include <optional>
 #include <string>
 #include <vector>
@@ -97,7 +96,7 @@ void Scenario::Kill(size_t node) const {
   PCHECK(kill(system_.subjects.pids.at(node), SIGKILL) == 0);
 }
 
-void Scenario::Start(size_t node) const { std::cout << "start " << node + 1 << std::endl; }
+void Scenario::Start(size_t node) const { Announce("start " + std::to_string(node + 1)); }
 
 uint64_t Scenario::DirectoryBytes(size_t node) const {
   const std::string folder = system_.subjects.data_dir + "/quorum" + std::to_string(node + 1);

@@ -1,6 +1,6 @@
 // Scenario: the steps that the runs of trimming and compaction share. Nodes are counted from 0.
 //
-// The script that has started this program owns the servers. To start one in the middle of a run,
+// The driver that has started this program owns the servers. To start one in the middle of a run,
 // this program prints a request on a line of its own.
 //
 // Errors: if a step does not succeed in time, the process ends with the error of the server.

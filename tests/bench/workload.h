@@ -12,7 +12,7 @@ namespace quorum::bench {
 
 // The size of a call.
 struct Shape {
-  // The number of records in a batch, or of puts in a transaction.
+  // The number of records in a batch.
   size_t records = 1;
   size_t value_bytes = 256;
 };

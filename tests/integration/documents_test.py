@@ -182,8 +182,9 @@ class ReferencesTest(unittest.TestCase):
             for verb, flags in re.findall(r"\./dev ([a-z][a-z-]+)((?: --[^\s`]+)*)", read(page)):
                 self.assertTrue(exists(f".ci/dev/{verb}.sh"), f"{page}: ./dev {verb}")
                 if verb in ("bench", "down", "lint", "test", "up"):
+                    source = {"bench": "tests/bench/driver/options.py"}.get(verb)
                     for flag in re.findall(r"--[a-z-]+", flags):
-                        self.assertIn(flag, read(f".ci/dev/{verb}.sh"), f"{page}: ./dev {verb}")
+                        self.assertIn(flag, read(source or f".ci/dev/{verb}.sh"), f"{page}: {verb}")
 
 
 def quotes(document):

@@ -263,6 +263,21 @@ class GoModuleTest(unittest.TestCase):
                     archive.write(path, f"{GO_MODULE}@{version}/{inner}")
 
 
+class BenchmarkLoopsTest(unittest.TestCase):
+    """The loops that measure the peers of ./dev bench. They need neither a peer nor its library."""
+
+    def test_java(self):
+        sources = [f"{ROOT}/tests/bench/peers/kafka/{name}.java" for name in ("Loop", "LoopTest")]
+        with tempfile.TemporaryDirectory() as classes:
+            subprocess.run(["javac", "-Xlint:all", "-Werror", "-d", classes, *sources], check=True)
+            subprocess.run(["java", "-cp", classes, "LoopTest"], check=True)
+
+    def test_go(self):
+        # Outside of its module, because that needs a newer Go than Debian's.
+        subprocess.run(["go", "test"], cwd=f"{ROOT}/tests/bench/peers/go/loop", check=True,
+                       env=dict(os.environ, GO111MODULE="off"))
+
+
 class CommandLineTest(unittest.TestCase):
     """Tools that need no stubs, because they get the schemas from the nodes."""
 

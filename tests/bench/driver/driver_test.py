@@ -1,0 +1,89 @@
+"""Tests the flags, the file of results, and the talk with a client."""
+
+import argparse
+import contextlib
+import io
+import os
+import tempfile
+import unittest
+from pathlib import Path
+
+import options
+import results
+from clusters import Cluster, Load, Place
+from processes import Failure, cpu_seconds
+from session import Session
+
+
+class FolderTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.errors = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+
+
+class OptionsTest(FolderTest):
+    def test_a_load_replaces_the_runs(self):
+        parsed = options.parse(["--load=client=producer,outstanding=16,tails=3"])
+        self.assertEqual((parsed.runs, parsed.load), (["pair"], [Load("producer", 16, tails=3)]))
+
+    def test_a_given_flag_wins_over_quick(self):
+        parsed = options.parse(["--rounds=4", "--quick"])
+        self.assertEqual((parsed.rounds, parsed.seconds), (4, 1))
+
+    def test_bad_values_are_refused_with_the_name_of_their_flag(self):
+        for flag in ("--rounds=0", "--seconds=nan", "--runs=load,", "--shapes=1x129", "--report",
+                     "--load=client=kafka", "--load=outstanding=0", "--rates=-1", "--systems="):
+            with self.subTest(flag), self.assertRaises(SystemExit):
+                options.parse([flag])
+            self.assertIn(flag.split("=")[0], self.errors.getvalue().splitlines()[-1])
+
+
+class ResultsTest(FolderTest):
+    def test_a_later_start_replaces_whole_rows_and_no_others(self):
+        path = self.folder / "results"
+        for date, runs in (("Monday", [("a", 1), ("a", 2), ("b", 3)]), ("Friday", [("a", 4)] * 2)):
+            results.append(path, {"run": "facts", "date": date})
+            for row, value in runs:
+                results.append(path, {"run": "load", "row": row, "value": value})
+        self.assertEqual([(run["value"], run["facts"]["date"]) for run in results.read(path)],
+                         [(3, "Monday"), (4, "Friday"), (4, "Friday")])
+
+    def test_another_file_is_refused(self):
+        for text in ("# Page", "[]", '{"run": "load", "row": "a"}'):
+            (self.folder / "other").write_text(text)
+            with self.assertRaisesRegex(Failure, "other:1 is not a result"):
+                results.read(self.folder / "other")
+
+
+class Sleepers(Cluster):
+    def set_up(self):
+        self.start(1)
+
+    def command(self, node):
+        return ["sleep", "1000"]
+
+
+class ClusterTest(FolderTest):
+    def test_a_client_can_start_a_node_and_the_end_leaves_nothing(self):
+        with Sleepers("test", Place(self.folder, 0)) as cluster:
+            script = """printf '%s\n' 'start 2' begin end '{"calls": 7}'"""
+            run = cluster.follow(cluster.spawn("client", ["sh", "-c", script], True))
+        self.assertEqual((run["calls"], len(run["cpu_share_by_node"])), (7, 2))
+        self.assertEqual([node.popen.poll() for node in cluster.nodes.values()], [-9, -9])
+        self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_a_failed_client_is_quoted_and_the_benchmark_goes_on(self):
+        session = Session(argparse.Namespace(), Place(self.folder, 0), [], {})
+        with session.attempt("run"), Sleepers("test", session.place) as cluster:
+            cluster.follow(cluster.spawn("client", ["sh", "-c", "echo no leader >&2"], True))
+        self.assertEqual(session.failures, ["run: client has ended without a result: no leader"])
+
+    def test_every_other_round_has_the_opposite_order(self):
+        session = Session(argparse.Namespace(rounds=3), Place(self.folder, 0), [], {})
+        self.assertEqual([f"{name}{session.round}" for name in session.turns("ab")],
+                         ["a1", "b1", "b2", "a2", "a3", "b3"])
+
+    def test_cpu_time_is_that_of_the_named_process(self):
+        before = sum(os.times()[:2])
+        self.assertGreaterEqual(cpu_seconds(os.getpid()), before)
+        self.assertLess(cpu_seconds(os.getpid()), sum(os.times()[:2]) + 1)

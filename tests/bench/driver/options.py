@@ -1,0 +1,155 @@
+"""The flags of ./dev bench."""
+
+import argparse
+import dataclasses
+import math
+import re
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from clusters import Load
+
+SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
+DEFAULT_RUNS = ("load", "open", "spread", "tails", "catchup", "kills", "many")
+OTHER_RUNS = ("syncs", "idle", "busy", "compact", "space", "install", "catalog", "voters")
+CLIENTS = ("append", "producer", "batch", "idempotent")
+# The value of each flag without and with --quick.
+DEFAULTS = {"rounds": (3, 1), "seconds": (1.5, 1), "kafka_warmup": (45, 5), "kills": (0, 3),
+            "lag": (800_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2)}
+EXAMPLES = """\
+  ./dev bench --against=13b958d --save    all rows in about ten minutes, saved in the manual
+  ./dev bench --quick                     one short round; its figures are only rough
+  ./dev bench --bin=NEW --against=OLD --load=client=producer,outstanding=16
+                                          one load for two folders of programs, in turns
+  ./dev bench --results=FILE --runs=load --shapes=16x1
+                                          measures one row of FILE again
+  ./dev bench --results=FILE --report     the report of FILE, without measuring
+
+Close other programs first. The report says how much CPU time they have used."""
+
+
+def _whole(low: int, high: int) -> Callable[[str], int]:
+    def parse(text: str) -> int:
+        if not re.fullmatch("[0-9]+", text) or not low <= int(text) <= high:
+            raise argparse.ArgumentTypeError(f"{text!r} is not a number from {low} to {high}")
+        return int(text)
+
+    return parse
+
+
+def _seconds(text: str) -> float:
+    try:
+        seconds = float(text)
+    except ValueError:
+        seconds = math.nan
+    if not 0 < seconds <= 600:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a time above 0 and up to 600 seconds")
+    return seconds
+
+
+def _names(known: Sequence[str]) -> Callable[[str], list[str]]:
+    def parse(text: str) -> list[str]:
+        if not set(text.split(",")) <= set(known):
+            raise argparse.ArgumentTypeError(f"{text!r} is not a list of {', '.join(known)}")
+        return text.split(",")
+
+    return parse
+
+
+def _shapes(text: str) -> list[tuple[int, int]]:
+    parts = [shape.partition("x") for shape in text.split(",")]
+    # A transaction of etcd has at most 128 puts.
+    return [(_whole(1, 10_000)(calls), _whole(1, 128)(records or "1"))
+            for calls, _, records in parts]
+
+
+def _rates(text: str) -> list[int]:
+    return [_whole(1, 1_000_000)(rate) for rate in text.split(",")]
+
+
+def _load(text: str) -> Load:
+    load = Load()
+    for name, _, value in (setting.partition("=") for setting in text.split(",")):
+        if name == "client" and value in CLIENTS:
+            load = dataclasses.replace(load, client=value)
+        elif name in ("outstanding", "records", "rate", "partitions", "tails"):
+            low = 0 if name in ("rate", "tails") else 1
+            load = Load(**dataclasses.asdict(load) | {name: _whole(low, 1_000_000)(value)})
+        else:
+            raise argparse.ArgumentTypeError(f"{name}={value} is no setting of a load; see --help")
+    return load
+
+
+def _add_runs(add: Callable[..., object]) -> None:
+    add("--runs", type=_names(DEFAULT_RUNS + OTHER_RUNS), metavar="LIST",
+        help=f"default {','.join(DEFAULT_RUNS)}; on request {', '.join(OTHER_RUNS)}")
+    add("--systems", type=_names(SYSTEMS), default=SYSTEMS, metavar="LIST",
+        help=f"default {','.join(SYSTEMS)}; floors are the limits of the machine")
+    add("--load", type=_load, action="append", metavar="NAME=VALUE,...",
+        help=f"measures this load of Quorum instead; may be repeated. Names: client "
+        f"({', '.join(CLIENTS)}), outstanding, records, partitions, tails, and rate for an open "
+        "loop")
+    add("--quick", action="store_true", help="one round, with short and small runs")
+    add("--rounds", type=_whole(1, 99), metavar="N", help="default 3")
+    add("--seconds", type=_seconds, metavar="S", help="measured time of each load (default 1.5)")
+    add("--warmup", type=_seconds, default=0.4, metavar="S", help="time before it (default 0.4)")
+    add("--kafka-warmup", type=_seconds, metavar="S",
+        help="load on Kafka before the first round (default 45)")
+    add("--shapes", type=_shapes, default="1,16,100,1000,1x100,16x100", metavar="LIST",
+        help="OUTSTANDINGxRECORDS of the run load (default %(default)s)")
+    add("--single", dest="shapes", action="store_const", const=[(1, 1)], help="--shapes=1x1")
+    add("--rates", type=_rates, default="1000,10000", metavar="LIST",
+        help="calls a second of the run open (default %(default)s)")
+    add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
+        help="partitions of spread, idle and install (default 1000)")
+    add("--tails", type=_whole(1, 10_000), default=1000, metavar="N",
+        help="readers of the run tails (default 1000)")
+    add("--lag", type=_whole(100, 10**9), metavar="N",
+        help="records that a node lacks in catchup (default 800000)")
+    add("--kills", type=_whole(1, 999), metavar="N",
+        help="kills of the leader (default 10, and 100 in busy); etcd gets half as many")
+    add("--many", type=_whole(1, 10_000), metavar="N",
+        help="partitions of many, and topics of catalog (default 10000)")
+    add("--settle", type=_seconds, metavar="S",
+        help="scale of the pauses and of the idle times (default 10)")
+    add("--starts", type=_whole(1, 999), metavar="N",
+        help="pairs of starts in catalog (default 20)")
+    add("--rate", type=_whole(1, 99_999), default=300, metavar="N",
+        help="appends a second in install (default 300)")
+
+
+def parse(arguments: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="./dev bench", usage="./dev bench [FLAGS]", description=EXAMPLES, allow_abbrev=False,
+        formatter_class=argparse.RawDescriptionHelpFormatter)
+    _add_runs(parser.add_argument_group("what is measured").add_argument)
+    add = parser.add_argument_group("programs and files").add_argument
+    add("--bin", type=Path, metavar="DIR",
+        help="folder with a built quorumd, flat or like bazel-bin; nothing is built then")
+    add("--generator", type=Path, metavar="FILE",
+        help="quorum_bench (default: that of --bin, or else of bazel-bin)")
+    add("--against", metavar="COMMIT|DIR",
+        help="another quorumd for spread, tails, catchup, kills, many and --load")
+    add("--against-generator", type=Path, metavar="FILE",
+        help="another quorum_bench for that side, to compare two clients")
+    add("--quorumd", type=str.split, default=[], metavar="FLAGS",
+        help="more flags for the nodes, except those of --against")
+    add("--dir", type=Path, default=Path(".quorum/bench"), metavar="DIR",
+        help="folder for the data, on a real disk (default %(default)s)")
+    add("--base-port", type=_whole(1024, 65_000), default=17300, metavar="P",
+        help="the first of 60 ports on 127.0.0.1 (default 17300)")
+    add("--results", type=Path, metavar="FILE",
+        help="each result is appended here (default: a new file in --dir)")
+    add("--report", action="store_true", help="only makes the report of --results")
+    add("--save", action="store_true",
+        help="also writes the measured sections of docs/benchmarks.md, and the chart")
+    options = parser.parse_args(arguments)
+    if options.report and not options.results:
+        parser.error("--report needs --results=FILE")
+    if options.load and (options.runs or options.save):
+        parser.error("--load does not go with --runs or --save")
+    options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
+    for name, values in DEFAULTS.items():
+        if getattr(options, name) is None:
+            setattr(options, name, values[options.quick])
+    return options

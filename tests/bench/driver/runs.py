@@ -1,0 +1,189 @@
+"""The runs that compare Quorum with its peers, or with other programs of Quorum."""
+
+import contextlib
+import itertools
+import shutil
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+
+from clusters import NODES, Cluster, Echo, Kafka, Load, Quorum
+from processes import Failure
+from session import Session
+
+# An open loop has at most so many calls open.
+OPEN_CALLS_MAX = 1000
+SYNC_DELAY_MS = 100
+
+
+def _loads(session: Session, cluster: Cluster, client: str) -> None:
+    """Light loads come first, because a heavy one leaves work behind."""
+    options = session.options
+    closed = [Load(client, *shape) for shape in options.shapes if "load" in options.runs]
+    paced = [Load(client, OPEN_CALLS_MAX, rate=n) for n in options.rates if "open" in options.runs]
+    for load in sorted(closed + paced, key=lambda one: 50 if one.rate else
+                       one.outstanding * one.records):
+        if load.rate:
+            session.measure("open", cluster, load, f"open {load.rate}")
+        else:
+            session.measure("load", cluster, load, f"load {load.outstanding}x{load.records}")
+
+
+def _floor(session: Session) -> None:
+    generator, seconds = session.sides[0].generator, min(1, session.options.seconds)
+    with Echo(generator, session.place) as echo:
+        call = echo.load(Load(), session.options.warmup, seconds)
+        sync = echo.generate(generator, "fsync", seconds=seconds)
+    floor = {"run": "floor", "call_ms": call["p50_ms"], "sync_ms": sync["p50_ms"]}
+    session.note("load 1x1", "floors", floor)
+
+
+def _warm_kafka(session: Session, stack: contextlib.ExitStack) -> Kafka:
+    """Kafka runs through all rounds, because its code is slow until the JVM has compiled it."""
+    session.tell("Kafka starts and warms up")
+    kafka = stack.enter_context(Kafka("kafka", session.peers["kafka"], session.place))
+    for share, load in ((0.05, Load("", 16, 100)), (0.5, Load("", 16)), (0.45, Load("", 1))):
+        kafka.load(load, 0, max(1, share * session.options.kafka_warmup))
+    kafka.await_rest()
+    return kafka
+
+
+def loads(session: Session) -> None:
+    """The runs `load` and `open`."""
+    options = session.options
+    players = list(session.peers)
+    if "quorum" in options.systems:
+        players[1:1] = ["append", "producer"]
+    if "floors" in options.systems and "load" in options.runs and (1, 1) in options.shapes:
+        players.insert(min(2, len(players)), "floors")
+    with contextlib.ExitStack() as stack:
+        kafka = None
+        if "kafka" in players:
+            with session.attempt("kafka"), contextlib.ExitStack() as starting:
+                kafka = _warm_kafka(session, starting)
+                stack.push(starting.pop_all())
+        for player in session.turns(players):
+            with session.attempt(f"loads of {player}"):
+                if player == "floors":
+                    _floor(session)
+                elif player in ("append", "producer"):
+                    with Quorum(session.sides[0], session.place) as quorum:
+                        _loads(session, quorum, player)
+                elif player != "kafka":
+                    with session.peer(player) as peer:
+                        _loads(session, peer, "own")
+                elif kafka:
+                    _loads(session, kafka, "own")
+                    kafka.await_rest()
+
+
+def _sides(session: Session, rounds: int = 0) -> Iterator[Quorum]:
+    """Yields a cluster, not yet started, for each side and round."""
+    return (Quorum(side, session.place) for side in session.turns(session.sides, rounds))
+
+
+def pair(session: Session) -> None:
+    for cluster in _sides(session):
+        with session.attempt("pair"), cluster:
+            for load in session.options.load:
+                session.measure("pair", cluster, load, warmup=1 if load.partitions > 1 else 0)
+
+
+def spread(session: Session) -> None:
+    """Each partition gets one record at a time: from a Producer, or in two calls for each node."""
+    count = session.options.partitions
+    for cluster in _sides(session):
+        with session.attempt("spread"), cluster:
+            for load in (Load("batch", 2 * len(NODES)), Load("producer", count)):
+                session.measure("spread", cluster, replace(load, partitions=count), warmup=0.8)
+
+
+def tails(session: Session) -> None:
+    for cluster in _sides(session):
+        with session.attempt("tails"), cluster:
+            for count in (0, session.options.tails):
+                session.measure("tails", cluster, Load("append", 16, tails=count))
+
+
+def catchup(session: Session) -> None:
+    for cluster in _sides(session):
+        with session.attempt("catchup"), cluster:
+            run = cluster.scenario("catch-up", updates=session.options.lag)
+            session.note("catchup", cluster.name, run, f": {run['mib_per_second']:.0f} MiB/s")
+
+
+def kill_leader(session: Session, cluster: Cluster, row: str, **flags: object) -> None:
+    """Kills the leader, and starts it again."""
+    run = cluster.generate(session.sides[0].generator, "gap", (), **flags)
+    session.note(row, cluster.name, run, f": {run['next_commit_ms']:.0f} ms")
+    cluster.start(run["victim"])
+    cluster.await_ready(run["victim"])
+    time.sleep(0.5)
+
+
+def kills(session: Session) -> None:
+    count = session.options.kills or 10
+    for cluster in _sides(session, 1) if "quorum" in session.options.systems else ():
+        with session.attempt("kills"), cluster:
+            for _ in range(count):
+                kill_leader(session, cluster, "kills", topic="killed")
+    if "etcd" in session.peers:
+        with session.attempt("kills of etcd"), session.peer("etcd") as etcd:
+            # Each of these takes seconds.
+            for _ in range((count + 1) // 2):
+                kill_leader(session, etcd, "kills", system="etcd")
+
+
+def many(session: Session) -> None:
+    """Measures many idle partitions, and then the start of each node after kill -9."""
+    options = session.options
+    for cluster in _sides(session, 1):
+        with session.attempt("many"), cluster:
+            run = cluster.run("idle", topic="many", partitions=options.many,
+                              settle_seconds=options.settle / 2, seconds=options.settle,
+                              sync_counters="quorum_fsyncs_total")
+            session.note("many", cluster.name, run | {"run": "many"})
+            for node in NODES[:options.rounds]:
+                cluster.nodes[node].kill()
+                began = time.monotonic()
+                cluster.start(node)
+                cluster.await_ready(node)
+                seconds = time.monotonic() - began
+                run = {"run": "ready", "partitions": options.many, "seconds": seconds}
+                session.note("many", cluster.name, run, f": ready after {seconds:.1f} s")
+                time.sleep(1)
+
+
+@contextlib.contextmanager
+def _slow_syncs(cluster: Cluster, nodes: tuple[int, int]) -> Iterator[None]:
+    command = ["strace", "--follow-forks", "--output=/dev/null", "--trace=fsync,fdatasync",
+               f"--inject=fsync,fdatasync:delay_exit={SYNC_DELAY_MS}ms"]
+    attach = [f"--attach={cluster.nodes[node].pid}" for node in nodes]
+    with cluster.spawn("strace", command + attach) as strace:
+        time.sleep(2)
+        if strace.popen.poll() is not None:
+            raise strace.failure("has ended")
+        yield
+        strace.popen.terminate()
+        strace.popen.wait()
+
+
+def syncs(session: Session) -> None:
+    """Delays the syncs of two nodes, for each pair. Every majority has a node of the pair. So a
+    system that waits for the syncs of a majority cannot answer sooner than the delay."""
+    if not shutil.which("strace"):
+        raise Failure("the run syncs needs strace")
+    clusters: list[Cluster] = [session.peer(name) for name in session.peers]
+    if "quorum" in session.options.systems:
+        clusters.insert(0, Quorum(session.sides[0], session.place))
+    for cluster in clusters:
+        with session.attempt(f"syncs of {cluster.name}"), cluster:
+            cluster.load(Load(), 0, 2)
+            # The calls are so far apart that none waits for a sync of the one before it.
+            plain = cluster.load(Load(rate=2), 0, 3)["p50_ms"]
+            delayed = []
+            for nodes in itertools.combinations(NODES, 2):
+                with _slow_syncs(cluster, nodes):
+                    delayed.append(cluster.load(Load(rate=2), 0.5, 3)["p50_ms"])
+            session.note("syncs", cluster.name, {"run": "syncs", "delay_ms": SYNC_DELAY_MS,
+                                                 "plain_ms": plain, "delayed_ms": delayed})

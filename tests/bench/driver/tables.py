@@ -1,0 +1,110 @@
+"""Selects runs, and writes their figures as text."""
+
+import math
+import statistics
+from collections.abc import Iterable, Sequence
+
+from processes import Run
+
+NAMES = {"quorum": "Quorum", "etcd": "etcd", "nats": "JetStream", "kafka": "Kafka"}
+CLIENTS = {"append": "Append", "producer": "Producer", "batch": "AppendBatch",
+           "idempotent": "idempotent Append"}
+
+
+def of_kind(runs: Iterable[Run], kind: str, **wanted: object) -> list[Run]:
+    """A name in `wanted` is that of a field of the run, or of its load."""
+    return [run for run in runs if run["run"] == kind
+            and wanted.items() <= (run | run.get("load", {})).items()]
+
+
+def figure(run: Run, name: str) -> float:
+    """A field of a run, or a figure that follows from the fields of a load."""
+    if name in run:
+        return float(run[name])
+    calls, records = run["calls"] / run["seconds"], run["records"] / run["seconds"]
+    return float({
+        "records_per_second": records,
+        "cpu_us": sum(run["cpu_share_by_node"]) / calls * 1e6,
+        "client_cpu_us": run["client_cpu_share"] / calls * 1e6,
+        "switches": run["switches_per_second"] / calls,
+        "written_bytes": run["written_bytes_per_second"] / records,
+    }[name])
+
+
+def median(runs: Sequence[Run], name: str) -> float:
+    return statistics.median(figure(run, name) for run in runs)
+
+
+def percentile(values: Sequence[float], share: float) -> float:
+    """The smallest value that is not exceeded by at least this share of the values."""
+    return sorted(values)[math.ceil(share * len(values)) - 1]
+
+
+def number(value: float | None, digits: int) -> str:
+    return "-" if value is None else f"{value:,.{digits}f}"
+
+
+def spread(runs: Sequence[Run], name: str, digits: int = 0) -> str:
+    """The median and the range as text."""
+    values = [figure(run, name) for run in runs]
+    text = number(statistics.median(values), digits)
+    if len(values) > 1:
+        text += f" ({number(min(values), digits)}-{number(max(values), digits)})"
+    return text
+
+
+def percentiles(values: Sequence[float]) -> str:
+    return (f"p50 {percentile(values, 0.5):,.0f} ms, p99 {percentile(values, 0.99):,.0f} ms "
+            f"({min(values):,.0f}-{max(values):,.0f}, {len(values)} kills)")
+
+
+def table(header: Sequence[str], body: Iterable[Sequence[str]]) -> list[str]:
+    """A Markdown table whose columns are aligned, so that it can be read as text, too. A table
+    without rows has no lines."""
+    rows = [header, *body]
+    widths = [max(3, *(len(row[i]) for row in rows)) for i in range(len(header))]
+    rows.insert(1, ["-" * width for width in widths])
+    lines = ["| " + " | ".join(map(str.ljust, row, widths)) + " |" for row in rows]
+    return lines if len(lines) > 2 else []
+
+
+def player(run: Run) -> str:
+    """The name of the system of a run, and of its client if the system has several."""
+    name = NAMES.get(run["system"]) or str(run["facts"]["against"])
+    client = CLIENTS.get(run.get("load", {}).get("client"))
+    return f"{name}, {client}" if client else name
+
+
+def by_player(runs: Iterable[Run]) -> dict[str, list[Run]]:
+    """Quorum comes first, then its other programs, and then the peers."""
+    order = ["quorum", "against", *NAMES]
+    groups: dict[str, list[Run]] = {}
+    for run in sorted(runs, key=lambda run: (order.index(run["system"]), player(run))):
+        groups.setdefault(player(run), []).append(run)
+    return groups
+
+
+def load_name(load: Run) -> str:
+    parts = [f"{load['rate']:,} a second" if load["rate"] else
+             f"{load['outstanding']:,} outstanding"]
+    if load["records"] > 1:
+        parts.append(f"batches of {load['records']:,}")
+    if load["partitions"] > 1:
+        parts.append(f"{load['partitions']:,} partitions")
+    if load["tails"]:
+        parts.append(f"{load['tails']:,} tails")
+    return ", ".join(parts)
+
+
+def by_load(runs: Iterable[Run]) -> dict[str, list[Run]]:
+    groups: dict[str, list[Run]] = {}
+    order = ("partitions", "tails", "records", "rate", "outstanding")
+    for run in sorted(runs, key=lambda run: [run["load"][name] for name in order]):
+        groups.setdefault(load_name(run["load"]), []).append(run)
+    return groups
+
+
+def best(runs: Iterable[Run], name: str = "records_per_second") -> tuple[float, str] | None:
+    """The best median of a player, and that player. Only rates are better if they are higher."""
+    medians = [(median(group, name), who) for who, group in by_player(runs).items()]
+    return (max if name.endswith("per_second") else min)(medians, default=None)

@@ -1,0 +1,72 @@
+// Command client puts load on etcd or on NATS JetStream, through their own libraries:
+//
+//	client (etcd | nats) HOST:PORT,...
+//
+// Each line of its input is one load: "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS". It answers
+// with "begin", "end" and a line of JSON, as quorum_bench does.
+package main
+
+import (
+	"bufio"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"quorum/bench/loop"
+)
+
+const callTimeMax = 30 * time.Second
+
+// A writer writes so many records, and waits until all are acknowledged.
+type writer func(records int) error
+
+// The keys and the size of the value are those of tests/bench/workload.h.
+var (
+	keys  [10_000]string
+	value = make([]byte, 256)
+)
+
+func main() {
+	systems := map[string]func([]string) (writer, error){"etcd": connectEtcd, "nats": connectNats}
+	if len(os.Args) != 3 || systems[os.Args[1]] == nil {
+		log.Fatal("usage: client (etcd | nats) HOST:PORT,...")
+	}
+	for i := range keys {
+		keys[i] = fmt.Sprintf("k%07d", i)
+	}
+	rand.Read(value)
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		var load loop.Load
+		var warmup, seconds float64
+		_, err := fmt.Sscan(lines.Text(), &load.Outstanding, &load.Records, &load.Rate, &warmup,
+			&seconds)
+		if err != nil {
+			log.Fatalf("%q is not a load: %v", lines.Text(), err)
+		}
+		load.Warmup, load.Length = time.Duration(warmup*1e9), time.Duration(seconds*1e9)
+		// Each load looks for the leader again, so that no call has to be forwarded.
+		write := connect(systems[os.Args[1]], strings.Split(os.Args[2], ","))
+		result := loop.Run(loop.SystemClock{}, load, func() error { return write(load.Records) },
+			func(event string) { fmt.Println(event) })
+		if err := json.NewEncoder(os.Stdout).Encode(result); err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+// connect tries for a minute, because a new cluster has no leader yet.
+func connect(try func([]string) (writer, error), addresses []string) writer {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		write, err := try(addresses)
+		if err == nil {
+			return write
+		}
+		if time.Now().After(deadline) {
+			log.Fatalf("no leader within a minute: %v", err)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+const subject = "bench"
+
+// The open connections, by address.
+var natsConnections = map[string]*nats.Conn{}
+
+func connectNats(addresses []string) (writer, error) {
+	config := jetstream.StreamConfig{Name: subject, Storage: jetstream.FileStorage, Replicas: 3}
+	for _, address := range addresses {
+		if natsConnections[address] == nil {
+			connection, err := nats.Connect(address)
+			if err != nil {
+				return nil, err
+			}
+			natsConnections[address] = connection
+		}
+		// The loop limits the open calls, so the library need not.
+		js, err := jetstream.New(natsConnections[address],
+			jetstream.WithPublishAsyncMaxPending(1<<30))
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		stream, err := js.CreateStream(ctx, config)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		if stream.CachedInfo().Cluster.Leader == natsConnections[address].ConnectedServerName() {
+			return natsWriter(js), nil
+		}
+	}
+	return nil, errors.New("no server of NATS says that it leads the stream")
+}
+
+// natsWriter publishes all records before it waits for the first. They have no key, because
+// JetStream would keep an index of their subjects.
+func natsWriter(js jetstream.JetStream) writer {
+	return func(records int) error {
+		acks := make([]jetstream.PubAckFuture, records)
+		for i := range acks {
+			var err error
+			if acks[i], err = js.PublishAsync(subject, value); err != nil {
+				return err
+			}
+		}
+		// One timer for the call is cheaper than the library's timer for each record.
+		deadline := time.NewTimer(callTimeMax)
+		defer deadline.Stop()
+		for _, ack := range acks {
+			select {
+			case <-ack.Ok():
+			case err := <-ack.Err():
+				return err
+			case <-deadline.C:
+				return errors.New("no acknowledgement in time")
+			}
+		}
+		return nil
+	}
+}
