@@ -10,11 +10,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
-#include "service/controller/api/topic_config.h"
+#include "service/base/topics/topic_config.h"
+#include "service/base/topics/topic_name.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/placement.h"
-#include "service/controller/catalog/topic_name.h"
 
 namespace quorum::controller {
 
@@ -60,7 +60,7 @@ std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy&
 template <typename Request>
 std::optional<Judgement> RefuseTarget(const Facts& facts, const Request& request,
                                       const char* verb) {
-  if (IsInternalTopicName(request.name)) return Refuse(ControllerError::kInternalTopic);
+  if (topics::IsInternalTopicName(request.name)) return Refuse(ControllerError::kInternalTopic);
   const Topic* topic = facts.catalog.FindTopic(request.name);
   if (topic == nullptr) return Refuse(ControllerError::kUnknownTopic);
   if (request.id.value_or(topic->id) == topic->id) return std::nullopt;
@@ -156,9 +156,9 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
 }  // namespace
 
 Judgement Judge(const Facts& facts, const TopicCreation& creation) {
-  const std::string fault = FindTopicNameFault(creation.name);
+  const std::string fault = topics::FindTopicNameFault(creation.name);
   if (!fault.empty()) return RefuseField("name", fault);
-  const auto policy = ParseTopicConfig(creation.config, {}, facts.config.segment_bytes_min);
+  const auto policy = topics::ParseTopicConfig(creation.config, {}, facts.config.segment_bytes_min);
   if (!policy.ok()) return RefuseField("config", std::string(policy.status().message()));
   const Topic* existing = facts.catalog.FindTopic(creation.name);
   if (existing != nullptr && creation.replaces != existing->id) {
@@ -181,14 +181,10 @@ Judgement Judge(const Facts& facts, const TopicAlteration& alteration) {
   if (alteration.config.empty()) return RefuseField("config", "must name a setting");
   Topic topic = *facts.catalog.FindTopic(alteration.name);
   const auto policy =
-      ParseTopicConfig(alteration.config, topic.policy, facts.config.segment_bytes_min);
+      topics::ParseTopicConfig(alteration.config, topic.policy, facts.config.segment_bytes_min);
   if (!policy.ok()) return RefuseField("config", std::string(policy.status().message()));
-  // Other logs may hold records without a key, and a folded log has lost its history.
-  constexpr auto kCompact = CleanupPolicy::Kind::kCompact;
-  if ((policy->kind == kCompact) != (topic.policy.kind == kCompact)) {
-    return RefuseField(
-        "config", absl::StrCat("cleanup.policy cannot change from ", PolicyName(topic.policy.kind),
-                               " to ", PolicyName(policy->kind), "; create a new topic instead"));
+  if (const absl::Status status = topics::CheckPolicyChange(topic.policy, *policy); !status.ok()) {
+    return RefuseField("config", std::string(status.message()));
   }
   Judgement judgement;
   if (*policy != topic.policy) {

@@ -5,10 +5,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/prng.h"
+#include "service/base/topics/topic_name.h"
 #include "service/controller/api/topic_config.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/placement.h"
-#include "service/controller/catalog/topic_name.h"
 
 namespace quorum::controller {
 namespace {
@@ -328,13 +328,13 @@ TEST(PlacementTest, ALoadedNodeGetsNoReplica) {
 }
 
 TEST(TopicNameTest, NamesAreSafeEverywhere) {
-  EXPECT_EQ(FindTopicNameFault("orders.v1_a-B"), "");
-  EXPECT_EQ(FindTopicNameFault(std::string(249, 'a')), "");
+  EXPECT_EQ(topics::FindTopicNameFault("orders.v1_a-B"), "");
+  EXPECT_EQ(topics::FindTopicNameFault(std::string(249, 'a')), "");
   for (const std::string& bad :
        {std::string(), std::string(250, 'a'), std::string("."), std::string(".."),
         std::string("a/b"), std::string("a b"), std::string("a\n"), std::string("a\0b", 3),
         std::string("__a"), std::string("\xc3\xa4")}) {
-    EXPECT_NE(FindTopicNameFault(bad), "") << bad;
+    EXPECT_NE(topics::FindTopicNameFault(bad), "") << bad;
   }
 }
 

@@ -7,7 +7,7 @@
 
 #include <string>
 
-namespace quorum::controller {
+namespace quorum::topics {
 
 // Explains for people why a new topic cannot have this name; empty if it can.
 std::string FindTopicNameFault(const std::string& name);
@@ -15,4 +15,4 @@ std::string FindTopicNameFault(const std::string& name);
 // Names that begin with two underscores belong to the system.
 bool IsInternalTopicName(const std::string& name);
 
-}  // namespace quorum::controller
+}  // namespace quorum::topics

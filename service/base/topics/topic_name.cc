@@ -1,9 +1,9 @@
-#include "service/controller/catalog/topic_name.h"
+#include "service/base/topics/topic_name.h"
 
 #include <algorithm>
 #include <string>
 
-namespace quorum::controller {
+namespace quorum::topics {
 namespace {
 
 constexpr size_t kNameSizeMax = 249;
@@ -28,4 +28,4 @@ std::string FindTopicNameFault(const std::string& name) {
 
 bool IsInternalTopicName(const std::string& name) { return name.rfind("__", 0) == 0; }
 
-}  // namespace quorum::controller
+}  // namespace quorum::topics

@@ -1,0 +1,45 @@
+// The settings of a topic as text, in which clients give and get them.
+//
+//   cleanup.policy   none (default), delete, compact or snapshot
+//   retention.ms     only with delete; -1 (default) means no limit
+//   retention.bytes  the same
+//   segment.bytes    64 MiB by default
+//   max.compaction.lag.ms  only with compact; -1 (default) means no deadline
+//
+// Numbers are decimal and have no unit. An empty value stands for the default.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "service/base/cleanup_policy.h"
+
+namespace quorum::topics {
+
+using TopicConfig = std::map<std::string, std::string>;
+
+// The lowest segment.bytes that a server accepts.
+inline constexpr uint64_t kSegmentBytesMin = 4 << 10;
+
+// Returns `base` with the settings of `config`. A change away from `delete` drops the retention of
+// `base`. INVALID_ARGUMENT names the wrong setting and its legal values, for people.
+absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, CleanupPolicy base = {},
+                                               uint64_t segment_bytes_min = kSegmentBytesMin);
+
+// Fails if a topic cannot get from one policy to the other.
+absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after);
+
+// The settings that apply to the policy, defaults included. Parsing them gives `policy` again.
+// max.compaction.lag.ms is named only if it is set, so that older clusters can restore the topic.
+TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
+
+// The value of cleanup.policy.
+const char* PolicyName(CleanupPolicy::Kind kind);
+
+}  // namespace quorum::topics
