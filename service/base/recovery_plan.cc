@@ -103,8 +103,11 @@ bool HasMajority(const RecoveryPlan& plan, const Copies& copies, const Inspected
   return static_cast<size_t>(alive) > newest.voters.size() / 2;
 }
 
-absl::Status CheckAccounted(const RecoveryPlan& plan, const Copies& copies,
-                            const InspectedReplica& newest) {
+// The directories that are neither inspected nor lost, each with a partition that it votes in.
+using Unaccounted = std::map<ReplicaKey, PartitionId>;
+
+void FindUnaccounted(const RecoveryPlan& plan, const Copies& copies, const InspectedReplica& newest,
+                     Unaccounted* unaccounted) {
   std::vector<ReplicaKey> needed = newest.voters;
   for (const Copy& copy : copies) {
     const std::optional<ReplicaKey>& leader = copy.replica->leader;
@@ -112,12 +115,19 @@ absl::Status CheckAccounted(const RecoveryPlan& plan, const Copies& copies,
   }
   for (const ReplicaKey& voter : needed) {
     if (Contains(plan.survivors, voter) || Contains(plan.lost, voter)) continue;
-    return absl::FailedPreconditionError(
-        Text("directory ", voter.directory, " of node ", voter.id, " is a voter of partition ",
-             newest.partition, ", and is neither inspected nor lost; add its inspection, or name ",
-             "it with --lost if it is gone permanently"));
+    unaccounted->emplace(voter, newest.partition);
   }
-  return absl::OkStatus();
+}
+
+absl::Status RefuseUnaccounted(const Unaccounted& unaccounted) {
+  std::string voters;
+  for (const auto& [voter, partition] : unaccounted) {
+    voters += Text(voters.empty() ? "" : ", ", "directory ", voter.directory, " of node ", voter.id,
+                   " (partition ", partition, ")");
+  }
+  return absl::FailedPreconditionError(
+      Text("voters are neither inspected nor lost: ", voters,
+           "; add the inspection of each, or name it with --lost if it is gone permanently"));
 }
 
 std::optional<Epoch> FirstEpoch(const Copies& copies, const ReplicaKey& base) {
@@ -188,7 +198,7 @@ absl::StatusOr<PlannedRecovery> PlanPartition(const Copies& copies,
   return planned;
 }
 
-absl::Status AddPartition(const Copies& copies, RecoveryPlan* plan) {
+absl::Status AddPartition(const Copies& copies, RecoveryPlan* plan, Unaccounted* unaccounted) {
   const Copy* sound = FindGreatest(copies, [](const InspectedReplica& replica) {
     return replica.condition == Condition::kSound && !replica.voters.empty();
   });
@@ -196,7 +206,9 @@ absl::Status AddPartition(const Copies& copies, RecoveryPlan* plan) {
       FindGreatest(copies, [](const InspectedReplica& replica) { return !replica.voters.empty(); });
   if (greatest == nullptr) return absl::OkStatus();
   const InspectedReplica& newest = *(sound != nullptr ? sound : greatest)->replica;
-  if (absl::Status status = CheckAccounted(*plan, copies, newest); !status.ok()) return status;
+  FindUnaccounted(*plan, copies, newest, unaccounted);
+  // There will be no plan, but the user must learn of the directories of all partitions.
+  if (!unaccounted->empty()) return absl::OkStatus();
   if (sound == nullptr) {
     plan->hopeless.push_back(newest.partition);
     return absl::OkStatus();
@@ -293,9 +305,12 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<Inspection>& inspect
       partitions[replica.partition].push_back(Copy{key, &replica});
     }
   }
+  Unaccounted unaccounted;
   for (const auto& [id, copies] : partitions) {
-    if (absl::Status status = AddPartition(copies, &plan); !status.ok()) return status;
+    if (absl::Status status = AddPartition(copies, &plan, &unaccounted); !status.ok())
+      return status;
   }
+  if (!unaccounted.empty()) return RefuseUnaccounted(unaccounted);
   if (absl::Status status = CheckLevel(inspections, plan); !status.ok()) return status;
   return plan;
 }

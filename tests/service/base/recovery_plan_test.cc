@@ -64,6 +64,15 @@ TEST(RecoveryPlan, C211_TwoOfThreeLost_TheSurvivorIsTheBase) {
   EXPECT_EQ(GenerationOf(planned.epoch), 1);
 }
 
+TEST(RecoveryPlan, SeveralVotersAreUnaccounted_OneRefusalNamesAll) {
+  Inspection survivor = Node(1, End(1, 9), {1, 2, 3});
+  survivor.replicas.push_back(Node(1, End(1, 9), {1, 3, 4}).replicas.front());
+  survivor.replicas.back().partition.index = 1;
+  for (const int node : {2, 3, 4}) {
+    ExpectRefusal(Plan({survivor}, {}).status(), Key(node).directory.ToString());
+  }
+}
+
 TEST(RecoveryPlan, C211_LiveMajority_IsLeftAlone) {
   Inspection unborn = Node(2, End(1, 9), {});
   unborn.replicas.clear();
