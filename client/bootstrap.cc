@@ -44,11 +44,13 @@ std::string Fault(const std::string& entry) {
 absl::StatusOr<std::vector<std::string>> ParseBootstrap(const std::string& text) {
   std::vector<std::string> addresses;
   for (const absl::string_view piece : absl::StrSplit(text, ',')) {
-    const std::string entry(absl::StripAsciiWhitespace(piece));
-    if (entry.empty()) continue;
+    const absl::string_view written = absl::StripAsciiWhitespace(piece);
+    if (written.empty()) continue;
+    // gRPC looks up a plain HOST:PORT in the same way, and tries all its addresses.
+    const std::string entry(absl::StripPrefix(written, "dns:///"));
     const std::string fault = Fault(entry);
     if (!fault.empty()) {
-      return absl::InvalidArgumentError(absl::StrCat("bootstrap entry \"", entry, "\" ", fault));
+      return absl::InvalidArgumentError(absl::StrCat("bootstrap entry \"", written, "\" ", fault));
     }
     if (std::find(addresses.begin(), addresses.end(), entry) == addresses.end()) {
       addresses.push_back(entry);

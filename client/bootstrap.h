@@ -20,9 +20,9 @@ inline constexpr char kBootstrapDefault[] = "127.0.0.1:7101,127.0.0.1:7102,127.0
 inline constexpr size_t kBootstrapMax = 64;
 
 // Reads `host:port` entries separated by commas. Spaces around an entry are dropped, an IPv6 host
-// must stand in brackets, and a repeated entry counts once. Returns InvalidArgument for an empty
-// list, an empty host, a port outside [1, 65535], a scheme, or too many entries; the message names
-// the entry.
+// must stand in brackets, and a repeated entry counts once. An entry may begin with `dns:///`.
+// Returns InvalidArgument for an empty list, an empty host, a port outside [1, 65535], another
+// scheme, or too many entries; the message names the entry.
 absl::StatusOr<std::vector<std::string>> ParseBootstrap(const std::string& text);
 
 }  // namespace quorum::client

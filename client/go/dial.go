@@ -16,8 +16,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	_ "google.golang.org/grpc/health" // Makes the health checks that ServiceConfig asks for.
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/resolver"
-	"google.golang.org/grpc/resolver/manual"
 )
 
 // ServiceConfig makes gRPC distribute calls over the nodes that serve, and repeat reads that fail.
@@ -28,19 +26,23 @@ import (
 var ServiceConfig string
 
 // Dial returns a connection to all nodes. Their addresses are given as "HOST:PORT,HOST:PORT". gRPC
-// for Go has no target with several addresses, so Dial adds one. Options of the caller replace
-// those of Dial.
+// for Go has no target with several addresses, so Dial adds one. An entry "dns:///NAME:PORT"
+// stands for all addresses of the name, which is looked up every second after a connection has
+// failed. Options of the caller replace those of Dial.
 func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
-	var state resolver.State
+	list := nodeList{lookUp: net.DefaultResolver.LookupHost}
 	for _, node := range strings.Split(nodes, ",") {
+		address := strings.TrimPrefix(node, "dns:///")
 		// gRPC reports no error for such an address. It would try to connect endlessly.
-		if _, port, err := net.SplitHostPort(node); err != nil || port == "" {
+		if _, port, err := net.SplitHostPort(address); err != nil || port == "" {
 			return nil, fmt.Errorf("quorum: %q is not the address of a node; write HOST:PORT", node)
 		}
-		state.Addresses = append(state.Addresses, resolver.Address{Addr: node})
+		if address == node {
+			list.single = append(list.single, address)
+		} else {
+			list.names = append(list.names, address)
+		}
 	}
-	list := manual.NewBuilderWithScheme("quorum")
-	list.InitialState(state)
 	// By default, gRPC tries an address that was dead for long only every two minutes.
 	reconnect := grpc.ConnectParams{Backoff: backoff.DefaultConfig}
 	reconnect.Backoff.MaxDelay = time.Second

@@ -16,7 +16,7 @@ func TestDialRefusesInvalidAddresses(t *testing.T) {
 			t.Errorf("%q: %v", nodes, err)
 		}
 	}
-	if _, err := Dial("a:1,[::1]:2"); err != nil {
+	if _, err := Dial("a:1,[::1]:2,dns:///b:3"); err != nil {
 		t.Error(err)
 	}
 }

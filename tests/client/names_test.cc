@@ -20,6 +20,14 @@ TEST(BootstrapTest, Entries_AreTrimmedAndKeepTheirOrder) {
   EXPECT_THAT(*list, ElementsAre("b:2", "a:1", "[::1]:7101"));
 }
 
+TEST(BootstrapTest, DnsTarget_IsItsHostAndPort) {
+  EXPECT_THAT(ParseBootstrap("dns:///a:1, a:1,dns:///[::1]:2").value(),
+              ElementsAre("a:1", "[::1]:2"));
+  for (const char* bad : {"dns:///", "dns:///a", "dns://127.0.0.1/a:1"}) {
+    EXPECT_THAT(std::string(ParseBootstrap(bad).status().message()), HasSubstr(bad));
+  }
+}
+
 TEST(BootstrapTest, Default_NamesThreeNodes) {
   const auto list = ParseBootstrap(kBootstrapDefault);
   ASSERT_TRUE(list.ok()) << list.status();

@@ -1,0 +1,97 @@
+package quorum
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"google.golang.org/grpc/resolver"
+)
+
+const (
+	// The pause between two look-ups. gRPC's own resolver has 30 seconds, for the whole process.
+	lookUpPause = time.Second
+	// The look-ups after a failed connection. One is not enough, because the new address may not
+	// be published yet, and an attempt at the old one may hang for 20 seconds.
+	lookUpsAfterFailure = 30
+	lookUpTimeout       = 5 * time.Second
+)
+
+// nodeList builds the resolver of a connection. All its entries are HOST:PORT.
+type nodeList struct {
+	// Each of these is one node.
+	single []string
+	// Each of these is a name for any number of nodes.
+	names  []string
+	lookUp func(ctx context.Context, host string) ([]string, error)
+}
+
+func (nodeList) Scheme() string { return "quorum" }
+
+func (list nodeList) Build(
+	_ resolver.Target, connection resolver.ClientConn, _ resolver.BuildOptions,
+) (resolver.Resolver, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	watch := nodeWatch{failed: make(chan struct{}, 1), cancel: cancel}
+	go list.follow(ctx, watch.failed, connection)
+	return watch, nil
+}
+
+func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to resolver.ClientConn) {
+	known := map[string][]string{}
+	for left := 0; ctx.Err() == nil; left-- {
+		// gRPC asks again if it cannot use the addresses.
+		_ = to.UpdateState(list.resolve(ctx, known))
+		select {
+		case <-time.After(lookUpPause):
+		case <-ctx.Done():
+		}
+		if left > 0 && len(failed) == 0 {
+			continue
+		}
+		select {
+		case <-failed:
+			left = lookUpsAfterFailure
+		case <-ctx.Done():
+		}
+	}
+}
+
+// resolve keeps the last addresses of a name whose look-up fails. A name that never had any goes to
+// gRPC as it is, so that the errors of calls tell why it cannot be found.
+func (list nodeList) resolve(ctx context.Context, known map[string][]string) resolver.State {
+	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
+	defer cancel()
+	var state resolver.State
+	for _, node := range list.single {
+		state.Addresses = append(state.Addresses, resolver.Address{Addr: node})
+	}
+	for _, name := range list.names {
+		host, port, _ := net.SplitHostPort(name)
+		if found, err := list.lookUp(ctx, host); err == nil && len(found) > 0 {
+			known[name] = found
+		} else if known[name] == nil {
+			known[name] = []string{host}
+		}
+		for _, address := range known[name] {
+			node := net.JoinHostPort(address, port)
+			state.Addresses = append(state.Addresses, resolver.Address{Addr: node})
+		}
+	}
+	return state
+}
+
+type nodeWatch struct {
+	failed chan struct{}
+	cancel context.CancelFunc
+}
+
+// ResolveNow is called by gRPC when a connection has failed.
+func (watch nodeWatch) ResolveNow(resolver.ResolveNowOptions) {
+	select {
+	case watch.failed <- struct{}{}:
+	default:
+	}
+}
+
+func (watch nodeWatch) Close() { watch.cancel() }
