@@ -118,6 +118,7 @@ HealthWatch::HealthWatch(Self self, const Parts& parts)
 
 bool HealthWatch::Update(HealthInputs inputs) {
   const MonoTime now = parts_.clock.Now();
+  inputs.now = now;
   // This order matters: a replica whose quarantine ends in between counts as refilling already.
   AddQuarantined(now, &inputs);
   NoteEvents(inputs);
@@ -196,7 +197,8 @@ void HealthWatch::AddLostFiles(HealthInputs* inputs) {
 HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& census) {
   std::vector<NodeId> others;
   for (const controller::NodeView& node : parts_.catalog.Nodes()) {
-    if (node.key.id != self_.key.id) others.push_back(node.key.id);
+    // A drained node leads nothing. It may be gone, and its address may be that of another node.
+    if (node.key.id != self_.key.id && !node.drained()) others.push_back(node.key.id);
   }
   if (now >= ask_at_) {
     ask_at_ = now + (parts_.health.ready() ? kAskPeriod : kAskPeriodAtStart);
@@ -268,7 +270,7 @@ std::vector<NodeId> HealthWatch::NotReachedBy(const Census& census, const Heard&
   return nodes;
 }
 
-HttpPages::Pages HealthPages(const NodeHealth& health) {
+HttpPages::Pages HealthPages(NodeHealth& health) {
   const auto answer = [](bool good, const std::string& why) {
     return good ? HttpAnswer{200, "ok\n"} : HttpAnswer{503, why};
   };
@@ -280,6 +282,15 @@ HttpPages::Pages HealthPages(const NodeHealth& health) {
   pages["/stoppable"] = [&health, answer] {
     return answer(health.stoppable(), health.WhyNotStoppable());
   };
+  using Stage = StopNotice::Stage;
+  for (const auto& [name, stage] :
+       {std::pair("none", Stage::kNone), std::pair("wanted", Stage::kWanted),
+        std::pair("begun", Stage::kBegun)}) {
+    pages[absl::StrCat("/stop-notice/", name)] = [&health, answer, reached = stage] {
+      health.stop_notice().Set(reached);
+      return answer(true, "");
+    };
+  }
   return pages;
 }
 

@@ -108,7 +108,8 @@ class HealthWatch {
   size_t told_lost_files_ = 0;
 };
 
-// The HTTP pages for the same health names, with the reasons. `health` outlives them.
-HttpPages::Pages HealthPages(const NodeHealth& health);
+// The HTTP pages for the same health names, with the reasons, and those that set the stop notice.
+// `health` outlives them.
+HttpPages::Pages HealthPages(NodeHealth& health);
 
 }  // namespace quorum::server

@@ -120,6 +120,7 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   was_ready_ = was_ready_ || ready_;
   why_not_ready_.Set(Lines(why));
   why_not_stoppable_.Set(keeps.empty() ? "" : absl::StrCat(keeps, "\n"));
+  stop_notice_.Refresh(inputs.now, inputs.draining);
   Say("", live_);
   Say("liveness", live_);
   Say("startup", true);

@@ -31,6 +31,7 @@
 //   startup          the data directory is open and served
 //   readiness        the node serves and is sound, and the next node may be restarted
 //   stoppable        no partition loses its majority when this node stops
+//   no-stop-*        see stop_notice.h
 //   quorum.v1.*      LogService and AdminService: the node can serve. VoterService,
 //                    ObserverService and NodeService: same as liveness, because other nodes must
 //                    reach a node that is still catching up
@@ -51,10 +52,12 @@
 #include "service/base/time.h"
 #include "service/raft/soundness.h"
 #include "service/server/health/partition_facts.h"
+#include "service/server/health/stop_notice.h"
 
 namespace quorum::server {
 
 struct HealthInputs {
+  MonoTime now;
   // The time since the last round of the loop that is furthest behind.
   Duration oldest_round = Duration::zero();
   // True if the catalog was read up to its watermark and has registered this process.
@@ -115,7 +118,7 @@ class NodeHealth {
   // between two nodes must not send all clients away.
   static constexpr Duration kWeakMax = std::chrono::seconds(5);
 
-  // Called for each health name at first, and whenever its answer changes.
+  // Called for each health name at first, and whenever its answer changes. Any thread may call it.
   using Publish = std::function<void(const std::string& service, bool serving)>;
 
   explicit NodeHealth(Publish publish);
@@ -135,6 +138,7 @@ class NodeHealth {
   // is none.
   std::string WhyNotReady() const { return why_not_ready_.Get(); }
   std::string WhyNotStoppable() const { return why_not_stoppable_.Get(); }
+  StopNotice& stop_notice() { return stop_notice_; }
 
  private:
   // These add the reasons against readiness to `why`.
@@ -144,6 +148,7 @@ class NodeHealth {
   void Say(const std::string& service, bool serving);
 
   const Publish publish_;
+  StopNotice stop_notice_{publish_};
   std::map<std::string, bool> said_;
   // True once everything was in step. Replicas that the catalog assigns later do not count for
   // readiness.
