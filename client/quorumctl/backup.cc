@@ -341,7 +341,7 @@ class BackupRun {
 
 ExitCode RunVerb(const Backup& command, Session& session) {
   const std::string what = absl::StrCat("backup to ", command.folder);
-  const std::string elsewhere = "name a new folder with --to";
+  const std::string elsewhere = command.advice.value_or("name a new folder with --to");
   std::optional<BackupBase> base;
   if (command.base.has_value()) {
     Result<BackupBase> opened = BackupBase::Open(*command.base);
@@ -380,9 +380,10 @@ ExitCode RunVerb(const Backup& command, Session& session) {
           what, *error,
           "run the same command again; after a recovery from a lost majority, " + elsewhere);
     }
-    return session.GiveUp(
-        what, *error,
-        gone ? elsewhere : "remove the cause; the same command then continues the backup");
+    return session.GiveUp(what, *error,
+                          gone || command.advice.has_value()
+                              ? elsewhere
+                              : "remove the cause; the same command then continues the backup");
   }
   for (const BackupTopic& topic : manifest.value().topics) TellTopic("saved", topic, session);
   return ExitCode::kDone;

@@ -60,8 +60,8 @@ ExitCode RunVerb(const ClusterDescribe&, Session& session) {
   }
   const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
   const std::string epoch = Cell(cluster.has_controller_epoch(), cluster.controller_epoch());
-  session.streams.out << "cluster " << text::Escaped(cluster.cluster_id()) << "  controller "
-                      << (controller.empty() ? "-" : controller) << "  epoch "
+  session.streams.out << "cluster " << text::Escaped(cluster.cluster_id()) << FoundingText(cluster)
+                      << "  controller " << (controller.empty() ? "-" : controller) << "  epoch "
                       << (epoch.empty() ? "-" : epoch) << "  topics " << cluster.topic_count()
                       << "  partitions " << cluster.partition_count() << "  format level "
                       << cluster.format_level()

@@ -39,6 +39,12 @@ struct TopicCreate {
   std::map<std::string, std::string> config = {};
 };
 
+struct TopicApply {
+  // "-" is standard input.
+  std::string file;
+  bool dry_run = false;
+};
+
 struct TopicDelete {
   std::string name;
   std::optional<uint64_t> topic_id;
@@ -154,7 +160,20 @@ struct NodeRemove {
   bool lost = false;
 };
 
+struct NodePrepareStop {
+  NodeId node;
+  // HOST:PORT of the node's HTTP pages.
+  std::string http;
+};
+
 struct ClusterDescribe {};
+
+struct ClusterResize {
+  // The highest node id that stays.
+  int32_t size = 0;
+  bool wait = false;
+  bool if_running = false;
+};
 
 struct Elect {
   PartitionName partition;
@@ -235,6 +254,15 @@ struct Backup {
   std::string folder;
   // The folder of an earlier backup, whose records need not be read again.
   std::optional<std::string> base = {};
+  // Replaces the advice after a failure, if the user has not chosen the folder.
+  std::optional<std::string> advice = {};
+};
+
+// A backup of all topics, as the next one of a series.
+struct BackupInto {
+  std::string folder;
+  // The number of backups that stay; empty: all.
+  std::optional<uint32_t> keep;
 };
 
 struct Verify {
@@ -276,7 +304,8 @@ using Command =
                  QuorumDescribe, ClusterDescribe, Elect, ElectAll, Status, TopicAlter, TopicTrim,
                  ClusterUpgrade, ReplicaRefill, ReadRange, ShowTable, SnapshotUpload,
                  SnapshotDownload, Backup, Verify, Restore, RecoverPlan, QuorumAlter, ChangeVoter,
-                 NodeDrain, NodeRemove, Completion, Suggest>;
+                 NodeDrain, NodeRemove, NodePrepareStop, ClusterResize, TopicApply, BackupInto,
+                 Completion, Suggest>;
 
 // The output format.
 enum class Format { kTable, kJson, kJsonText, kRaw };

@@ -179,6 +179,12 @@ void Definitions::DefineTopicVerbs() {
           "Replicas of each partition; default 3, or the number of nodes if that is smaller")
       ->check(InRange(1, 1000));
   AddConfig(create);
+  CLI::App* apply = AddVerb(topic, "apply", kTopicApplyHelp,
+                            [](const Words& words, const CLI::App&) -> MadeCommand {
+                              return TopicApply{words.path, words.dry_run};
+                            });
+  AddPath(apply, "FILE", "The topics as JSON; - is standard input");
+  apply->add_flag("--dry-run", words_.dry_run, "Show the changes, and do not make them");
   CLI::App* remove = AddVerb(topic, "delete", kTopicDeleteHelp,
                              [](const Words& words, const CLI::App&) -> MadeCommand {
                                return TopicDelete{words.target, Given(words.topic_id)};
@@ -212,6 +218,7 @@ void Definitions::DefineClusterVerbs() {
   CLI::App* cluster = AddVerb(&app_, "cluster", kClusterHelp, nullptr);
   AddVerb(cluster, "describe", kClusterDescribeHelp,
           [](const Words&, const CLI::App&) -> MadeCommand { return ClusterDescribe{}; });
+  DefineResize(cluster);
   DefineUpkeep(cluster);
   CLI::App* elect =
       AddVerb(&app_, "elect", kElectHelp, [](const Words& words, const CLI::App&) -> MadeCommand {

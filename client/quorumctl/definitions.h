@@ -37,6 +37,8 @@ struct Words {
   std::string base;
   std::string name;
   std::string assignment;
+  std::string into;
+  std::string http;
   std::vector<std::string> config;
   std::vector<std::string> nodes;
   std::vector<std::string> values;
@@ -46,6 +48,7 @@ struct Words {
   uint32_t replicas = 0;
   uint64_t topic_id = 0;
   uint32_t batch = 1;
+  uint32_t keep = 0;
   int64_t max_records = 0;
   int64_t last = 0;
   int64_t expected_offset = 0;
@@ -74,6 +77,7 @@ struct Words {
   bool cancel = false;
   bool reduce = false;
   bool lost = false;
+  bool if_running = false;
 };
 
 // A command, or the reason why these words do not make one.
@@ -105,6 +109,7 @@ class Definitions {
   void DefineUpkeep(CLI::App* cluster);
   void DefineVoterChanges(CLI::App* quorum);
   void DefineNodeVerbs();
+  void DefineResize(CLI::App* cluster);
   void DefineSnapshots();
   void DefineBackups();
   void DefineRecovery();

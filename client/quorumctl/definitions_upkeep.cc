@@ -36,6 +36,11 @@ MadeCommand MakeUpload(const Words& words, const CLI::App& verb) {
 MadeCommand MakeBackup(const Words& words, const CLI::App&) {
   if (words.all && !words.values.empty()) return "name the topics, or give --all, but not both";
   if (!words.all && words.values.empty()) return "name the topics, or give --all";
+  if (words.path.empty() && words.into.empty()) return "backup needs --to or --into";
+  if (!words.into.empty()) {
+    if (!words.all) return "--into is for backups of all topics; give --all, or use --to";
+    return BackupInto{words.into, Given(words.keep)};
+  }
   for (const std::string& topic : words.values) {
     if (topic.rfind("__", 0) == 0) return "a topic of the system cannot be restored; leave it out";
     if (topic.find(':') != std::string::npos)
@@ -164,9 +169,16 @@ void Definitions::DefineBackups() {
   CLI::App* backup = AddVerb(&app_, "backup", kBackupHelp, MakeBackup);
   backup->add_option("TOPIC", words_.values, "The topics");
   backup->add_flag("--all", words_.all, "All topics of the cluster");
-  AddPath(backup, "--to", "A new folder, or that of an interrupted backup");
+  AddPath(backup, "--to", "A new folder, or that of an interrupted backup")->required(false);
   backup->add_option("--base", words_.base, "An earlier backup; read only the newer records")
       ->check(NotEmpty());
+  backup->add_option("--into", words_.into, "A folder of dated backups, which gets one more")
+      ->check(NotEmpty())
+      ->excludes("--to")
+      ->excludes("--base");
+  backup->add_option("--keep", words_.keep, "Remove the oldest backups until so many are left")
+      ->check(InRange(1, 1'000'000))
+      ->needs("--into");
 
   CLI::App* verify = AddVerb(
       &app_, "verify", kVerifyHelp,

@@ -1,4 +1,5 @@
-// The verbs that move replicas: `quorum alter`, `add-voter`, `remove-voter`, and those of `node`.
+// The verbs that move replicas: `quorum alter`, `add-voter`, `remove-voter`, `cluster resize`, and
+// those of `node`.
 
 #include <cstdint>
 #include <limits>
@@ -21,6 +22,12 @@ MadeCommand MakeAlter(const Words& words, const CLI::App&) {
   return QuorumAlter{*ParseTarget(words.target),
                      ParseNodes(words.assignment).value_or(std::vector<NodeId>()), words.wait,
                      words.dry_run};
+}
+
+std::optional<std::string> ParseOneAddress(const std::string& text) {
+  const auto list = ParseBootstrap(text);
+  if (!list.ok() || list->front() != text) return std::nullopt;
+  return text;
 }
 
 template <bool kAdd>
@@ -74,6 +81,31 @@ void Definitions::DefineNodeVerbs() {
                              });
   remove->add_option("NODE", words_.node, "The node's id")->required()->check(IsNodeId());
   remove->add_flag("--lost", words_.lost, "The node's disk is gone; replace its replicas");
+
+  CLI::App* prepare = AddVerb(node, "prepare-stop", kNodePrepareStopHelp,
+                              [](const Words& words, const CLI::App&) -> MadeCommand {
+                                return NodePrepareStop{NodeId(words.node), words.http};
+                              });
+  // A hook of Kubernetes expands no variable, and the image has no shell.
+  prepare->add_option("NODE", words_.node, "The node's id")
+      ->envname("QUORUM_NODE_ID")
+      ->required()
+      ->check(IsNodeId());
+  prepare->add_option("--http", words_.http, "The node's --http-address")
+      ->required()
+      ->check(Checks(ParseOneAddress, "HOST:PORT, such as 127.0.0.1:7201"));
+}
+
+void Definitions::DefineResize(CLI::App* cluster) {
+  CLI::App* resize = AddVerb(cluster, "resize", kClusterResizeHelp,
+                             [](const Words& words, const CLI::App&) -> MadeCommand {
+                               return ClusterResize{words.node, words.wait, words.if_running};
+                             });
+  resize->add_option("SIZE", words_.node, "The highest node id that stays")
+      ->required()
+      ->check(IsNodeId());
+  resize->add_flag("--wait", words_.wait, "Wait until the higher nodes are drained");
+  resize->add_flag("--if-running", words_.if_running, "Succeed if no node runs at --bootstrap");
 }
 
 }  // namespace quorum::client::quorumctl

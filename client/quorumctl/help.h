@@ -60,6 +60,24 @@ A setting that ends in .ms takes a duration, such as 90s, 12h, 7d or 1w2d. One t
 takes a size, such as 500MB or 64MiB. A number without a unit is milliseconds or bytes.
 )";
 
+inline constexpr char kTopicApplyHelp[] = R"(Create the topics of a file, and set their settings.
+
+Examples:
+  quorumctl topic apply topics.json --dry-run
+  echo '{"topics":[{"name":"orders"}]}' | quorumctl topic apply -
+
+A file:
+  {"topics": [
+    {"name": "orders", "partitions": 3, "replicas": 3},
+    {"name": "events", "config": {"cleanup.policy": "delete", "retention.ms": "7d"}}
+  ]}
+
+Topics and settings that the file does not name stay as they are. The whole file is checked before
+the first change. The exit code is 5 if a topic has other partitions or replicas, or would change to
+or from cleanup.policy=compact. Until --timeout, the command waits for a controller and for as many
+nodes as "replicas" names. Repeating the command is harmless.
+)";
+
 inline constexpr char kTopicDeleteHelp[] = R"(Delete a topic and all its records.
 
 Examples:
@@ -215,7 +233,7 @@ A leader hands over before it is removed. The node then deletes its replica. If 
 before the change is committed, the exit code is 6 and the change goes on.
 )";
 
-inline constexpr char kNodeHelp[] = R"(Take nodes out of the cluster.
+inline constexpr char kNodeHelp[] = R"(Stop nodes safely, or take them out of the cluster.
 
 Examples:
   quorumctl node drain 4 --wait
@@ -245,6 +263,20 @@ The node's data directory can never join the cluster again. A node with replicas
 first. Use --lost only for a node that is down and whose disk is permanently gone.
 )";
 
+inline constexpr char kNodePrepareStopHelp[] = R"(Wait until a node may stop.
+
+Examples:
+  quorumctl node prepare-stop 2 --http=127.0.0.1:7202 --timeout=10m
+
+The command waits while a partition would lose its majority by this stop. If --timeout ends first,
+it names the partitions, and the exit code is 1. It stops nothing: stop the node within 20 seconds.
+If it runs for several nodes at once, they take turns, the highest id first.
+
+It does not wait where that cannot help: for partitions with one or two replicas or without a
+majority, if all nodes are stopping, or if the node has not joined or does not answer. A node above
+3 that waits for a higher node that is down is drained meanwhile.
+)";
+
 inline constexpr char kQuorumDescribeHelp[] = R"(Show leader, watermark, voters and observers.
 
 Examples:
@@ -253,7 +285,7 @@ Examples:
   quorumctl quorum describe __metadata:0 --stale-ok
 )";
 
-inline constexpr char kClusterHelp[] = R"(Describe or upgrade the cluster.
+inline constexpr char kClusterHelp[] = R"(Describe, resize or upgrade the cluster.
 
 Examples:
   quorumctl cluster describe
@@ -263,6 +295,18 @@ inline constexpr char kClusterDescribeHelp[] = R"(Show the controller and the no
 
 Examples:
   quorumctl cluster describe
+)";
+
+inline constexpr char kClusterResizeHelp[] = R"(Keep the replicas on the nodes 1 to SIZE.
+
+Examples:
+  quorumctl cluster resize 3 --wait
+  quorumctl cluster resize 5 --if-running
+
+The command drains the nodes above SIZE, and ends the drains of the others. It starts, stops and
+removes no node, so a drained node can return with its disk. It is refused if a topic has more
+replicas than nodes would stay. --wait has no limit unless --timeout is given. If the time ends
+first, the exit code is 6 and the drains go on. Repeating the command is harmless.
 )";
 
 inline constexpr char kElectHelp[] = R"(Give the leadership of partitions to other replicas.
@@ -414,6 +458,7 @@ inline constexpr char kBackupHelp[] = R"(Copy topics into a folder.
 Examples:
   quorumctl backup orders owners --to=backups/monday
   quorumctl backup --all --to=backups/tuesday --base=backups/monday
+  quorumctl backup --all --into=nightly --keep=7
 
 Each partition is copied up to one offset, which covers every append that was acknowledged before
 the backup began. After an interruption, the same command continues. It never changes a complete
@@ -422,6 +467,10 @@ backup. Only you can read the files.
 With --base, the records of that backup are not read again, and hard links share its files. The new
 folder is a whole backup, so you may delete the base. A partition that no longer fits the base is
 copied whole, and standard error says why.
+
+With --into, the backup gets a folder that is named after the time in UTC, and the newest one there
+is its base. An interrupted backup is removed. After a success, --keep removes the oldest backups of
+this cluster, and nothing else. A cluster without topics gets no backup, and the exit code is 0.
 )";
 
 inline constexpr char kVerifyHelp[] = R"(Check the files of a backup.
@@ -429,7 +478,8 @@ inline constexpr char kVerifyHelp[] = R"(Check the files of a backup.
 Examples:
   quorumctl verify backups/monday
 
-The command needs no cluster. The exit code is 1 if the backup is incomplete or damaged.
+The command needs no cluster. The exit code is 1 if the backup is incomplete or damaged. A folder of
+backup --into stands for its newest backup.
 )";
 
 inline constexpr char kRecoverHelp[] = R"(Continue after the majority of the voters is lost.
@@ -458,6 +508,7 @@ Examples:
 The files are checked first. Records keep their offsets, but each topic gets a new id, so readers
 and producers of the old topic are refused. After an interruption, the same command continues.
 After a success it changes nothing; use --replace-id to return to the same backup once more.
+A folder of backup --into stands for its newest backup.
 )";
 
 }  // namespace quorum::client::quorumctl

@@ -10,6 +10,7 @@
 
 #include "client/quorumctl/quorumctl.h"
 #include "client/quorumctl/standard_files.h"
+#include "client/quorumctl/stop_signals.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/checked_output.h"
 
@@ -35,6 +36,7 @@ bool IsTyped() {
 
 int main(int argc, char** argv) {
   quorum::client::quorumctl::PrepareStandardFiles();
+  quorum::client::quorumctl::EndOnSignalsAsFirstProcess();
   // gRPC's own log lines only repeat errors that quorumctl explains better.
   setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
   std::ios::sync_with_stdio(false);

@@ -34,6 +34,7 @@ int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
                   line.format == Format::kJson || line.format == Format::kJsonText,
                   line.format == Format::kRaw};
   if (line.format == Format::kJsonText) session.json_bytes = JsonBytes::kText;
+  session.bootstrap = line.bootstrap;
   if (line.timeout_given) session.wait_limit = line.timeout;
   const ExitCode code = std::visit(
       [&session](const auto& command) { return RunVerb(command, session); }, line.command);

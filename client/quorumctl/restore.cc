@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/backup_folder.h"
+#include "client/quorumctl/backup_series.h"
 #include "client/quorumctl/manifest.h"
 #include "client/quorumctl/verbs.h"
 #include "client/upload.h"
@@ -193,11 +194,12 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
 }  // namespace
 
 ExitCode RunVerb(const Verify& command, Session& session) {
-  const Result<Manifest> manifest = ReadManifest(command.folder);
+  const std::string folder = ChooseBackup(command.folder, session);
+  const Result<Manifest> manifest = ReadManifest(folder);
   if (!manifest.ok()) return session.GiveUp("verify", manifest.error(), kBadBackupAdvice);
   ExitCode code = ExitCode::kDone;
   for (const BackupTopic& topic : manifest.value().topics) {
-    if (CheckTopic(command.folder, topic, session).has_value()) {
+    if (CheckTopic(folder, topic, session).has_value()) {
       TellTopic("verified", topic, session);
     } else {
       code = ExitCode::kFailed;
@@ -206,7 +208,9 @@ ExitCode RunVerb(const Verify& command, Session& session) {
   return code;
 }
 
-ExitCode RunVerb(const Restore& command, Session& session) {
+ExitCode RunVerb(const Restore& given, Session& session) {
+  Restore command = given;
+  command.folder = ChooseBackup(given.folder, session);
   const Result<Manifest> manifest = ReadManifest(command.folder);
   if (!manifest.ok()) return session.GiveUp("restore", manifest.error(), kBadBackupAdvice);
   std::vector<const BackupTopic*> topics;

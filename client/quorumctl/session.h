@@ -13,6 +13,7 @@
 #include <optional>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "client/admin.h"
 #include "client/client_options.h"
@@ -57,6 +58,7 @@ struct Session {
   std::optional<Duration> wait_limit = {};
   // The form of keys and values if `json` is set.
   JsonBytes json_bytes = JsonBytes::kBase64;
+  std::vector<std::string> bootstrap = {};
 
   // The options for a call: the time-out, and progress if `err` is a terminal.
   CallOptions Call() const;

@@ -23,58 +23,18 @@ constexpr char kClearScreen[] = "\033[H\033[2J";
 // remainder, the prompt, and one to spare.
 constexpr size_t kOtherLines = 7;
 
-// The number of partitions in one answer. It keeps the answer well below the largest message.
-constexpr size_t kPartitionsPerCall = 2'000;
-
 // The state of the cluster at one moment.
 struct Look {
   ClusterDescription cluster;
   std::vector<StatusRow> rows;
 };
 
-// The topics in groups; one call asks for each group.
-Result<std::vector<std::vector<std::string>>> Questions(const Status& command,
-                                                        const Session& session) {
-  std::vector<std::vector<std::string>> questions;
-  if (command.topic.has_value()) {
-    questions.push_back({*command.topic});
-    return questions;
-  }
-  const auto listed = session.admin.ListTopics(/*internal=*/true, session.Call());
-  if (!listed.ok()) return listed.error();
-  size_t room = 0;
-  for (const Topic& topic : listed.value()) {
-    if (questions.empty() || topic.partition_count() > room) {
-      questions.emplace_back();
-      room = kPartitionsPerCall;
-    }
-    questions.back().push_back(topic.name());
-    room -= std::min<size_t>(room, topic.partition_count());
-  }
-  return questions;
-}
-
 Result<Look> LookAt(const Status& command, const Session& session) {
   Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok()) return cluster.error();
-  Look look;
-  look.cluster = std::move(cluster.value());
-  const auto questions = Questions(command, session);
-  if (!questions.ok()) return questions.error();
-  for (const std::vector<std::string>& topics : questions.value()) {
-    auto quorums = session.admin.DescribeQuorums(topics, View::kLeader, session.Call());
-    if (!quorums.ok()) return quorums.error();
-    for (TopicQuorums& topic : quorums.value()) {
-      const std::optional<Error> error = EntryErrorOf(topic);
-      // The topic was deleted in the meantime, which is not a problem.
-      const bool gone = !command.topic.has_value() && error.has_value() &&
-                        error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
-      if (error.has_value() && !gone) return *error;
-      AddRows(std::move(topic), &look.rows);
-    }
-  }
-  SortRows(&look.rows);
-  return look;
+  Result<std::vector<StatusRow>> rows = ReadRows(session.admin, command.topic, session.Call());
+  if (!rows.ok()) return rows.error();
+  return Look{std::move(cluster.value()), std::move(rows.value())};
 }
 
 using State = StatusRow::State;
@@ -94,11 +54,16 @@ std::string CountIfAny(const Look& look, State state, const char* name) {
   return count == 0 ? "" : absl::StrCat(count, " ", name, ", ");
 }
 
+// A drained node may stop permanently, so the cluster does not miss it.
+bool IsSwitchedOff(const ClusterDescription::Node& node) {
+  return node.drained() && node.has_live() && !node.live();
+}
+
 // " (silent: 2, 3)"; empty if the controller hears all nodes, or if nobody knows.
 std::string NameSilent(const ClusterDescription& cluster) {
   std::string names;
   for (const auto& node : cluster.nodes()) {
-    if (!node.has_live() || node.live()) continue;
+    if (!node.has_live() || node.live() || IsSwitchedOff(node)) continue;
     absl::StrAppend(&names, names.empty() ? "" : ", ", node.node_id());
   }
   return names.empty() ? "" : absl::StrCat(" (silent: ", names, ")");
@@ -111,6 +76,8 @@ std::string Summary(const Look& look) {
                                  [](const auto& node) { return node.has_live(); });
   const auto live = std::count_if(cluster.nodes().begin(), cluster.nodes().end(),
                                   [](const auto& node) { return node.live(); });
+  const auto expected = cluster.nodes_size() - std::count_if(cluster.nodes().begin(),
+                                                             cluster.nodes().end(), IsSwitchedOff);
   const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
   // Only a leader knows which voters are alive. Two zeros alone would hide a lost majority.
   const auto leaderless = Count(look, State::kLeaderless);
@@ -120,8 +87,8 @@ std::string Summary(const Look& look) {
   return absl::StrCat(
       "partitions with fewer live voters than assigned: ", CountShort(look),
       "  would lose their majority with one more node: ", Count(look, State::kAtLastMajority),
-      uncounted, "\ncluster ", text::Escaped(cluster.cluster_id()), "  nodes ",
-      known ? absl::StrCat(live) : "?", " of ", cluster.nodes_size(), " live", NameSilent(cluster),
+      uncounted, "\ncluster ", text::Escaped(cluster.cluster_id()), FoundingText(cluster),
+      "  nodes ", known ? absl::StrCat(live) : "?", " of ", expected, " live", NameSilent(cluster),
       "  controller ", controller.empty() ? "-" : controller, "  partitions ", look.rows.size(),
       ": ", Count(look, State::kLeaderless), " leaderless, ", CountShort(look),
       " short of voters, ", CountIfAny(look, State::kRestoring, "restoring"),
@@ -195,7 +162,9 @@ std::map<int32_t, int64_t> CountOrphans(const Look& look) {
 std::vector<std::string> MoveLines(const Look& look, size_t lines_max) {
   std::vector<std::string> lines;
   for (const auto& node : look.cluster.nodes()) {
-    std::string line = DrainLine(node);
+    std::string line = IsSwitchedOff(node)
+                           ? absl::StrCat("node ", node.node_id(), " is drained and has stopped")
+                           : DrainLine(node);
     if (!line.empty()) lines.push_back(std::move(line));
   }
   for (const auto& [node, count] : CountOrphans(look)) {

@@ -7,13 +7,30 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-bool IsSound(const v1::DescribeQuorumResponse::ReplicaState& voter) {
-  if (voter.soundness() != v1::SOUNDNESS_UNSPECIFIED) {
-    return voter.soundness() == v1::SOUNDNESS_SOUND;
+// The number of partitions in one answer. It keeps the answer well below the largest message.
+constexpr size_t kPartitionsPerCall = 2'000;
+
+// The topics in groups; one call asks for each group.
+Result<std::vector<std::vector<std::string>>> Questions(const Admin& admin,
+                                                        const std::optional<std::string>& only,
+                                                        const CallOptions& call) {
+  std::vector<std::vector<std::string>> questions;
+  if (only.has_value()) {
+    questions.push_back({*only});
+    return questions;
   }
-  // A leader of an earlier version does not judge its voters.
-  return voter.has_log_end_offset() && voter.last_fetch_age().seconds() < kSilenceMaxSeconds &&
-         !voter.refilling() && !voter.has_loading_snapshot();
+  const auto listed = admin.ListTopics(/*internal=*/true, call);
+  if (!listed.ok()) return listed.error();
+  size_t room = 0;
+  for (const Topic& topic : listed.value()) {
+    if (questions.empty() || topic.partition_count() > room) {
+      questions.emplace_back();
+      room = kPartitionsPerCall;
+    }
+    questions.back().push_back(topic.name());
+    room -= std::min<size_t>(room, topic.partition_count());
+  }
+  return questions;
 }
 
 StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
@@ -57,6 +74,36 @@ std::string WeaknessOf(v1::Soundness soundness) {
   if (soundness == v1::SOUNDNESS_BEHIND) return "(behind)";
   if (soundness == v1::SOUNDNESS_UNREACHABLE) return "(unreachable)";
   return "";
+}
+
+bool IsSound(const v1::DescribeQuorumResponse::ReplicaState& voter) {
+  if (voter.soundness() != v1::SOUNDNESS_UNSPECIFIED) {
+    return voter.soundness() == v1::SOUNDNESS_SOUND;
+  }
+  // A leader of an earlier version does not judge its voters.
+  return voter.has_log_end_offset() && voter.last_fetch_age().seconds() < kSilenceMaxSeconds &&
+         !voter.refilling() && !voter.has_loading_snapshot();
+}
+
+Result<std::vector<StatusRow>> ReadRows(const Admin& admin, const std::optional<std::string>& topic,
+                                        const CallOptions& call) {
+  const auto questions = Questions(admin, topic, call);
+  if (!questions.ok()) return questions.error();
+  std::vector<StatusRow> rows;
+  for (const std::vector<std::string>& topics : questions.value()) {
+    auto quorums = admin.DescribeQuorums(topics, View::kLeader, call);
+    if (!quorums.ok()) return quorums.error();
+    for (TopicQuorums& answered : quorums.value()) {
+      const std::optional<Error> error = EntryErrorOf(answered);
+      // The topic was deleted in the meantime, which is not a problem.
+      const bool gone = !topic.has_value() && error.has_value() &&
+                        error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
+      if (error.has_value() && !gone) return *error;
+      AddRows(std::move(answered), &rows);
+    }
+  }
+  SortRows(&rows);
+  return rows;
 }
 
 void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows) {

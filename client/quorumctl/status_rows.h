@@ -1,6 +1,6 @@
 // The rows of `quorumctl status`: one per partition. Partitions with problems come first.
 //
-// Thread: pure functions.
+// Thread: any. Only ReadRows makes calls.
 
 #pragma once
 
@@ -48,6 +48,13 @@ inline constexpr int64_t kSilenceMaxSeconds = 3;
 
 // "(no-room)" for a replica that its leader hears and cannot rely on; empty for any other.
 std::string WeaknessOf(v1::Soundness soundness);
+
+// True if the voter would carry the majority now.
+bool IsSound(const v1::DescribeQuorumResponse::ReplicaState& voter);
+
+// The sorted rows of one topic, or of all topics including those of the system.
+Result<std::vector<StatusRow>> ReadRows(const Admin& admin, const std::optional<std::string>& topic,
+                                        const CallOptions& call);
 
 void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows);
 

@@ -1,5 +1,7 @@
 #include "client/quorumctl/stop_signals.h"
 
+#include <unistd.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -18,6 +20,8 @@ std::atomic<int> stop_signal = 0;
 // 0 before the first signal.
 std::atomic<int64_t> stop_time_ms = 0;
 
+void ExitBySignal(int number) { _exit(128 + number); }
+
 void OnStopSignal(int number) {
   const int64_t now_ms = SystemClock().WallTimeMs();
   int64_t first_ms = 0;
@@ -25,12 +29,19 @@ void OnStopSignal(int number) {
     stop_signal = number;
     if (text::ByteSource* input = stopped_input) input->Wake();
   } else if (now_ms - first_ms > kSameSignalMs) {
-    std::signal(number, SIG_DFL);
+    std::signal(number, getpid() == 1 ? ExitBySignal : SIG_DFL);
     std::raise(number);
   }
 }
 
 }  // namespace
+
+void EndOnSignalsAsFirstProcess() {
+  if (getpid() != 1) return;
+  for (const int number : StopSignals::kSignals) {
+    if (std::signal(number, ExitBySignal) == SIG_IGN) std::signal(number, SIG_IGN);
+  }
+}
 
 StopSignals::StopSignals(text::ByteSource& input) {
   CHECK(stopped_input.exchange(&input) == nullptr) << "the signals are taken already";

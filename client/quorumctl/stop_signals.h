@@ -15,6 +15,10 @@
 
 namespace quorum::client::quorumctl {
 
+// The kernel sends the first process of a container only the signals that it handles. In such a
+// process, this function makes the three signals end it with the exit code that a shell would show.
+void EndOnSignalsAsFirstProcess();
+
 class StopSignals {
  public:
   // A signal wakes `input`, which must outlive this object.
@@ -27,9 +31,9 @@ class StopSignals {
 
   bool came() const;
 
- private:
   static constexpr std::array<int, 3> kSignals = {SIGINT, SIGTERM, SIGHUP};
 
+ private:
   std::array<struct sigaction, kSignals.size()> before_ = {};
 };
 

@@ -43,10 +43,14 @@ std::map<std::string, std::string> SettingsFrom(const std::vector<std::string>& 
       std::string value = setting.substr(equals + 1);
       absl::StripAsciiWhitespace(&name);
       absl::StripAsciiWhitespace(&value);
-      settings[name] = PlainValue(name, value).value_or(value);
+      settings[name] = SettingValue(name, value);
     }
   }
   return settings;
+}
+
+std::string SettingValue(const std::string& name, const std::string& value) {
+  return PlainValue(name, value).value_or(value);
 }
 
 std::string UnitAdvice(const std::map<std::string, std::string>& settings) {

@@ -15,6 +15,9 @@ namespace quorum::client::quorumctl {
 // ends in .bytes a size. A value that cannot be read stays as it is, and the controller refuses it.
 std::map<std::string, std::string> SettingsFrom(const std::vector<std::string>& options);
 
+// The value of one setting, read in the same way.
+std::string SettingValue(const std::string& name, const std::string& value);
+
 // Advice about the first duration or size in `settings` that cannot be read; empty if there is
 // none. The refusal of the controller names no units, because the API has none.
 std::string UnitAdvice(const std::map<std::string, std::string>& settings);

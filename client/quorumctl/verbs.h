@@ -39,6 +39,10 @@ ExitCode RunVerb(const Backup& command, Session& session);
 ExitCode RunVerb(const Verify& command, Session& session);
 ExitCode RunVerb(const Restore& command, Session& session);
 ExitCode RunVerb(const RecoverPlan& command, Session& session);
+ExitCode RunVerb(const NodePrepareStop& command, Session& session);
+ExitCode RunVerb(const ClusterResize& command, Session& session);
+ExitCode RunVerb(const TopicApply& command, Session& session);
+ExitCode RunVerb(const BackupInto& command, Session& session);
 ExitCode RunVerb(const Completion& command, Session& session);
 ExitCode RunVerb(const Suggest& command, Session& session);
 

@@ -179,7 +179,7 @@ std::vector<std::string> Offered(std::vector<std::string> words) {
 TEST_F(CommandLineTest, Suggestions_AreTheWordsThatCanComeNext) {
   EXPECT_THAT(Offered({"t"}), ElementsAre("topic", "tail", "table"));
   EXPECT_THAT(Offered({"topic", ""}),
-              ElementsAre("create", "delete", "list", "describe", "alter", "trim"));
+              ElementsAre("create", "apply", "delete", "list", "describe", "alter", "trim"));
   EXPECT_THAT(Offered({"--timeout", "5s", "topic", "cr"}), ElementsAre("create"));
   EXPECT_THAT(Offered({"tail", "orders:0", "--print-e"}), ElementsAre("--print-epoch"));
   EXPECT_THAT(Offered({"topic", "list", "--ti"}), ElementsAre("--timeout="));

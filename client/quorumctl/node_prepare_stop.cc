@@ -1,0 +1,173 @@
+// `quorumctl node prepare-stop`. The decision is in stop_verdict.h.
+//
+// Two commands that run at the same moment would each find that their node alone may stop. So a
+// command that finds this first marks its stop as begun, and then asks the other nodes again. Each
+// writes before it reads, so at least one of the two sees the other and goes on waiting.
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/probes.h"
+#include "client/quorumctl/status_rows.h"
+#include "client/quorumctl/stop_verdict.h"
+#include "client/quorumctl/verbs.h"
+#include "client/quorumctl/waiting.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// A node that gives no answer for this long carries no majority.
+constexpr Duration kStopSilenceMax = std::chrono::seconds(10);
+
+// Only a leader describes its quorum, so the catalog must name the replicas of the others.
+std::optional<Error> AddAssignments(const Admin& admin, const CallOptions& call,
+                                    std::vector<StatusRow>* rows) {
+  std::map<std::string, Topic> topics;
+  for (StatusRow& row : *rows) {
+    if (row.state != StatusRow::State::kLeaderless) continue;
+    const auto [topic, is_new] = topics.try_emplace(row.partition.topic);
+    if (is_new) {
+      const Result<Topic> described = admin.DescribeTopic(row.partition.topic, call);
+      if (!described.ok()) return described.error();
+      topic->second = described.value();
+    }
+    const auto index = static_cast<int>(row.partition.index);
+    if (index >= topic->second.partitions_size()) continue;
+    *row.quorum.mutable_target_replicas() = topic->second.partitions(index).replicas();
+  }
+  return std::nullopt;
+}
+
+class StopPreparation {
+ public:
+  StopPreparation(const NodePrepareStop& command, const Session& session)
+      : self_(command.node.value()),
+        http_(command.http),
+        session_(session),
+        waiting_(session, session.timeout) {}
+
+  ExitCode Run() {
+    Step step = Look();
+    while (!step.may_stop && waiting_.Pause(step.why)) {
+      // A round without an answer must not hide the partitions of the one before it.
+      Step next = Look();
+      if (next.may_stop || !next.partitions.empty() || step.partitions.empty())
+        step = std::move(next);
+    }
+    EndOwnDrain();
+    if (step.may_stop) {
+      session_.Tell({{"nodeId", self_}, {"mayStop", true}, {"reason", step.why}},
+                    absl::StrCat("node ", self_, " may stop: ", step.why));
+      return ExitCode::kDone;
+    }
+    SetStopNotice(http_, "none");
+    if (session_.json) {
+      session_.Tell({{"nodeId", self_},
+                     {"mayStop", false},
+                     {"reason", step.why},
+                     {"partitions", step.partitions}},
+                    "");
+    }
+    session_.Explain(absl::StrCat("node ", self_, " should not stop, and the time is over"),
+                     step.why, "bring back the missing nodes; quorumctl status shows them");
+    return ExitCode::kFailed;
+  }
+
+ private:
+  struct Step {
+    bool may_stop = false;
+    std::string why;
+    std::vector<std::string> partitions = {};
+  };
+
+  Step Look() {
+    const Noticed noticed = SetStopNotice(http_, "wanted");
+    if (noticed == Noticed::kSilent) return Unanswered("the node does not answer at " + http_);
+    if (noticed != Noticed::kYes && !std::exchange(warned_, true)) {
+      session_.Warn(absl::StrCat("no node takes the notice of this stop at ", http_,
+                                 ", so another node may stop at the same time"));
+    }
+    if (NobodyRunsAt(session_.bootstrap)) {
+      if (noticed == Noticed::kRefused) return {true, "it does not run"};
+      return {false, "the node runs, but no node is at the addresses of --bootstrap"};
+    }
+    const Result<ClusterDescription> cluster = session_.admin.DescribeCluster(waiting_.Call());
+    if (!cluster.ok()) return Unanswered(WhyLine(cluster.error()));
+    const auto& nodes = cluster.value().nodes();
+    const auto own = std::find_if(nodes.begin(), nodes.end(),
+                                  [this](const auto& node) { return node.node_id() == self_; });
+    if (own == nodes.end()) return {true, "it has not joined the cluster"};
+    // With a wrong --http the node may run all the same, so its own port decides.
+    if (noticed == Noticed::kRefused && !own->endpoints().empty() &&
+        NobodyRunsAt({own->endpoints(0).address()})) {
+      return {true, "it does not run"};
+    }
+    Result<std::vector<StatusRow>> rows = ReadRows(session_.admin, {}, waiting_.Call());
+    if (!rows.ok()) return Unanswered(WhyLine(rows.error()));
+    if (const auto error = AddAssignments(session_.admin, waiting_.Call(), &rows.value())) {
+      return Unanswered(WhyLine(*error));
+    }
+    const auto judge = [&] {
+      return JudgeStop(self_, cluster.value(), rows.value(), AskNeighbours(cluster.value(), self_));
+    };
+    StopVerdict verdict = judge();
+    if (verdict.partitions.empty()) {
+      if (SetStopNotice(http_, "begun") == Noticed::kSilent) {
+        return Unanswered("the node does not answer at " + http_);
+      }
+      verdict = judge();
+    }
+    silent_since_.reset();
+    if (verdict.drain && !own->draining()) BeginOwnDrain();
+    return {verdict.partitions.empty(), verdict.why, verdict.partitions};
+  }
+
+  Step Unanswered(const std::string& why) {
+    if (!silent_since_.has_value()) silent_since_ = waiting_.elapsed();
+    if (waiting_.elapsed() - *silent_since_ < std::min(kStopSilenceMax, session_.timeout / 2)) {
+      return {false, why};
+    }
+    return {true, "nobody can tell whether it is needed: " + why};
+  }
+
+  // After a refusal, the next round tries again.
+  void BeginOwnDrain() {
+    const auto left = session_.admin.DrainNode(NodeId(self_), Drain::kMove, waiting_.Call());
+    if ((!left.ok() && !MayHaveHappened(left.error())) || std::exchange(drains_, true)) return;
+    session_.streams.err << "a higher node is gone, so node " << self_
+                         << " is drained until it may stop\n";
+  }
+
+  // The node may come back, and must get replicas again then. A drain that somebody else has begun
+  // stays, because the disk may be deleted next.
+  void EndOwnDrain() const {
+    if (!drains_) return;
+    const auto ended = session_.admin.DrainNode(NodeId(self_), Drain::kCancel, waiting_.Call());
+    if (ended.ok()) return;
+    session_.Warn(absl::StrCat("the node may still be draining; run quorumctl node drain ", self_,
+                               " --cancel if it returns"));
+  }
+
+  const int32_t self_;
+  const std::string http_;
+  const Session& session_;
+  Waiting waiting_;
+  std::optional<Duration> silent_since_;
+  bool warned_ = false;
+  bool drains_ = false;
+};
+
+}  // namespace
+
+ExitCode RunVerb(const NodePrepareStop& command, Session& session) {
+  return StopPreparation(command, session).Run();
+}
+
+}  // namespace quorum::client::quorumctl

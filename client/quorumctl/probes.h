@@ -1,0 +1,32 @@
+// Probes: questions to single addresses, for which the client library is the wrong tool, because it
+// turns to another node after a failure.
+//
+// Thread: the main thread.
+
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "client/admin.h"
+#include "client/quorumctl/stop_verdict.h"
+
+namespace quorum::client::quorumctl {
+
+// True if each HOST:PORT has an unknown name, or only addresses that refuse a connection. Silence
+// of a host or of the name server proves nothing.
+bool NobodyRunsAt(const std::vector<std::string>& addresses);
+
+// The numeric addresses behind `addresses` that accept a connection.
+std::vector<std::string> OpenAddresses(const std::vector<std::string>& addresses);
+
+// Asks all nodes at the same time for their stop notices (service/server/health/stop_notice.h).
+// Leaves out `self` and the drained nodes.
+Neighbours AskNeighbours(const ClusterDescription& cluster, int32_t self);
+
+// Sets the stop notice of the node whose HTTP port is `http`. `stage` is none, wanted or begun.
+enum class Noticed { kYes, kNoSuchPage, kRefused, kSilent };
+Noticed SetStopNotice(const std::string& http, const std::string& stage);
+
+}  // namespace quorum::client::quorumctl

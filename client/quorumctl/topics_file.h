@@ -1,0 +1,35 @@
+// The file of `quorumctl topic apply`, and what it asks of one topic:
+//
+//   {"topics": [{"name": "a", "partitions": 3, "replicas": 3, "config": {"retention.ms": "7d"}}]}
+//
+// Only `name` is required. A member that is null counts as missing.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "client/admin.h"
+#include "service/base/text/byte_source.h"
+
+namespace quorum::client::quorumctl {
+
+inline constexpr size_t kTopicsFileBytesMax = size_t{4} << 20;
+
+// Accepts any bytes. Settings have the plain values of the API in the result. The message of an
+// error names the line or the topic, but not the file.
+absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source);
+
+enum class TopicStep { kKeep, kCreate, kAlter };
+
+// `present` is the topic of that name. Fails if the cluster would refuse the step, or if the topic
+// differs in something that cannot change.
+absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
+                                        const std::optional<Topic>& present, uint32_t format_level);
+
+}  // namespace quorum::client::quorumctl
