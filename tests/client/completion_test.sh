@@ -28,7 +28,7 @@ source <(quorumctl completion bash)
 expect "topic tail table" "quorumctl t"
 expect "--replicas= --replace --replace-id=" "quorumctl restore --rep"
 expect "status" "quorumctl sta"
-expect "create delete list describe alter trim" "quorumctl topic "
+expect "create apply delete list describe alter trim" "quorumctl topic "
 expect "create" "quorumctl  topic cr"
 expect "--partitions=" "quorumctl topic create orders --pa"
 expect "--print-epoch" "quorumctl tail orders:0 --print-e"
