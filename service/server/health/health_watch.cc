@@ -197,8 +197,7 @@ void HealthWatch::AddLostFiles(HealthInputs* inputs) {
 HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& census) {
   std::vector<NodeId> others;
   for (const controller::NodeView& node : parts_.catalog.Nodes()) {
-    // A drained node leads nothing. It may be gone, and its address may be that of another node.
-    if (node.key.id != self_.key.id && !node.drained()) others.push_back(node.key.id);
+    if (node.key.id != self_.key.id) others.push_back(node.key.id);
   }
   if (now >= ask_at_) {
     ask_at_ = now + (parts_.health.ready() ? kAskPeriod : kAskPeriodAtStart);
