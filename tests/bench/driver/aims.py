@@ -1,11 +1,11 @@
 """The table of aims. Each row is a ratio of two figures that one start has measured."""
 
 import statistics
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from processes import Run
-from tables import best, median, of_kind, table
+from tables import best, load_name, median, of_kind, table
 
 # The aim for the rate of Quorum's best client, as a multiple of the best peer's, by the calls that
 # are outstanding and the records in a call.
@@ -62,14 +62,15 @@ def _of_peers(runs: Sequence[Run]) -> Iterator[Aim]:
 
 
 def _of_tails(runs: Sequence[Run]) -> Iterator[Aim]:
-    ours = of_kind(runs, "tails", system="quorum")
-    alone, beside = of_kind(ours, "tails", tails=0), [run for run in ours if run["load"]["tails"]]
-    if alone and beside:
-        behind = median(beside, "behind_max_ms")
-        yield Aim(f"records/s beside {beside[0]['load']['tails']:,} tails, at most "
-                  f"{behind:,.0f} ms behind", median(beside, "records_per_second"),
-                  median(alone, "records_per_second"), "no tails", 0.35,
-                  flaw=f"over {BEHIND_MS_MAX} ms" if behind > BEHIND_MS_MAX else "")
+    for outstanding in (1, 16):
+        ours = of_kind(runs, "tails", system="quorum", outstanding=outstanding)
+        alone = of_kind(ours, "tails", tails=0)
+        if alone and (beside := [run for run in ours if run["load"]["tails"]]):
+            behind = median(beside, "behind_max_ms")
+            yield Aim(f"records/s, {load_name(beside[0]['load'])} at most {behind:,.0f} ms behind",
+                      median(beside, "records_per_second"), median(alone, "records_per_second"),
+                      "no tails", 0.35,
+                      flaw=f"over {BEHIND_MS_MAX} ms" if behind > BEHIND_MS_MAX else "")
 
 
 def idle_percent(runs: Sequence[Run]) -> float:
@@ -84,7 +85,7 @@ def replica_kib(runs: Sequence[Run]) -> float:
 
 def _of_other_programs(runs: Sequence[Run]) -> Iterator[Aim]:
     # The kind of run, the figure, its text, and the last three fields of its Aim.
-    rows = [
+    rows: list[tuple[str, Callable[[Sequence[Run]], float], str, float, bool, int]] = [
         ("spread", lambda side: (best(side) or (0, ""))[0],
          "records/s, best client, {partitions:,} active partitions", 3, True, 0),
         ("catchup", lambda side: median(side, "mib_per_second"), "MiB/s of a catch-up", 2, True, 0),

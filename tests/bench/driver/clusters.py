@@ -15,6 +15,8 @@ from processes import Failure, Process, Run, Usage
 
 NODES = (1, 2, 3)
 PORTS = 60
+# An open loop has at most so many calls open.
+OPEN_CALLS_MAX = 1000
 # No step of a run is silent for longer.
 SILENCE_SECONDS_MAX = 1800
 

@@ -26,6 +26,9 @@ class OptionsTest(FolderTest):
         parsed = options.parse(["--load=client=producer,outstanding=16,tails=3"])
         self.assertEqual((parsed.runs, parsed.load), (["pair"], [Load("producer", 16, tails=3)]))
 
+    def test_a_load_with_a_rate_does_not_wait_for_each_call(self):
+        self.assertEqual(options.parse(["--load=rate=5"]).load, [Load(outstanding=1000, rate=5)])
+
     def test_a_given_flag_wins_over_quick(self):
         parsed = options.parse(["--rounds=4", "--quick"])
         self.assertEqual((parsed.rounds, parsed.seconds), (4, 1))

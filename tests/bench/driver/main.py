@@ -39,7 +39,7 @@ def _output(*command: object) -> str:
     words = [str(word) for word in command]
     done = subprocess.run(words, stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode != 0:
-        raise Failure(f"{shlex.join(words)[:60]} has failed (above)")
+        raise Failure(f"{shlex.join(words)} has failed (above)")
     return done.stdout.strip()
 
 
@@ -63,10 +63,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     if options.against:
         folder = options.against
         if not os.path.isdir(folder):
-            folder = _output("bash", "-ec", """
-                source .ci/dev/common.bash; source .ci/dev/release.bash
-                commit="$(find_commit "$0")"; build_commit "${commit}"
-                echo "${QUORUM_RELEASES}/${commit}" """, options.against)
+            folder = _output(".ci/dev/programs_of.sh", options.against)
         sides.append(Programs("against", _program("service/server/quorumd", Path(folder)),
                               (options.against_generator or generator).resolve()))
     return sides

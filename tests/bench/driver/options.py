@@ -7,15 +7,16 @@ import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from clusters import Load
+from clusters import OPEN_CALLS_MAX, Load
+from processes import Run
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("load", "open", "spread", "tails", "catchup", "kills", "many")
 OTHER_RUNS = ("syncs", "idle", "busy", "compact", "space", "install", "catalog", "voters")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
-DEFAULTS = {"rounds": (3, 1), "seconds": (1.5, 1), "kafka_warmup": (45, 5), "kills": (0, 3),
-            "lag": (800_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2)}
+DEFAULTS = {"rounds": (3, 1), "seconds": (1.2, 1), "kafka_warmup": (40, 5), "kills": (0, 3),
+            "lag": (500_000, 100_000), "many": (10_000, 1000), "starts": (20, 2), "settle": (10, 2)}
 EXAMPLES = """\
   ./dev bench --against=13b958d --save    all rows in about ten minutes, saved in the manual
   ./dev bench --quick                     one short round; its figures are only rough
@@ -74,9 +75,12 @@ def _load(text: str) -> Load:
             load = dataclasses.replace(load, client=value)
         elif name in ("outstanding", "records", "rate", "partitions", "tails"):
             low = 0 if name in ("rate", "tails") else 1
-            load = Load(**dataclasses.asdict(load) | {name: _whole(low, 1_000_000)(value)})
+            change: Run = {name: _whole(low, 1_000_000)(value)}
+            load = dataclasses.replace(load, **change)
         else:
             raise argparse.ArgumentTypeError(f"{name}={value} is no setting of a load; see --help")
+    if load.rate and "outstanding=" not in text:
+        return dataclasses.replace(load, outstanding=OPEN_CALLS_MAX)
     return load
 
 
@@ -91,23 +95,23 @@ def _add_runs(add: Callable[..., object]) -> None:
         "loop")
     add("--quick", action="store_true", help="one round, with short and small runs")
     add("--rounds", type=_whole(1, 99), metavar="N", help="default 3")
-    add("--seconds", type=_seconds, metavar="S", help="measured time of each load (default 1.5)")
-    add("--warmup", type=_seconds, default=0.4, metavar="S", help="time before it (default 0.4)")
+    add("--seconds", type=_seconds, metavar="S", help="measured time of each load (default 1.2)")
+    add("--warmup", type=_seconds, default=0.3, metavar="S", help="time before it (default 0.3)")
     add("--kafka-warmup", type=_seconds, metavar="S",
-        help="load on Kafka before the first round (default 45)")
+        help="load on Kafka before the first round (default 40)")
     add("--shapes", type=_shapes, default="1,16,100,1000,1x100,16x100", metavar="LIST",
         help="OUTSTANDINGxRECORDS of the run load (default %(default)s)")
     add("--single", dest="shapes", action="store_const", const=[(1, 1)], help="--shapes=1x1")
-    add("--rates", type=_rates, default="1000,10000", metavar="LIST",
+    add("--rates", type=_rates, default="5000", metavar="LIST",
         help="calls a second of the run open (default %(default)s)")
     add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
         help="partitions of spread, idle and install (default 1000)")
     add("--tails", type=_whole(1, 10_000), default=1000, metavar="N",
         help="readers of the run tails (default 1000)")
     add("--lag", type=_whole(100, 10**9), metavar="N",
-        help="records that a node lacks in catchup (default 800000)")
+        help="records that a node lacks in catchup (default 500000)")
     add("--kills", type=_whole(1, 999), metavar="N",
-        help="kills of the leader (default 10, and 100 in busy); etcd gets half as many")
+        help="kills of the leader (default 8, and 100 in busy); etcd gets half as many")
     add("--many", type=_whole(1, 10_000), metavar="N",
         help="partitions of many, and topics of catalog (default 10000)")
     add("--settle", type=_seconds, metavar="S",

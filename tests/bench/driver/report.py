@@ -26,7 +26,7 @@ from tables import (
 )
 
 END = "<!-- end of what was measured -->"
-# New sections go before this heading.
+# New sections go before the next section of the report, or else before this heading.
 METHOD = "## How it was measured"
 # The name, the header and the digits of each figure of a load, after its rate.
 FIGURES = [("p50_ms", "p50 ms", 2), ("p99_ms", "p99 ms", 2), ("cpu_us", "CPU µs a call", 1),
@@ -162,7 +162,8 @@ def _origin(runs: Sequence[Run]) -> Iterator[str]:
                              if system in systems and system in facts["versions"])
         yield f"`{facts['command']}` on {facts['date']}: {versions}; {facts['machine']}."
         if facts["missing"] and {run["row"].split()[0] for run in runs} & {"load", "open", "syncs"}:
-            yield f"Not installed, and left out: {', '.join(map(NAMES.get, facts['missing']))}."
+            missing = ", ".join(NAMES[system] for system in facts["missing"])
+            yield f"Not installed, and left out: {missing}."
     loads = [run for run in runs if "load" in run]
     if noisy := [run for run in loads if run["foreign_cpu_share"] > FOREIGN_CPU_MAX]:
         yield (f"NOT QUIET: in {len(noisy)} of {len(loads)} loads, other processes used more than "
@@ -190,6 +191,14 @@ def render(measured: Sequence[Section]) -> str:
     return "".join(f"\n## {section.title}\n\n{section.text}\n" for section in measured)
 
 
+def _place_for(page: str, name: str) -> int:
+    names = [section[0] for section in SECTIONS]
+    for later in names[names.index(name) + 1:]:
+        if (marker := page.find(f"<!-- measured: {later} -->")) >= 0:
+            return max(0, page.rfind("\n## ", 0, marker))
+    return page.index(f"\n{METHOD}") if f"\n{METHOD}" in page else len(page)
+
+
 def save(page: str, measured: Sequence[Section]) -> str:
     for section in measured:
         begin = f"<!-- measured: {section.name} -->"
@@ -198,7 +207,6 @@ def save(page: str, measured: Sequence[Section]) -> str:
         if old := re.search(f"{begin}(?:(?!<!-- measured: ).)*?{END}", page, re.DOTALL):
             page = page[:old.start()] + block + page[old.end():]
         else:
-            before, heading, after = page.partition(METHOD)
-            page = f"{before.rstrip()}\n\n## {section.title}\n\n{block}\n"
-            page += f"\n{heading}{after}" if heading else ""
+            at = _place_for(page, section.name)
+            page = f"{page[:at]}\n## {section.title}\n\n{block}\n{page[at:]}"
     return page

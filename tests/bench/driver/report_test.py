@@ -133,6 +133,7 @@ class SaveTest(unittest.TestCase):
 
         first = save(f"# Page\n\n{report.METHOD}\n\nSo.\n", load="Monday", voters="gap \\1")
         self.assertLess(first.index("gap"), first.index(report.METHOD))
+        self.assertTrue(save(first, aims="met").startswith("# Page\n\n## Aims\n"))
         edited = first.replace("## Load\n", "## Our load\n\nA remark.\n")
         self.assertEqual(save(edited, load="Tuesday"), edited.replace("Monday", "Tuesday"))
         self.assertIn("gap", save(edited.replace(report.END, "", 1), load="Tuesday"))

@@ -7,12 +7,10 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from clusters import NODES, Cluster, Echo, Kafka, Load, Quorum
+from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Kafka, Load, Quorum
 from processes import Failure
 from session import Session
 
-# An open loop has at most so many calls open.
-OPEN_CALLS_MAX = 1000
 SYNC_DELAY_MS = 100
 
 
@@ -101,8 +99,8 @@ def spread(session: Session) -> None:
 def tails(session: Session) -> None:
     for cluster in _sides(session):
         with session.attempt("tails"), cluster:
-            for count in (0, session.options.tails):
-                session.measure("tails", cluster, Load("append", 16, tails=count))
+            for count, outstanding in itertools.product((0, session.options.tails), (1, 16)):
+                session.measure("tails", cluster, Load("append", outstanding, tails=count))
 
 
 def catchup(session: Session) -> None:
@@ -122,7 +120,7 @@ def kill_leader(session: Session, cluster: Cluster, row: str, **flags: object) -
 
 
 def kills(session: Session) -> None:
-    count = session.options.kills or 10
+    count = session.options.kills or 8
     for cluster in _sides(session, 1) if "quorum" in session.options.systems else ():
         with session.attempt("kills"), cluster:
             for _ in range(count):
@@ -135,15 +133,15 @@ def kills(session: Session) -> None:
 
 
 def many(session: Session) -> None:
-    """Measures many idle partitions, and then the start of each node after kill -9."""
+    """Measures many idle partitions, and then the start of a node after kill -9."""
     options = session.options
     for cluster in _sides(session, 1):
         with session.attempt("many"), cluster:
             run = cluster.run("idle", topic="many", partitions=options.many,
-                              settle_seconds=options.settle / 2, seconds=options.settle,
+                              settle_seconds=0.4 * options.settle, seconds=0.8 * options.settle,
                               sync_counters="quorum_fsyncs_total")
             session.note("many", cluster.name, run | {"run": "many"})
-            for node in NODES[:options.rounds]:
+            for node in NODES[:(options.rounds + 1) // 2]:
                 cluster.nodes[node].kill()
                 began = time.monotonic()
                 cluster.start(node)
@@ -180,10 +178,10 @@ def syncs(session: Session) -> None:
         with session.attempt(f"syncs of {cluster.name}"), cluster:
             cluster.load(Load(), 0, 2)
             # The calls are so far apart that none waits for a sync of the one before it.
-            plain = cluster.load(Load(rate=2), 0, 3)["p50_ms"]
+            plain = cluster.load(Load(rate=1), 1, 3)["p50_ms"]
             delayed = []
             for nodes in itertools.combinations(NODES, 2):
                 with _slow_syncs(cluster, nodes):
-                    delayed.append(cluster.load(Load(rate=2), 0.5, 3)["p50_ms"])
+                    delayed.append(cluster.load(Load(rate=1), 1, 3)["p50_ms"])
             session.note("syncs", cluster.name, {"run": "syncs", "delay_ms": SYNC_DELAY_MS,
                                                  "plain_ms": plain, "delayed_ms": delayed})

@@ -27,7 +27,7 @@ def idle(session: Session) -> None:
             cluster.start(node)
             cluster.await_ready(node)
             time.sleep(2)
-        for _ in range(options.kills or 10):
+        for _ in range(options.kills or 8):
             kill_leader(session, cluster, "idle", **topic)
 
 
