@@ -1,7 +1,7 @@
-// The daemon's flags. flags.cc defines and validates all of them, and no other part of the project
-// knows a flag. After ParseCommandLine (command_line.h), one of the functions below turns them into
-// the configuration of a verb. It also checks combinations: BAD_CONFIG for flags that contradict
-// each other, BAD_FLAG for a flag that is missing.
+// The daemon's flags. flags.cc defines and validates all of them, and no other folder knows a flag.
+// After ParseCommandLine (command_line.h), one of the functions below turns them into the
+// configuration of a verb (verb_configs.cc). It also checks combinations: BAD_CONFIG for flags that
+// contradict each other, BAD_FLAG for a flag that is missing.
 //
 // Thread: main's.
 
