@@ -23,7 +23,7 @@ BUILD_PACKAGES=(
 )
 LINT_PACKAGES=(ca-certificates clang-format git python3 python3-yaml shellcheck)
 # The packages with other programs that the tests run.
-TEST_PACKAGES=(curl iproute2 python3 python3-grpcio python3-protobuf python3-yaml)
+TEST_PACKAGES=(curl iproute2 openssl python3 python3-grpcio python3-protobuf python3-yaml)
 # Packages that ./dev polyglot needs in addition to Go, Java and Node.js.
 POLYGLOT_PACKAGES=(cmake git pkg-config protobuf-compiler-grpc-java-plugin python3-venv)
 

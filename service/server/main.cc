@@ -15,7 +15,9 @@
 #include "service/base/text/checked_output.h"
 #include "service/base/text/shown.h"
 #include "service/server/cli/command_line.h"
+#include "service/server/cli/dev.h"
 #include "service/server/cli/flags.h"
+#include "service/server/cli/founder.h"
 #include "service/server/cli/serve.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/process/exit.h"
@@ -43,6 +45,15 @@ int RunRecover(const std::vector<std::string>& words) {
   return RunApply(config);
 }
 
+int RunFormatOrFounder() {
+  FormatConfig config;
+  std::optional<FounderConfig> founder;
+  if (auto error = LoadFormatConfig(&config)) return Report(*error);
+  if (auto error = LoadFounderConfig(&founder)) return Report(*error);
+  if (CheckConfigOnly()) return CheckedOnly();
+  return founder.has_value() ? RunFounder(config, *founder) : RunFormat(config);
+}
+
 int Run(const CommandLine& line) {
   if (line.help) std::cout << HelpText();
   if (line.version) {
@@ -63,11 +74,13 @@ int Run(const CommandLine& line) {
     if ((error = LoadServeConfig(&config))) return Report(*error);
     return CheckConfigOnly() ? CheckedOnly() : RunServe(config);
   }
-  if (line.verb == "format") {
-    FormatConfig config;
-    if ((error = LoadFormatConfig(&config))) return Report(*error);
-    return CheckConfigOnly() ? CheckedOnly() : RunFormat(config);
+  if (line.verb == "dev") {
+    ServeConfig config;
+    if ((error = LoadDevConfig(&config))) return Report(*error);
+    return CheckConfigOnly() ? CheckedOnly() : RunDev(config);
   }
+  if (line.verb == "idle") return CheckConfigOnly() ? CheckedOnly() : RunIdle();
+  if (line.verb == "format") return RunFormatOrFounder();
   if (line.verb == "dump") {
     DumpConfig config;
     if ((error = LoadDumpConfig(line.arguments.front(), &config))) return Report(*error);

@@ -122,10 +122,8 @@ std::optional<FatalError> WriteFormat(const std::string& directory, const Format
 
 }  // namespace
 
-std::optional<FatalError> Format(const std::string& directory, const FormatRequest& request,
-                                 const Engine& engine, FormatResult* result) {
-  *result = FormatResult();
-  if (auto error = CheckRequest(request)) return error;
+std::optional<FatalError> LockForFormat(const std::string& directory,
+                                        std::unique_ptr<DirectoryLock>* lock) {
   DirectoryState state = DirectoryState::kMissing;
   if (auto error = InspectDirectory(directory, &state)) return error;
   if (state == DirectoryState::kForeign) {
@@ -140,9 +138,15 @@ std::optional<FatalError> Format(const std::string& directory, const FormatReque
   if (auto error = MakeDirectory(directory)) return error;
   // The administrator may have created the directory a moment ago, without syncing its name.
   if (auto error = SyncParentOf(directory)) return error;
-  std::unique_ptr<DirectoryLock> lock;
-  if (auto error = DirectoryLock::Take(directory, &lock)) return error;
+  return DirectoryLock::Take(directory, lock);
+}
 
+std::optional<FatalError> Format(const std::string& directory, const FormatRequest& request,
+                                 const Engine& engine, FormatResult* result) {
+  *result = FormatResult();
+  if (auto error = CheckRequest(request)) return error;
+  std::unique_ptr<DirectoryLock> lock;
+  if (auto error = LockForFormat(directory, &lock)) return error;
   const std::optional<FatalError> unfinished = ReadFormatted(directory, request, engine, result);
   if (!unfinished.has_value() || unfinished->reason != kHalfFormatted) return unfinished;
   if (auto error = RemoveUnfinished(directory)) return error;

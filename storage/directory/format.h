@@ -11,12 +11,14 @@
 
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "service/base/ids.h"
 #include "service/base/voter_set.h"
 #include "storage/api/recovery.h"
+#include "storage/directory/data_directory.h"
 #include "storage/directory/engine.h"
 #include "storage/layout/store_error.h"
 
@@ -45,6 +47,11 @@ struct FormatResult {
   // requested one.
   NodeIdentity node;
 };
+
+// The first step of Format: makes the directory if it is missing, and locks it. BAD_REQUEST,
+// NOT_EMPTY or LOCKED.
+std::optional<FatalError> LockForFormat(const std::string& directory,
+                                        std::unique_ptr<DirectoryLock>* lock);
 
 // BAD_REQUEST, NOT_EMPTY (the directory holds other files), CLUSTER_MISMATCH, NODE_MISMATCH,
 // DIRECTORY_MISMATCH, LOCKED, or the error of a damaged store.

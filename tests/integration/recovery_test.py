@@ -125,6 +125,7 @@ class RecoveryTest(unittest.TestCase):
         self.expect_refusal(f"{apply}=node1 --accept-loss={number + 1}", 2, "LOSS_NOT_ACCEPTED")
         self.expect_refusal(f"{apply}=lost2 --accept-loss={number}", 3, "DIRECTORY_MISMATCH")
         self.expect_refusal("quorumd recover apply node1.inspection --data-dir=node1", 2, "no plan")
+        self.expect_refusal("quorumd recover apply - --data-dir=node1 </dev/null", 2, "input is no")
         self.expect_refusal("quorumd recover apply missing --data-dir=node1", 2, "cannot be read")
         self.expect_refusal("quorumd recover --data-dir=node1", 2, "USAGE")
         self.run_line("quorumd recover inspect --data-dir=node1 | cmp - node1.inspection")
@@ -213,7 +214,7 @@ class RecoveryTest(unittest.TestCase):
         self.assertGreater(self.topic_id("fresh"), newer)
 
         self.run_line("ready 2; ready 3; kill -TERM ${pid[@]}; wait")
-        self.shell.run(Block(f"quorumd recover apply recovery.plan --data-dir=node1 "
+        self.shell.run(Block(f"cat recovery.plan | quorumd recover apply - --data-dir=node1 "
                              f"--accept-loss={number}", [f"done_before={number}"]))
         kept = [record for record in before if record[0] < kept_end]
         kept += writer.acknowledged[len(before):]

@@ -58,7 +58,7 @@ LAYERS = {
 FOLDERS = {
     "service/shard/": ["api", "state", "peers", "calls", "snapshots", ""],
     "service/controller/": ["api", "catalog", "follower", "local", "leader", ""],
-    "service/server/": ["process", "health", "node", "cli", ""],
+    "service/server/": ["process", "health", "founding", "node", "cli", ""],
 }
 
 # The parts of the shard never use one another, so that none of them is entered again in the middle

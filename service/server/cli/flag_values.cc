@@ -52,6 +52,10 @@ bool TakesSize(const std::string& name) {
          absl::StrContains(words, "_rate_");
 }
 
+bool TakesAddressList(const std::string& name) {
+  return name == "bootstrap" || name == "found_with" || name == "also_ask";
+}
+
 absl::StatusOr<int64_t> NumberOf(const std::string& name, absl::string_view value) {
   if (TakesDuration(name)) return text::ParseMilliseconds(value);
   if (absl::EndsWith(name, "_rate")) absl::ConsumeSuffix(&value, "/s");
@@ -99,8 +103,8 @@ std::optional<FatalError> SetFlag(Setting setting) {
     }
     if (TrySet(name, absl::StrCat(*number))) return std::nullopt;
     why = absl::StrCat(*number, TakesSize(name) ? " bytes" : " ms", " is out of range. ", why);
-  } else if (absl::EndsWith(name, "_address") || name == "bootstrap") {
-    why = absl::StrCat(AddressAdvice(value, /*list=*/name == "bootstrap"), ". ", why);
+  } else if (absl::EndsWith(name, "_address") || TakesAddressList(name)) {
+    why = absl::StrCat(AddressAdvice(value, TakesAddressList(name)), ". ", why);
   }
   return ConfigError(kBadFlag, absl::StrCat(DashedName(name), " does not take \"",
                                             text::Shown(value), "\": ", why));

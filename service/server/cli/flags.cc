@@ -13,6 +13,7 @@
 #include "service/server/cli/flag_values.h"
 #include "service/server/cli/flag_variables.h"
 #include "service/server/cli/initial_voters.h"
+#include "service/server/founding/mark.h"
 #include "service/server/process/address.h"
 
 namespace quorum::server {
@@ -23,10 +24,28 @@ bool InRange(const char*, int64_t value) {
   return value >= kLow && value <= kHigh;
 }
 
-bool IsAddress(const char*, const std::string& text) { return ParseAddress(text).has_value(); }
+bool IsListenAddress(const char*, const std::string& text) {
+  return ParseListenAddress(text).has_value();
+}
 
-bool IsAddressOrEmpty(const char*, const std::string& text) {
-  return text.empty() || ParseAddress(text).has_value();
+bool IsListenAddressOrEmpty(const char*, const std::string& text) {
+  return text.empty() || ParseListenAddress(text).has_value();
+}
+
+bool IsPodAddressOrEmpty(const char*, const std::string& text) {
+  return text.empty() || ParsePodAddress(text).has_value();
+}
+
+bool IsFounderOrEmpty(const char*, const std::string& text) {
+  return text.empty() || ParseFounder(text).has_value();
+}
+
+bool IsKubernetesNameOrEmpty(const char*, const std::string& text) {
+  return text.empty() || IsKubernetesName(text);
+}
+
+bool IsHttpsUrlOrEmpty(const char*, const std::string& text) {
+  return text.empty() || ParseHttpsUrl(text).has_value();
 }
 
 bool IsAddressList(const char*, const std::string& text) {
@@ -61,8 +80,9 @@ bool IsClusterIdOrEmpty(const char*, const std::string& text) { return text.size
   DEFINE_validator(name, (&::quorum::server::InRange<int64_t{low}, int64_t{high}>))
 
 // --- Identity of the node: every verb ---
-DEFINE_string(data_dir, "",
-              "[stable] The data directory. Only format creates it, in a folder that exists.");
+DEFINE_string(
+    data_dir, "",
+    "[stable] The data directory. Only format and dev create it, in a folder that exists.");
 DEFINE_string(
     cluster_id, "",
     "[stable] Name of the cluster, 1 to 255 bytes of printable UTF-8, the same on all its nodes. A "
@@ -92,6 +112,32 @@ QUORUM_NUMBER_FLAG(lanes, 16, 1, 1024,
                    "all nodes, and can never change. 16 leaves room for 16 shards per node; each "
                    "lane costs an idle connection with long polls between two nodes.");
 
+// --- format by the founding rule ---
+DEFINE_string(founder, "",
+              "[stable] format: ID@HOST:PORT of the one node that may found the cluster. It does "
+              "so only if no witness has met the cluster and there is no mark. All other nodes "
+              "join. So every node may run the same command before each start.");
+DEFINE_validator(founder, &quorum::server::IsFounderOrEmpty);
+DEFINE_string(found_with, "",
+              "[stable] format --founder: the --http-address of each witness, separated by commas. "
+              "The founder waits until all have answered. Name the other first nodes.");
+DEFINE_validator(found_with, &quorum::server::IsAddressList);
+DEFINE_string(also_ask, "",
+              "[stable] format --founder: further HTTP addresses, separated by commas. Each IP "
+              "address of a name may prevent a founding, but its silence does not matter.");
+DEFINE_validator(also_ask, &quorum::server::IsAddressList);
+DEFINE_string(founding_mark, "",
+              "[stable] format --founder: the name of a ConfigMap that the founder creates in its "
+              "namespace. It prevents a second founding after all volumes are lost. Lower-case "
+              "letters, digits, - and . only.");
+DEFINE_validator(founding_mark, &quorum::server::IsKubernetesNameOrEmpty);
+DEFINE_string(kube_api, "",
+              "[stable] format --founding-mark: the apiserver, as https://HOST:PORT.");
+DEFINE_validator(kube_api, &quorum::server::IsHttpsUrlOrEmpty);
+DEFINE_string(kube_account_dir, "/var/run/secrets/kubernetes.io/serviceaccount",
+              "[stable] format --founding-mark: the folder with the files token, ca.crt and "
+              "namespace of the service account.");
+
 // --- dump, verify ---
 DEFINE_string(partition, "",
               "[stable] dump: the partition as TOPICID:INDEX; required for dump log. The catalog "
@@ -113,14 +159,16 @@ QUORUM_NUMBER_FLAG(accept_loss, 0, 0, 1000000000,
                    "It confirms that so many partitions may lose acknowledged records.");
 
 // --- serve: addresses ---
-DEFINE_string(listen_address, "127.0.0.1:7101",
-              "[stable] HOST:PORT to which the gRPC server binds. By default only this machine "
-              "can reach it, because connections are not encrypted yet.");
-DEFINE_validator(listen_address, &quorum::server::IsAddress);
-DEFINE_string(advertised_address, "",
-              "[stable] HOST:PORT at which clients and other nodes reach this node. Default: the "
-              "listen address. Required if that is 0.0.0.0 or [::].");
-DEFINE_validator(advertised_address, &quorum::server::IsAddressOrEmpty);
+DEFINE_string(
+    listen_address, "127.0.0.1:7101",
+    "[stable] HOST:PORT to which the gRPC server binds. By default only this machine "
+    "can reach it, because connections are not encrypted yet. dev takes port 0 for any free port.");
+DEFINE_validator(listen_address, &quorum::server::IsListenAddress);
+DEFINE_string(
+    advertised_address, "",
+    "[stable] HOST:PORT at which clients and other nodes reach this node. Default: the "
+    "listen address. Required if that is 0.0.0.0 or [::]. An IPv6 address may lack its brackets.");
+DEFINE_validator(advertised_address, &quorum::server::IsPodAddressOrEmpty);
 DEFINE_string(bootstrap, "",
               "[stable] Addresses of other nodes, separated by commas. A node that joins finds "
               "its cluster through them. A founder knows the other founders already, and a "
@@ -129,7 +177,7 @@ DEFINE_validator(bootstrap, &quorum::server::IsAddressList);
 DEFINE_string(http_address, "",
               "[stable] HOST:PORT of the pages /metrics, /livez, /readyz and /stoppable. "
               "Default: off, because everybody who can reach the port can read the pages.");
-DEFINE_validator(http_address, &quorum::server::IsAddressOrEmpty);
+DEFINE_validator(http_address, &quorum::server::IsListenAddressOrEmpty);
 
 QUORUM_NUMBER_FLAG(metrics_partitions_max, 100, 0, 10000,
                    "[stable] /metrics has rows for single partitions only if the node has no "
@@ -302,12 +350,18 @@ namespace {
 
 constexpr char kVerbs[] = R"(quorumd: a node of a Quorum cluster; replicated logs over gRPC.
 
-usage: quorumd [serve] --data-dir=DIR --cluster-id=NAME [--node-id=N] [FLAGS]
+usage: quorumd dev [--data-dir=DIR] [FLAGS]
+       quorumd [serve] --data-dir=DIR --cluster-id=NAME [--node-id=N] [FLAGS]
        quorumd format --data-dir=DIR --cluster-id=NAME --node-id=N --initial-voters=...
        quorumd format --data-dir=DIR --cluster-id=NAME [--node-id=N] --join
+       quorumd format --data-dir=DIR --cluster-id=NAME --node-id=N --founder=ID@HOST:PORT [FLAGS]
        quorumd dump (node | quorum-state | log) --data-dir=DIR [--partition=TOPICID:INDEX]
        quorumd verify --data-dir=DIR
        quorumd recover (inspect | apply PLAN --accept-loss=N) --data-dir=DIR
+       quorumd idle
+
+dev runs one node for trials and tests, and needs no format. idle only waits for SIGTERM, and keeps
+a container alive for recover. The PLAN - is standard input.
 
   quorumd format --data-dir=d1 --cluster-id=demo --node-id=1 \
     --directory-id=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 \

@@ -11,14 +11,19 @@
 #include <string>
 
 #include "service/base/fatal_error.h"
+#include "service/server/cli/founder.h"
 #include "service/server/node/server_config.h"
 
 namespace quorum::server {
 
 // `seed` is 0 if none was given.
 std::optional<FatalError> LoadServeConfig(ServeConfig* config);
-// The directory id is zero if none was given.
+// As RunDev takes it.
+std::optional<FatalError> LoadDevConfig(ServeConfig* config);
+// The directory id is zero if none was given. With --founder, it is a request to join.
 std::optional<FatalError> LoadFormatConfig(FormatConfig* config);
+// After LoadFormatConfig. Leaves `config` empty unless --founder names this node.
+std::optional<FatalError> LoadFounderConfig(std::optional<FounderConfig>* config);
 // `subject` is the word after the verb: node, quorum-state or log.
 std::optional<FatalError> LoadDumpConfig(const std::string& subject, DumpConfig* config);
 std::optional<FatalError> LoadVerifyConfig(VerifyConfig* config);

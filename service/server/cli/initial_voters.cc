@@ -19,18 +19,27 @@ namespace {
 constexpr size_t kVotersMax = 31;
 
 std::optional<Voter> ParseVoter(const std::string& text) {
-  const size_t at = text.find('@');
   const size_t colon = text.rfind(':');
-  if (at == std::string::npos || colon == std::string::npos || colon < at) return std::nullopt;
-  int32_t id = 0;
-  if (!absl::SimpleAtoi(text.substr(0, at), &id) || id < 1) return std::nullopt;
-  const std::optional<Address> address = ParseAddress(text.substr(at + 1, colon - at - 1));
+  if (colon == std::string::npos) return std::nullopt;
+  std::optional<Voter> voter = ParseFounder(text.substr(0, colon));
   const std::optional<DirectoryId> directory = DirectoryId::Parse(text.substr(colon + 1));
-  if (!address.has_value() || address->IsWildcard() || !directory.has_value()) return std::nullopt;
-  return Voter{ReplicaKey{NodeId(id), *directory}, address->ToString()};
+  if (!voter.has_value() || !directory.has_value()) return std::nullopt;
+  voter->key.directory = *directory;
+  return voter;
 }
 
 }  // namespace
+
+std::optional<Voter> ParseFounder(const std::string& text) {
+  const size_t at = text.find('@');
+  int32_t id = 0;
+  if (at == std::string::npos || !absl::SimpleAtoi(text.substr(0, at), &id) || id < 1) {
+    return std::nullopt;
+  }
+  const std::optional<Address> address = ParsePodAddress(text.substr(at + 1));
+  if (!address.has_value() || address->IsWildcard()) return std::nullopt;
+  return Voter{ReplicaKey{NodeId(id), DirectoryId()}, address->ToString()};
+}
 
 std::optional<VoterSet> ParseInitialVoters(const std::string& text, std::string* why) {
   std::vector<Voter> voters;

@@ -17,6 +17,9 @@ namespace quorum::server {
 // Returns nothing if the text is malformed. `why` then explains the mistake to people.
 std::optional<VoterSet> ParseInitialVoters(const std::string& text, std::string* why);
 
+// Reads ID@HOST:PORT, as --founder takes it. The directory id of the result is zero.
+std::optional<Voter> ParseFounder(const std::string& text);
+
 // Reads TOPICID:INDEX, as `quorumd dump` takes it. Empty if it is malformed.
 std::optional<PartitionId> ParsePartition(const std::string& text);
 

@@ -47,17 +47,23 @@ std::optional<FatalError> Dump(const DumpConfig& config) {
 
 }  // namespace
 
-int RunFormat(FormatConfig config) {
+std::optional<FatalError> FormatDirectory(FormatConfig config, storage::FormatResult* result) {
   storage::FormatRequest& request = config.request;
   if (request.directory.IsZero()) request.directory = DrawDirectoryId();
-  storage::FormatResult result;
-  if (auto error = storage::Format(config.data_dir, request, storage::RocksEngine(), &result)) {
-    return Report(*error);
-  }
+  return storage::Format(config.data_dir, request, storage::RocksEngine(), result);
+}
+
+void PrintFormatted(const storage::FormatResult& result) {
   const storage::NodeIdentity& node = result.node;
   std::cout << (result.already_formatted ? "already formatted, nothing changed:" : "formatted:")
             << " cluster_id=" << text::Escaped(node.cluster_id) << " node_id=" << node.node
             << " directory_id=" << node.directory << " lanes=" << node.lanes << std::endl;
+}
+
+int RunFormat(const FormatConfig& config) {
+  storage::FormatResult result;
+  if (auto error = FormatDirectory(config, &result)) return Report(*error);
+  PrintFormatted(result);
   return kExitStopped;
 }
 

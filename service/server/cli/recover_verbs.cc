@@ -1,5 +1,7 @@
 // `quorumd recover inspect` and `quorumd recover apply` (service/base/recovery_plan.h).
 
+#include <unistd.h>
+
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -43,13 +45,16 @@ std::optional<FatalError> ReadStore(const std::string& directory, storage::Recov
 }
 
 std::optional<FatalError> ReadPlan(const RecoverConfig& config, RecoveryPlan* plan) {
-  const auto source = text::DescriptorSource::Open(config.plan_file);
+  const bool piped = config.plan_file == "-";
+  const absl::StatusOr<std::unique_ptr<text::DescriptorSource>> source =
+      piped ? std::make_unique<text::DescriptorSource>(STDIN_FILENO)
+            : text::DescriptorSource::Open(config.plan_file);
   absl::StatusOr<RecoveryPlan> decoded = source.ok() ? ReadRecoveryPlan(**source) : source.status();
   if (!decoded.ok()) {
     const bool unread = absl::IsUnavailable(decoded.status());
     return ConfigError(
         kUsage,
-        absl::StrCat(text::Shown(config.plan_file),
+        absl::StrCat(piped ? "Standard input" : text::Shown(config.plan_file),
                      unread ? " cannot be read: " : " is no plan: ", decoded.status().message(),
                      ". Give the file that `quorumctl recover plan` has written."));
   }

@@ -27,7 +27,7 @@ constexpr size_t kShardsPerPoller = 4;
 
 }  // namespace
 
-int RunServe(ServeConfig config) {
+void PrepareToServe(ServeConfig* config) {
   // Debian's Abseil checks each lock of gRPC for deadlocks. That is meant for debugging, and costs
   // time.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
@@ -36,14 +36,18 @@ int RunServe(ServeConfig config) {
   static const LogOutput* const log =
       new LogOutput(STDERR_FILENO, LogOutput::kQueuedBytesMax, &BoundEndOfAssertion);
   static_cast<void>(log);
-  if (config.seed == 0) config.seed = DrawSeed();
+  if (config->seed == 0) config->seed = DrawSeed();
   const uint64_t open_files = RaiseOpenFilesLimit();
   LOG_IF(WARNING, open_files < kOpenFilesMin)
       << "this process may open " << open_files << " files only; raise the limit above "
       << kOpenFilesMin;
   // The other half is for the database, which fails if it cannot open a file.
   transport::SetConnectionFilesMax(static_cast<int>(std::min<uint64_t>(open_files / 2, INT_MAX)));
-  transport::Poller::SetCount(1 + config.shards / kShardsPerPoller);
+  transport::Poller::SetCount(1 + config->shards / kShardsPerPoller);
+}
+
+int RunServe(ServeConfig config) {
+  PrepareToServe(&config);
   std::unique_ptr<Server> server;
   if (auto error = Server::Start(config, &server)) return Report(*error);
   const int signal = WaitForStopSignal();
@@ -56,6 +60,16 @@ int RunServe(ServeConfig config) {
   FlushLog();
   // The pollers still run (runtime/poller.h), so nothing that they use may be destroyed.
   std::_Exit(kExitStopped);
+}
+
+int RunIdle() {
+  BlockStopSignals();
+  LOG(INFO)
+      << "idle: this process serves nothing and waits for SIGTERM, so that `quorumd recover`, "
+         "`dump` and `verify` can use the data directory";
+  const int signal = WaitForStopSignal();
+  LOG(INFO) << "stopping on signal " << signal;
+  return kExitStopped;
 }
 
 }  // namespace quorum::server

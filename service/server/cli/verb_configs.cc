@@ -7,11 +7,14 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/text/shown.h"
+#include "service/server/cli/dev.h"
+#include "service/server/cli/flag_values.h"
 #include "service/server/cli/flag_variables.h"
 #include "service/server/cli/flags.h"
 #include "service/server/cli/formatted_cluster.h"
@@ -26,6 +29,16 @@ namespace {
 
 std::optional<FatalError> Missing(const char* flag) {
   return ConfigError(kBadFlag, absl::StrCat(flag, " is required."));
+}
+
+bool IsGiven(const char* flag) { return !gflags::GetCommandLineFlagInfoOrDie(flag).is_default; }
+
+// BAD_FLAG if one of the flags is given. `why` follows its name.
+std::optional<FatalError> RefuseFlags(const std::vector<const char*>& flags, const char* why) {
+  for (const char* flag : flags) {
+    if (IsGiven(flag)) return ConfigError(kBadFlag, absl::StrCat(DashedName(flag), " ", why));
+  }
+  return std::nullopt;
 }
 
 std::optional<FatalError> CheckIdentityFlags() {
@@ -65,8 +78,7 @@ uint64_t DiskFreeNeeded() { return 4 * static_cast<uint64_t>(FLAGS_unsynced_byte
 
 uint64_t DiskFreeMin() {
   const auto bytes = static_cast<uint64_t>(FLAGS_disk_free_min_bytes);
-  const bool given = !gflags::GetCommandLineFlagInfoOrDie("disk_free_min_bytes").is_default;
-  return given ? bytes : std::max(bytes, DiskFreeNeeded());
+  return IsGiven("disk_free_min_bytes") ? bytes : std::max(bytes, DiskFreeNeeded());
 }
 
 raft::Config RaftConfig() {
@@ -85,7 +97,7 @@ raft::Config RaftConfig() {
 // disk nor a reader that has stopped can stop the node.
 std::optional<FatalError> CheckLogFlags() {
   // The default may be a directory that the environment names for other programs, so it is ignored.
-  if (FLAGS_log_dir.empty() || gflags::GetCommandLineFlagInfoOrDie("log_dir").is_default) {
+  if (FLAGS_log_dir.empty() || !IsGiven("log_dir")) {
     return std::nullopt;
   }
   return ConfigError(kBadFlag,
@@ -98,7 +110,7 @@ std::optional<FatalError> CheckServe(const ServeConfig& config) {
   const std::string broken = raft::Validate(config.raft);
   if (!broken.empty()) return ConfigError(kBadConfig, broken);
   const std::optional<Address> advertised = ParseAddress(config.advertised_address);
-  if (!advertised.has_value() || advertised->IsWildcard()) {
+  if (advertised.has_value() && advertised->IsWildcard()) {
     return ConfigError(kBadConfig,
                        absl::StrCat("Other nodes cannot reach ", config.advertised_address,
                                     ". Set --advertised-address to an address of this node."));
@@ -118,7 +130,8 @@ std::optional<FatalError> CheckServe(const ServeConfig& config) {
         "--disk-free-min-bytes must be at least four times --unsynced-bytes-max. Otherwise data "
         "that is on its way could fill the disk.");
   }
-  if (config.http_address == config.listen_address) {
+  if (config.http_address == config.listen_address &&
+      ParseAddress(config.http_address).has_value()) {
     return ConfigError(
         kBadConfig,
         "--http-address and --listen-address are the same. Give one of them another port.");
@@ -131,17 +144,21 @@ storage::DumpFormat FormatFlag() {
                                                       : storage::DumpFormat::kText;
 }
 
-}  // namespace
+std::vector<Address> AddressesOfFlag(const std::string& list) {
+  const std::optional<std::vector<std::string>> texts = ParseAddresses(list);
+  std::vector<Address> addresses;
+  for (const std::string& text : *texts) addresses.push_back(*ParseAddress(text));
+  return addresses;
+}
 
-std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
-  if (auto error = CheckIdentityFlags()) return error;
-  if (auto error = CheckLogFlags()) return error;
+// Leaves the advertised address empty if it is not given.
+void ReadServeFlags(ServeConfig* config) {
   config->data_dir = FLAGS_data_dir;
   config->cluster_id = FLAGS_cluster_id;
   config->node = NodeId(static_cast<int32_t>(FLAGS_node_id));
   config->listen_address = FLAGS_listen_address;
-  config->advertised_address =
-      FLAGS_advertised_address.empty() ? FLAGS_listen_address : FLAGS_advertised_address;
+  const std::optional<Address> advertised = ParsePodAddress(FLAGS_advertised_address);
+  config->advertised_address = advertised.has_value() ? advertised->ToString() : "";
   config->bootstrap = ParseAddresses(FLAGS_bootstrap).value_or(std::vector<std::string>());
   config->http_address = FLAGS_http_address;
   config->metrics_partitions_max = static_cast<size_t>(FLAGS_metrics_partitions_max);
@@ -175,17 +192,51 @@ std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
   config->replace_after = std::chrono::milliseconds(FLAGS_replace_after_ms);
   config->trace_file = FLAGS_trace_file;
   config->seed = FLAGS_seed;
+}
+
+}  // namespace
+
+std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
+  if (auto error = CheckIdentityFlags()) return error;
+  if (auto error = CheckLogFlags()) return error;
+  for (const std::string& address : {FLAGS_listen_address, FLAGS_http_address}) {
+    if (address.empty() || ParseAddress(address).has_value()) continue;
+    return ConfigError(kBadFlag, absl::StrCat("The address ", address,
+                                              " needs a port from 1 to 65535. Only dev takes 0."));
+  }
+  ReadServeFlags(config);
+  if (config->advertised_address.empty()) config->advertised_address = config->listen_address;
+  return CheckServe(*config);
+}
+
+std::optional<FatalError> LoadDevConfig(ServeConfig* config) {
+  if (auto error = CheckLogFlags()) return error;
+  if (auto error =
+          RefuseFlags({"cluster_id", "node_id", "bootstrap", "join", "initial_voters", "founder"},
+                      "is not for dev, which is a cluster of its own. Use format and serve.")) {
+    return error;
+  }
+  // A trial should fit on a small disk, and its log should not bury the instructions.
+  for (const auto& [flag, value] : {std::pair{"shards", "1"}, std::pair{"minloglevel", "1"},
+                                    std::pair{"unsynced_bytes_max", "16777216"}}) {
+    gflags::SetCommandLineOptionWithMode(flag, value, gflags::SET_FLAG_IF_DEFAULT);
+  }
+  ReadServeFlags(config);
+  config->cluster_id = kDevClusterId;
+  config->node = NodeId(1);
+  config->small_store = true;
+  if (!IsGiven("disk_free_min_bytes")) config->disk_free_min = 2 * DiskFreeNeeded();
   return CheckServe(*config);
 }
 
 std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
   if (auto error = CheckIdentityFlags()) return error;
   if (auto error = CheckNewClusterId()) return error;
-  if (FLAGS_join == !FLAGS_initial_voters.empty()) {
+  if (FLAGS_join + !FLAGS_initial_voters.empty() + !FLAGS_founder.empty() != 1) {
     return ConfigError(
         kBadFlag,
         "format needs either --initial-voters, which founds a cluster, or --join, which "
-        "joins one.");
+        "joins one, or --founder, which finds out what is right.");
   }
   config->data_dir = FLAGS_data_dir;
   storage::FormatRequest& request = config->request;
@@ -196,6 +247,10 @@ std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
   if (request.directory_given) request.directory = *DirectoryId::Parse(FLAGS_directory_id);
   if (FLAGS_join) return std::nullopt;
   if (FLAGS_node_id == 0) return Missing("--node-id");
+  if (!FLAGS_founder.empty()) {
+    return RefuseFlags({"directory_id"},
+                       "is not for --founder: each blank directory needs a new id.");
+  }
   std::string why;
   request.initial_voters = ParseInitialVoters(FLAGS_initial_voters, &why);
   if (!request.initial_voters.has_value()) {
@@ -211,6 +266,23 @@ std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
   // The list of voters names this node's directory id already, so a script need not repeat it.
   if (!request.directory_given) request.directory = own->key.directory;
   request.directory_given = true;
+  return std::nullopt;
+}
+
+std::optional<FatalError> LoadFounderConfig(std::optional<FounderConfig>* config) {
+  config->reset();
+  if (FLAGS_founder.empty()) {
+    return RefuseFlags({"found_with", "also_ask", "founding_mark", "kube_api"}, "needs --founder.");
+  }
+  if (FLAGS_founding_mark.empty() != FLAGS_kube_api.empty()) {
+    return ConfigError(kBadFlag, "--founding-mark and --kube-api need each other.");
+  }
+  const Voter founder = *ParseFounder(FLAGS_founder);
+  if (founder.key.id.value() != FLAGS_node_id) return std::nullopt;
+  *config = FounderConfig{founder.endpoint, AddressesOfFlag(FLAGS_found_with),
+                          AddressesOfFlag(FLAGS_also_ask), std::nullopt};
+  if (FLAGS_founding_mark.empty()) return std::nullopt;
+  (*config)->mark = {FLAGS_founding_mark, *ParseHttpsUrl(FLAGS_kube_api), FLAGS_kube_account_dir};
   return std::nullopt;
 }
 

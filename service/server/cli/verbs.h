@@ -6,12 +6,18 @@
 
 #pragma once
 
+#include <optional>
+
+#include "service/base/fatal_error.h"
 #include "service/server/node/server_config.h"
 
 namespace quorum::server {
 
 // Formats a data directory. Does nothing if it is formatted already.
-int RunFormat(FormatConfig config);
+int RunFormat(const FormatConfig& config);
+// The two halves of RunFormat. The first draws a directory id if the request has none.
+std::optional<FatalError> FormatDirectory(FormatConfig config, storage::FormatResult* result);
+void PrintFormatted(const storage::FormatResult& result);
 
 // Prints the content of a directory, line by line. No server may be using the directory.
 int RunDump(const DumpConfig& config);

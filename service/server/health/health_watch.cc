@@ -16,6 +16,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "service/base/check.h"
 #include "service/base/format_level.h"
 
@@ -128,7 +130,16 @@ bool HealthWatch::Update(HealthInputs inputs) {
   const Heard heard = ExchangeReports(now, census);
   TellCuts(heard);
   AddMargin(now, census, heard, &inputs);
-  return parts_.health.Update(inputs);
+  const bool became_ready = parts_.health.Update(inputs);
+  TellWhyNotReady(now);
+  return became_ready;
+}
+
+// The events of Kubernetes show only that a probe has failed, so the log must have the reasons.
+void HealthWatch::TellWhyNotReady(MonoTime now) {
+  const std::string why = parts_.health.WhyNotReady();
+  LOG_IF(WARNING, not_ready_notice_.IsDue(now, why))
+      << "not ready: " << absl::StrJoin(absl::StrSplit(why, '\n', absl::SkipEmpty()), " | ");
 }
 
 // Asks for a new census after each event that makes the last one misleading.

@@ -6,6 +6,7 @@
 
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -20,6 +21,7 @@
 #include "service/server/health/http_pages.h"
 #include "service/server/health/node_health.h"
 #include "service/server/health/shard_pool.h"
+#include "service/server/process/wait_notice.h"
 #include "service/shard/api/client_calls.h"
 #include "service/transport/common/peer_channels.h"
 #include "service/transport/peers/margin_poll.h"
@@ -74,6 +76,7 @@ class HealthWatch {
   using Heard = transport::MarginPoll::Heard;
 
   void AddQuarantined(MonoTime now, HealthInputs* inputs);
+  void TellWhyNotReady(MonoTime now);
   void NoteEvents(const HealthInputs& inputs);
   void AddStanding(const Census& census, HealthInputs* inputs);
   void AddLostFiles(HealthInputs* inputs);
@@ -106,6 +109,8 @@ class HealthWatch {
   // of this node.
   std::map<PartitionId, MonoTime> quarantined_;
   size_t told_lost_files_ = 0;
+  // A usual start needs less time, and gets no line.
+  WaitNotice not_ready_notice_{std::chrono::seconds(5)};
 };
 
 // The HTTP pages for the same health names, with the reasons, and those that set the stop notice.

@@ -60,9 +60,14 @@ std::optional<FatalError> OpenPageListener(const std::string& address, int* list
   // A name with addresses of both kinds, such as localhost, means its IPv4 address.
   const addrinfo* chosen = found;
   while (chosen != nullptr && chosen->ai_family != AF_INET) chosen = chosen->ai_next;
-  *listener = ListenAt(chosen != nullptr ? *chosen : *found);
+  const bool is_ipv4 = chosen != nullptr;
+  *listener = ListenAt(is_ipv4 ? *chosen : *found);
   const int error = errno;
   freeaddrinfo(found);
+  // On a machine without IPv6, [::] means all IPv4 addresses, as it does for --listen-address.
+  if (*listener < 0 && error == EAFNOSUPPORT && !is_ipv4 && parsed->IsWildcard()) {
+    return OpenPageListener(Address{"0.0.0.0", parsed->port}.ToString(), listener);
+  }
   if (*listener >= 0) return std::nullopt;
   if (error == EADDRINUSE) return CannotBind(kPortInUse, address, "another process uses the port");
   return CannotBind(kBadConfig, address, std::strerror(error));

@@ -56,7 +56,11 @@ void NodeHealth::JudgeServing(const HealthInputs& inputs, std::vector<std::strin
   }
   if (lags_) why->push_back("a replica is far behind its leader");
   if (was_in_step_) return;
-  if (!inputs.caught_up) {
+  if (!inputs.has_met_cluster) {
+    why->push_back(
+        "this node was formatted to join a cluster, and has found none through --bootstrap yet. It "
+        "never founds one; if the cluster is new, see the log of its founder");
+  } else if (!inputs.caught_up) {
     why->push_back(
         "this node has not read the catalog yet, or the catalog has not registered this process "
         "yet");
@@ -131,6 +135,7 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   Say("quorum.v1.VoterService", live_);
   Say("quorum.v1.ObserverService", live_);
   Say("quorum.v1.NodeService", live_);
+  serves_ = serves;
   return became_ready;
 }
 

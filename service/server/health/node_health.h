@@ -62,6 +62,8 @@ struct HealthInputs {
   Duration oldest_round = Duration::zero();
   // True if the catalog was read up to its watermark and has registered this process.
   bool caught_up = false;
+  // False if the directory was formatted to join a cluster, and holds nothing of one yet.
+  bool has_met_cluster = true;
   // The replicas that the catalog assigns to this node, without the replica of the catalog itself.
   size_t assigned = 0;
   // Replicas that are open, and have been in step with their leader or need not be.
@@ -130,6 +132,7 @@ class NodeHealth {
   bool Update(const HealthInputs& inputs);
 
   bool live() const { return live_; }
+  bool serves() const { return serves_; }
   bool ready() const { return ready_; }
   // True from the first moment of readiness on.
   bool was_ready() const { return was_ready_; }
@@ -156,6 +159,7 @@ class NodeHealth {
   bool was_ready_ = false;
   bool lags_ = false;
   std::atomic<bool> live_{true};
+  std::atomic<bool> serves_{false};
   std::atomic<bool> ready_{false};
   std::atomic<bool> stoppable_{false};
   Board<std::string> why_not_ready_;

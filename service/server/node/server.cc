@@ -25,7 +25,6 @@
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/shown.h"
-#include "service/controller/api/controller_config.h"
 #include "service/controller/node_controller.h"
 #include "service/server/health/disk_space.h"
 #include "service/server/health/disk_watchdog.h"
@@ -38,10 +37,10 @@
 #include "service/server/node/fence.h"
 #include "service/server/node/front.h"
 #include "service/server/node/node_id.h"
+#include "service/server/node/part_configs.h"
 #include "service/server/node/peers_file.h"
 #include "service/server/node/stray_file.h"
 #include "service/server/node/topic_names.h"
-#include "service/server/process/address.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/log_output.h"
@@ -69,6 +68,9 @@ namespace {
 
 // How often the node checks its own health, and looks for its cluster while it has no leader.
 constexpr Duration kHousekeepingPeriod = std::chrono::milliseconds(250);
+// Readiness takes several checks in a row, which a small node would spend most of its start on.
+constexpr Duration kQuickStartPeriod = std::chrono::milliseconds(20);
+constexpr Duration kQuickStartTime = std::chrono::seconds(1);
 // After the hand-over, running calls get this long to end.
 constexpr Duration kDrainGrace = std::chrono::milliseconds(1000);
 // The least time for a stop. A hand-over also leaves up to this much of the time-out to the later
@@ -109,6 +111,9 @@ struct Server::Node {
 
   const storage::NodeIdentity& identity() const { return store_state.node; }
   ReplicaKey self() const { return identity().key(); }
+  bool HasMetCluster() const {
+    return met_cluster_before || controller->view().Position() > Offset(0);
+  }
   KnownAddress own_address() const {
     return KnownAddress{self(), identity().incarnation, config.advertised_address};
   }
@@ -189,6 +194,7 @@ std::optional<FatalError> Server::Node::OpenStore() {
   options.start_nonce = DrawSeed();
   options.reader_threads = static_cast<int>(config.reader_threads);
   options.images.fold_memory = config.fold_memory;
+  options.tuning = TuningOf(config);
   options.obtain_node_id = [this](storage::NodeIdentity* node) {
     const auto pause = [](Duration time) {
       if (WaitForStopSignal(time)) EndOfStop();
@@ -280,27 +286,8 @@ void Server::Node::MakeShards() {
 }
 
 void Server::Node::MakeController() {
-  controller::ControllerConfig controller_config;
-  controller_config.cluster_id = identity().cluster_id;
-  controller_config.self = self();
-  controller_config.incarnation = identity().incarnation;
-  controller_config.lane_count = identity().lanes;
-  // This node has one address for all purposes, so the listener has no name.
-  static_assert(kAddressSizeMax <= controller::kEndpointTextMax);
-  controller_config.endpoints = {controller::NodeEndpoint{"", config.advertised_address}};
-  controller_config.software_version = kSoftwareVersion;
-  controller_config.fetch_timeout = config.raft.fetch_timeout;
-  controller_config.request_timeout = config.raft.request_timeout;
-  controller_config.replace_after = config.replace_after;
-  controller_config.metadata_segment_bytes = config.metadata_segment_bytes;
-  controller_config.rack = config.rack;
-  controller_config.metadata_voters = config.metadata_voters;
-  controller_config.move_after = config.move_after;
-  controller_config.balance_after = config.balance_after;
-  controller_config.leader_return_after = config.leader_return_after;
-  controller_config.moves_max = config.moves_max;
   controller = std::make_unique<controller::NodeController>(
-      controller_config,
+      ControllerConfigOf(config, identity()),
       controller::ControllerSeams{clock, *shards, *peers, *link, *store_state.starts},
       [this] { controller_waker.Wake(); });
   discovery = std::make_unique<transport::Discovery>(
@@ -407,7 +394,8 @@ MonoTime Server::Node::KeepHouse() {
   watchdog->Tell();
   UpdateHealth();
   LookForLeader();
-  return clock.Now() + kHousekeepingPeriod;
+  const bool starts = !health.was_ready() && clock.Now() - started < kQuickStartTime;
+  return clock.Now() + (starts ? kQuickStartPeriod : kHousekeepingPeriod);
 }
 
 void Server::Node::TellGrowth() {
@@ -430,6 +418,7 @@ void Server::Node::UpdateHealth() {
     inputs.oldest_round = std::max(inputs.oldest_round, now - controller_thread->last_round());
   }
   inputs.caught_up = caught_up;
+  inputs.has_met_cluster = HasMetCluster();
   inputs.fenced = fenced.Look(*store_state.starts, now);
   inputs.catalog_failed = catalog_failed;
   if (inputs.caught_up) TellGrowth();
@@ -500,7 +489,7 @@ NodeStats Server::Node::Stats() const {
   }
   stats.margin = health_watch->margin();
   stats.stoppable = health.stoppable();
-  stats.has_met_cluster = met_cluster_before || controller->view().Position() > Offset(0);
+  stats.has_met_cluster = HasMetCluster();
   stats.moving_partitions = controller->view().Counts().moving;
   for (const controller::NodeView& node : controller->view().Nodes()) {
     if (node.key != self()) continue;
@@ -546,6 +535,8 @@ std::optional<FatalError> Server::Start(const ServeConfig& config,
 Server::Server(std::unique_ptr<Node> node) : node_(std::move(node)) {}
 
 Server::~Server() { Stop(); }
+
+bool Server::serves() const { return node_->health.serves(); }
 
 void Server::Stop() {
   Node& node = *node_;

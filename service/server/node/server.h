@@ -32,6 +32,9 @@ class Server {
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
+  // True while the node takes the calls of clients, as its health name LogService says.
+  bool serves() const;
+
   // Reports that the node is not ready, hands over leadership within the shutdown timeout, answers
   // the calls that are running, and closes the store.
   void Stop();

@@ -29,6 +29,8 @@ struct ServeConfig {
   std::string listen_address;
   // HOST:PORT at which clients and other nodes reach this one.
   std::string advertised_address;
+  // False: only nodes are told that address, and clients keep the one that they have called.
+  bool advertise_to_clients = true;
   // Addresses of nodes that may know the cluster. A node that joins needs a live one.
   std::vector<std::string> bootstrap;
   // HOST:PORT of the HTTP pages; empty for none.
@@ -54,6 +56,9 @@ struct ServeConfig {
   Duration client_wait_max = std::chrono::milliseconds(30'000);
   // The free bytes that the disk should keep. With fewer, leadership moves to nodes with room.
   uint64_t disk_free_min = 0;
+  // Smaller buffers of the database, which need a smaller reserve on the disk, and flush more
+  // often.
+  bool small_store = false;
 
   // For the whole process: bytes a second, and bytes of memory, for snapshots that are loaded.
   uint64_t snapshot_rate = uint64_t{64} << 20;
@@ -107,7 +112,7 @@ struct DumpConfig {
 
 struct RecoverConfig {
   std::string data_dir;
-  // Only for apply. The number must be that of the partitions in the plan.
+  // Only for apply; "-" is standard input. The number must be that of the partitions in the plan.
   std::string plan_file;
   uint64_t accept_loss = 0;
 };

@@ -11,6 +11,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "service/base/text/quantities.h"
 
 namespace quorum::server {
@@ -44,6 +45,21 @@ std::string Address::ToString() const {
 }
 
 std::optional<Address> ParseAddress(const std::string& text) {
+  std::optional<Address> address = ParseListenAddress(text);
+  return address.has_value() && address->port != 0 ? address : std::nullopt;
+}
+
+std::optional<Address> ParsePodAddress(const std::string& text) {
+  const size_t colon = text.rfind(':');
+  const std::string host = text.substr(0, colon);
+  in6_addr six{};
+  if (colon == std::string::npos || inet_pton(AF_INET6, host.c_str(), &six) != 1) {
+    return ParseAddress(text);
+  }
+  return ParseAddress(absl::StrCat("[", host, "]", text.substr(colon)));
+}
+
+std::optional<Address> ParseListenAddress(const std::string& text) {
   if (text.size() > kAddressSizeMax) return std::nullopt;
   const size_t colon = text.rfind(':');
   if (colon == std::string::npos || colon == 0) return std::nullopt;
@@ -51,7 +67,7 @@ std::optional<Address> ParseAddress(const std::string& text) {
   const std::string digits = text.substr(colon + 1);
   uint32_t port = 0;
   if (digits.empty() || !std::all_of(digits.begin(), digits.end(), absl::ascii_isdigit) ||
-      !absl::SimpleAtoi(digits, &port) || port < 1 || port > UINT16_MAX) {
+      !absl::SimpleAtoi(digits, &port) || port > UINT16_MAX) {
     return std::nullopt;
   }
   bool (*allowed)(unsigned char) = IsHostCharacter;
@@ -64,6 +80,14 @@ std::optional<Address> ParseAddress(const std::string& text) {
     return std::nullopt;
   }
   return Address{host, static_cast<uint16_t>(port)};
+}
+
+std::optional<Address> ParseHttpsUrl(const std::string& text) {
+  absl::string_view rest = text;
+  if (!absl::ConsumePrefix(&rest, "https://")) return std::nullopt;
+  absl::ConsumeSuffix(&rest, "/");
+  const std::optional<Address> address = ParsePodAddress(std::string(rest));
+  return address.has_value() ? address : ParseAddress(absl::StrCat(rest, ":443"));
 }
 
 std::optional<std::vector<std::string>> ParseAddresses(const std::string& text) {

@@ -19,7 +19,7 @@ inline constexpr size_t kAddressSizeMax = 255;
 struct Address {
   // Without brackets.
   std::string host;
-  // Range [1, 65535].
+  // Only ParseListenAddress returns 0.
   uint16_t port = 0;
 
   // True if the address means all addresses of the machine. It can be bound, but not reached.
@@ -29,6 +29,15 @@ struct Address {
 
 // Empty if the text is malformed.
 std::optional<Address> ParseAddress(const std::string& text);
+
+// Also takes port 0, which means any free port.
+std::optional<Address> ParseListenAddress(const std::string& text);
+
+// Also takes an IPv6 address without brackets, which is what $(POD_IP):7101 expands to.
+std::optional<Address> ParsePodAddress(const std::string& text);
+
+// Reads https://HOST:PORT. The port may be missing.
+std::optional<Address> ParseHttpsUrl(const std::string& text);
 
 // Reads a list that is separated by commas. Empty text is an empty list. Returns nothing if one of
 // the addresses is malformed.

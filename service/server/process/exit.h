@@ -33,6 +33,8 @@ inline constexpr char kPortInUse[] = "PORT_IN_USE";
 inline constexpr char kTraceFile[] = "TRACE_FILE";
 inline constexpr char kLossNotAccepted[] = "LOSS_NOT_ACCEPTED";
 using storage::kFenced;
+// With exit code 3: a signal has ended `format`, so the directory may not be formatted.
+inline constexpr char kInterrupted[] = "INTERRUPTED";
 // With kExitDamage: a sync has taken so long that the disk counts as lost.
 inline constexpr char kDiskStuck[] = "DISK_STUCK";
 

@@ -267,6 +267,64 @@ TEST_F(FlagsTest, AJoinerNeedsNoDirectoryId) {
   EXPECT_FALSE(format_.request.initial_voters.has_value());
 }
 
+TEST_F(FlagsTest, OnlyDevTakesPortZero) {
+  ASSERT_EQ(Parse({"dev", "--listen-address=host:0", "--http-address=host:0"}), "");
+  EXPECT_FALSE(LoadDevConfig(&serve_).has_value());
+  EXPECT_EQ(Serve({"--http-address=host:1"}), kBadFlag);
+  EXPECT_EQ(Serve({"--listen-address=host:2", "--http-address=host:0"}), kBadFlag);
+}
+
+TEST_F(FlagsTest, GivenFlagsWinOverTheDefaultsOfDev) {
+  ASSERT_EQ(Parse({"dev", "--shards=3", "--disk-free-min-bytes=1GiB"}), "");
+  ASSERT_FALSE(LoadDevConfig(&serve_).has_value());
+  EXPECT_EQ(serve_.shards, 3u);
+  EXPECT_EQ(serve_.disk_free_min, uint64_t{1} << 30);
+}
+
+TEST_F(FlagsTest, DevJoinsNoCluster) {
+  for (const char* flag : {"--cluster-id=c", "--node-id=2", "--bootstrap=a:1", "--join"}) {
+    const gflags::FlagSaver restores_the_flags;
+    ASSERT_EQ(Parse({"dev", flag}), "");
+    EXPECT_TRUE(LoadDevConfig(&serve_).has_value()) << flag;
+  }
+}
+
+TEST_F(FlagsTest, TheAdvertisedAddressGetsItsBrackets) {
+  ASSERT_EQ(Serve({"--listen-address=[::]:7101", "--advertised-address=fd00::5:7101"}), "");
+  EXPECT_EQ(serve_.advertised_address, "[fd00::5]:7101");
+  EXPECT_EQ(Serve({"--advertised-address=:::7101"}), kBadConfig);
+}
+
+TEST_F(FlagsTest, OnlyTheFounderAppliesTheFoundingRule) {
+  std::optional<FounderConfig> founder;
+  ASSERT_EQ(Format({"--founder=2@b:7101", "--found-with=a:7201,c:7201", "--founding-mark=m",
+                    "--kube-api=https://fd00::1:6443"}),
+            "");
+  EXPECT_FALSE(format_.request.initial_voters.has_value());
+  ASSERT_FALSE(LoadFounderConfig(&founder).has_value());
+  EXPECT_FALSE(founder.has_value());
+  ASSERT_EQ(Format({"--founder=1@a:7101"}), "");
+  ASSERT_FALSE(LoadFounderConfig(&founder).has_value());
+  ASSERT_TRUE(founder.has_value());
+  EXPECT_EQ(founder->address, "a:7101");
+  EXPECT_EQ(founder->witnesses.size(), 2u);
+  EXPECT_EQ(founder->mark->apiserver.ToString(), "[fd00::1]:6443");
+}
+
+TEST_F(FlagsTest, FlagsOfTheFoundingRuleAreNeverIgnored) {
+  const std::string directory = absl::StrCat("--directory-id=", kDirectory);
+  for (const std::vector<std::string>& words :
+       std::vector<std::vector<std::string>>{{"--founder=1@a:1", "--join"},
+                                             {"--founder=1@a:1", directory},
+                                             {"--founder=2@a:1", "--founding-mark=m"},
+                                             {"--founder=1@a:1", "--kube-api=https://a"},
+                                             {"--join", "--found-with=a:1"}}) {
+    const gflags::FlagSaver restores_the_flags;
+    std::optional<FounderConfig> founder;
+    EXPECT_TRUE(Format(words) == kBadFlag || LoadFounderConfig(&founder).has_value()) << words[1];
+  }
+}
+
 TEST_F(FlagsTest, DumpOfALogNeedsAPartition) {
   DumpConfig dump;
   ASSERT_EQ(Parse({"dump", "log", "--data-dir=d"}), "");
@@ -327,7 +385,7 @@ TEST_P(BadTextTest, IsRefused) {
 INSTANTIATE_TEST_SUITE_P(
     Texts, BadTextTest,
     testing::Values(TextCase{"listen-address", ""}, TextCase{"listen-address", "7101"},
-                    TextCase{"listen-address", ":7101"}, TextCase{"listen-address", "host:0"},
+                    TextCase{"listen-address", ":7101"}, TextCase{"advertised-address", "host:0"},
                     TextCase{"listen-address", "host:65536"}, TextCase{"listen-address", "host:+1"},
                     TextCase{"listen-address", "ho st:1"}, TextCase{"listen-address", "::1:7101"},
                     TextCase{"http-address", "host"}, TextCase{"advertised-address", "host:"},
@@ -335,7 +393,12 @@ INSTANTIATE_TEST_SUITE_P(
                     TextCase{"directory-id", "3f2a41bd"},
                     TextCase{"directory-id", "00000000-0000-0000-0000-000000000000"},
                     TextCase{"partition", "orders:0"}, TextCase{"partition", "0:0"},
-                    TextCase{"partition", "1"}, TextCase{"format", "xml"}));
+                    TextCase{"founder", "a:1"}, TextCase{"founder", "0@a:1"},
+                    TextCase{"founder", "1@[::]:1"}, TextCase{"found-with", "a"},
+                    TextCase{"also-ask", "a:1,"}, TextCase{"founding-mark", "a/../b"},
+                    TextCase{"founding-mark", "Mark"}, TextCase{"kube-api", "http://a:1"},
+                    TextCase{"kube-api", "https://:443"}, TextCase{"partition", "1"},
+                    TextCase{"format", "xml"}));
 
 TEST_F(FlagsTest, ThePlacementOfReplicasHasRanges) {
   for (const char* bad :

@@ -1,0 +1,105 @@
+#include "service/server/cli/dev.h"
+
+#include <chrono>
+#include <iostream>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "service/server/cli/serve.h"
+#include "service/server/cli/temporary_directory.h"
+#include "service/server/cli/verbs.h"
+#include "service/server/node/server.h"
+#include "service/server/process/address.h"
+#include "service/server/process/entropy.h"
+#include "service/server/process/exit.h"
+#include "service/server/process/port_reservation.h"
+#include "service/server/process/signals.h"
+
+namespace quorum::server {
+namespace {
+
+constexpr Duration kDevPoll = std::chrono::milliseconds(5);
+// quorumctl calls this address unless it is told another one.
+constexpr char kDefaultBootstrap[] = "127.0.0.1:7101";
+
+// The address at which this machine reaches a listener. [::] takes IPv4 too.
+std::string LocalAddressOf(const std::string& listener) {
+  const Address address = *ParseAddress(listener);
+  return address.IsWildcard() ? Address{"127.0.0.1", address.port}.ToString() : listener;
+}
+
+// Behind a mapped port, no address that this process knows leads to it. It may even lead to another
+// node on the client's machine. So clients get none, and stay with the address that they were
+// given.
+void DeriveAdvertisedAddress(ServeConfig* config) {
+  if (!config->advertised_address.empty()) return;
+  config->advertised_address = LocalAddressOf(config->listen_address);
+  config->advertise_to_clients = config->advertised_address == config->listen_address;
+}
+
+std::optional<FatalError> FormatForDev(const ServeConfig& config) {
+  FormatConfig format{config.data_dir, {}};
+  storage::FormatRequest& request = format.request;
+  request.cluster_id = config.cluster_id;
+  request.node = config.node;
+  request.directory = DrawDirectoryId();
+  request.initial_voters =
+      VoterSet({Voter{{request.node, request.directory}, config.advertised_address}});
+  storage::FormatResult result;
+  std::optional<FatalError> error = FormatDirectory(format, &result);
+  if (error.has_value() && error->reason == storage::kClusterMismatch) {
+    error->message = absl::StrCat(config.data_dir,
+                                  " belongs to a cluster that `quorumd dev` has not made. Start it "
+                                  "with `quorumd serve`, or give dev another --data-dir.");
+  }
+  return error;
+}
+
+// Programs read the first line, so its form must stay.
+void Welcome(const ServeConfig& config, bool temporary) {
+  const std::string address = LocalAddressOf(config.listen_address);
+  std::cout << "ready address=" << address;
+  if (!config.http_address.empty()) std::cout << " http=" << LocalAddressOf(config.http_address);
+  const std::string ctl =
+      address == kDefaultBootstrap ? "  quorumctl" : "  quorumctl --bootstrap='" + address + "'";
+  std::cout << "\n\nThis is one node, without replication. Its data are in " << config.data_dir
+            << (temporary ? ",\nwhich is removed at the end; --data-dir keeps them" : "")
+            << ". Append and read a first record:\n\n"
+            << ctl << " topic create hello --replicas=1\n"
+            << ctl << " append hello:0 world\n"
+            << ctl << " tail hello:0 --until-end\n\n"
+            << "Ctrl-C stops the node." << std::endl;
+}
+
+}  // namespace
+
+int RunDev(ServeConfig config) {
+  PrepareToServe(&config);
+  PortReservation port;
+  PortReservation http_port;
+  if (auto error = port.Fill(&config.listen_address)) return Report(*error);
+  if (auto error = http_port.Fill(&config.http_address)) return Report(*error);
+  DeriveAdvertisedAddress(&config);
+  std::unique_ptr<TemporaryDirectory> temporary;
+  if (config.data_dir.empty()) {
+    if (auto error = TemporaryDirectory::Make(&temporary)) return Report(*error);
+    config.data_dir = temporary->path();
+  }
+  if (auto error = FormatForDev(config)) return Report(*error);
+  std::unique_ptr<Server> server;
+  if (auto error = Server::Start(config, &server)) return Report(*error);
+  bool stopped = false;
+  while (!stopped && !server->serves()) stopped = WaitForStopSignal(kDevPoll);
+  if (!stopped) {
+    Welcome(config, temporary != nullptr);
+    WaitForStopSignal();
+  }
+  ExitAtNextStopSignal();
+  server.reset();
+  temporary.reset();
+  EndOfStop();
+}
+
+}  // namespace quorum::server

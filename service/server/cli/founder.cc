@@ -1,0 +1,191 @@
+// A founding has three steps, and the process may end after each:
+//
+//   1. The file `claim` in the data directory gets a new directory id.
+//   2. The mark is created with that id.
+//   3. The directory is formatted with that id, and `claim` is removed.
+//
+// The mark comes before the formatting, because a formatted directory serves at its next start
+// without a look at the mark. The file comes first, so that the next run knows its own mark.
+
+#include "service/server/cli/founder.h"
+
+#include <atomic>
+#include <chrono>
+#include <cstdio>
+#include <fstream>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/check.h"
+#include "service/base/system_clock.h"
+#include "service/server/cli/formatted_cluster.h"
+#include "service/server/cli/verbs.h"
+#include "service/server/founding/rule.h"
+#include "service/server/founding/witness.h"
+#include "service/server/process/entropy.h"
+#include "service/server/process/exit.h"
+#include "service/server/process/loop_thread.h"
+#include "service/server/process/signals.h"
+#include "service/server/process/wait_notice.h"
+#include "storage/directory/data_directory.h"
+#include "storage/directory/format.h"
+#include "storage/directory/worker_thread.h"
+
+namespace quorum::server {
+namespace {
+
+constexpr char kClaimFile[] = "claim";
+constexpr Duration kFoundingPause = std::chrono::milliseconds(500);
+constexpr Duration kFounderPoll = std::chrono::milliseconds(20);
+// A formatted node waits at most so long for the apiserver.
+constexpr Duration kLateMarkTime = std::chrono::seconds(3);
+
+// Runs `work` on another thread, because a look-up or a request cannot be interrupted. Ends the
+// process at a signal. Calls `give_up`, which must not return, after `limit`.
+void RunUntilSignal(const std::function<void()>& work, std::optional<Duration> limit = {},
+                    const std::function<void()>& give_up = {}) {
+  const SystemClock clock;
+  const MonoTime began = clock.Now();
+  std::atomic<bool> done{false};
+  const storage::WorkerThread worker("founder", [&] {
+    work();
+    done = true;
+  });
+  while (!done) {
+    if (WaitForStopSignal(kFounderPoll)) {
+      EndWith(IdentityError(kInterrupted, "format was stopped before its end. Run it again."));
+    }
+    if (limit.has_value() && clock.Now() - began > *limit) give_up();
+  }
+}
+
+class Founder {
+ public:
+  Founder(const FormatConfig& format, const FounderConfig& config)
+      : format_(format), config_(config) {}
+
+  // Waits for a decision if the directory is blank.
+  std::optional<FatalError> Format(storage::FormatResult* result) {
+    if (!FindFormattedCluster(format_.data_dir).formatted) {
+      if (auto error = Decide()) return error;
+    }
+    if (auto error = FormatDirectory(format_, result)) return error;
+    std::remove(ClaimPath().c_str());
+    return std::nullopt;
+  }
+
+  // True if the directory has made the mark in this run, or found its own.
+  bool marked() const { return format_.request.initial_voters.has_value(); }
+
+ private:
+  std::string ClaimPath() const { return absl::StrCat(format_.data_dir, "/", kClaimFile); }
+
+  // Turns the request into a founding, or leaves it a join.
+  std::optional<FatalError> Decide() {
+    // The lock comes first, so that a wrong directory is refused before any wait.
+    std::unique_ptr<storage::DirectoryLock> lock;
+    if (auto error = storage::LockForFormat(format_.data_dir, &lock)) return error;
+    std::string claim;
+    std::ifstream(ClaimPath()) >> claim;
+    claimed_ = DirectoryId::Parse(claim).value_or(DirectoryId());
+    WaitNotice notice(Duration::zero());
+    Waker never;
+    for (;; never.WaitUntil(clock_.Now() + kFoundingPause, clock_)) {
+      FoundingEvidence evidence = Gather();
+      FoundingStep step = DecideFounding(evidence);
+      if (step.kind == FoundingStep::Kind::kMakeMark) {
+        if (auto error = MakeMark(std::move(evidence), &step)) return error;
+      }
+      if (step.kind == FoundingStep::Kind::kWait) {
+        LOG_IF(WARNING, notice.IsDue(clock_.Now(), step.why))
+            << "this blank directory neither founds nor joins yet: " << step.why;
+        continue;
+      }
+      const bool founds = step.kind == FoundingStep::Kind::kFound;
+      LOG(INFO) << "this node " << (founds ? "founds" : "joins") << " the cluster: " << step.why;
+      if (founds) RequestFounding();
+      return std::nullopt;
+    }
+  }
+
+  FoundingEvidence Gather() const {
+    const std::string& cluster_id = format_.request.cluster_id;
+    FoundingEvidence evidence;
+    for (const Address& at : config_.witnesses) {
+      evidence.witnesses.push_back(AskWitness(at, cluster_id));
+    }
+    for (const Address& at : config_.others) evidence.others.push_back(AskWitness(at, cluster_id));
+    if (config_.mark.has_value()) evidence.mark = ReadMark(*config_.mark);
+    evidence.claimed = claimed_;
+    return evidence;
+  }
+
+  // Sets the step that follows. After a failure, the next round reads what has become of the mark.
+  std::optional<FatalError> MakeMark(FoundingEvidence evidence, FoundingStep* step) {
+    if (claimed_.IsZero()) {
+      claimed_ = DrawDirectoryId();
+      if (auto error = storage::ReplaceFile(format_.data_dir, kClaimFile, claimed_.ToString())) {
+        return error;
+      }
+    }
+    const absl::Status made = CreateMark(*config_.mark, format_.request.cluster_id, claimed_);
+    if (!made.ok()) {
+      *step = {FoundingStep::Kind::kWait,
+               absl::StrCat("the mark ", config_.mark->name, " cannot be made: ", made.message())};
+      return std::nullopt;
+    }
+    evidence.claimed = claimed_;
+    evidence.mark = {config_.mark->name, MarkReading::Kind::kPresent, claimed_};
+    *step = DecideFounding(evidence);
+    return std::nullopt;
+  }
+
+  void RequestFounding() {
+    storage::FormatRequest& request = format_.request;
+    request.directory = claimed_.IsZero() ? DrawDirectoryId() : claimed_;
+    request.initial_voters = VoterSet({Voter{{request.node, request.directory}, config_.address}});
+  }
+
+  FormatConfig format_;
+  const FounderConfig& config_;
+  const SystemClock clock_{};
+  DirectoryId claimed_;
+};
+
+void WarnOfMissingMark(const MarkPlace& place, absl::string_view why) {
+  LOG(WARNING) << "the mark " << place.name << " may be missing: " << why
+               << ". The node starts anyway, and its next start tries again";
+}
+
+// Gives a mark to a cluster that was founded without one, or has lost it.
+void MarkExistingCluster(const MarkPlace& place, const storage::NodeIdentity& node) {
+  const MarkReading mark = ReadMark(place);
+  if (mark.kind == MarkReading::Kind::kPresent) return;
+  if (mark.kind == MarkReading::Kind::kUnknown) return WarnOfMissingMark(place, mark.failure);
+  const absl::Status made = CreateMark(place, node.cluster_id, node.directory);
+  LOG_IF(INFO, made.ok()) << "the cluster exists, and has got the mark " << place.name;
+  if (!made.ok() && !absl::IsAlreadyExists(made)) WarnOfMissingMark(place, made.message());
+}
+
+}  // namespace
+
+int RunFounder(const FormatConfig& format, const FounderConfig& config) {
+  BlockStopSignals();
+  Founder founder(format, config);
+  storage::FormatResult result;
+  std::optional<FatalError> error;
+  RunUntilSignal([&] { error = founder.Format(&result); });
+  if (error.has_value()) return Report(*error);
+  PrintFormatted(result);
+  if (!config.mark.has_value() || founder.marked()) return kExitStopped;
+  RunUntilSignal([&] { MarkExistingCluster(*config.mark, result.node); }, kLateMarkTime,
+                 [&] {
+                   WarnOfMissingMark(*config.mark, "the apiserver does not answer");
+                   EndOfStop();
+                 });
+  return kExitStopped;
+}
+
+}  // namespace quorum::server

@@ -1,0 +1,37 @@
+// TemporaryDirectory: the data directory of a `quorumd dev` that was given none.
+//
+// Tests often end their servers with SIGKILL, which leaves the directory behind. So each new one
+// removes those of the same user whose process has ended.
+//
+// Thread: main's.
+
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "service/base/fatal_error.h"
+
+namespace quorum::server {
+
+class TemporaryDirectory {
+ public:
+  // Makes an empty directory in $TMPDIR, or else in /tmp.
+  static std::optional<FatalError> Make(std::unique_ptr<TemporaryDirectory>* made);
+  // Removes it.
+  ~TemporaryDirectory();
+  TemporaryDirectory(const TemporaryDirectory&) = delete;
+  TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
+
+  const std::string& path() const { return path_; }
+
+ private:
+  TemporaryDirectory(std::string path, int held);
+
+  const std::string path_;
+  // The directory itself, locked with flock. The store's own lock is free between format and start.
+  const int held_;
+};
+
+}  // namespace quorum::server

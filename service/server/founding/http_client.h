@@ -1,0 +1,34 @@
+// One HTTP request on a connection of its own. Only this file uses cpp-httplib.
+//
+// Thread: any. The calls block; each wait for the network ends after two seconds.
+
+#pragma once
+
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "service/server/process/address.h"
+
+namespace quorum::server {
+
+struct HttpRequest {
+  Address server;
+  std::string path;
+  // A request with a body is a POST of JSON, and one without is a GET.
+  std::string body = {};
+  // If it is set, the request uses TLS, and the server needs a certificate for its host from one of
+  // the authorities in this file.
+  std::string authority_file = {};
+  // Only with TLS.
+  std::string bearer_token = {};
+};
+
+struct HttpReply {
+  int status = 0;
+  std::string body;
+};
+
+// UNAVAILABLE if no whole answer has come. Redirections are not followed.
+absl::StatusOr<HttpReply> SendHttp(const HttpRequest& request);
+
+}  // namespace quorum::server

@@ -1,0 +1,37 @@
+// The mark: a ConfigMap which says that the cluster has existed. It outlives all volumes.
+//
+// The files of the service account are read for each request, because the kubelet renews them.
+//
+// Thread: any. The calls block.
+
+#pragma once
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "service/base/ids.h"
+#include "service/server/founding/rule.h"
+#include "service/server/process/address.h"
+
+namespace quorum::server {
+
+struct MarkPlace {
+  // Of the ConfigMap.
+  std::string name;
+  Address apiserver;
+  // Holds the files token, ca.crt and namespace.
+  std::string account_dir;
+};
+
+// True if Kubernetes takes the text as the name of an object. Such a name needs no escapes in a
+// URL.
+bool IsKubernetesName(const std::string& text);
+
+MarkReading ReadMark(const MarkPlace& place);
+
+// Creates the mark atomically. ALREADY_EXISTS if there is one. After any other error, the mark may
+// have been made.
+absl::Status CreateMark(const MarkPlace& place, const std::string& cluster_id,
+                        DirectoryId directory);
+
+}  // namespace quorum::server

@@ -1,0 +1,71 @@
+// The founding rule: what a founder with a blank data directory does next
+// (docs/operations/founding.md).
+//
+// A blank directory may be the first of a new cluster, or the replacement of a lost one. A second
+// founding would begin an empty history under the old name. So the founder needs proof that there
+// is no cluster, and silence is no proof.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/base/ids.h"
+
+namespace quorum::server {
+
+// The answer from one address.
+struct Testimony {
+  enum class Kind {
+    // No node of this cluster has answered the question.
+    kSilent,
+    kNeverMetCluster,
+    kMetCluster,
+  };
+
+  std::string address;
+  Kind kind = Kind::kSilent;
+  // The node that has answered.
+  NodeId node = NodeId(0);
+  // Why it counts as silent.
+  std::string failure = {};
+};
+
+// The answer of the apiserver about the mark.
+struct MarkReading {
+  enum class Kind { kUnknown, kAbsent, kPresent };
+
+  // Of the ConfigMap.
+  std::string name;
+  Kind kind = Kind::kUnknown;
+  // The directory that has made the mark; zero if the mark names none.
+  DirectoryId directory = {};
+  // Why it is unknown.
+  std::string failure = {};
+};
+
+struct FoundingEvidence {
+  // All of them must answer.
+  std::vector<Testimony> witnesses;
+  // These may veto, but their silence does not matter.
+  std::vector<Testimony> others;
+  // Absent if the cluster keeps no mark.
+  std::optional<MarkReading> mark;
+  // The id under which this directory has tried to make the mark; zero if it has not.
+  DirectoryId claimed;
+};
+
+struct FoundingStep {
+  enum class Kind { kWait, kJoin, kMakeMark, kFound };
+
+  Kind kind = Kind::kWait;
+  // For the log.
+  std::string why;
+};
+
+FoundingStep DecideFounding(const FoundingEvidence& evidence);
+
+}  // namespace quorum::server

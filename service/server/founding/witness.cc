@@ -1,0 +1,107 @@
+#include "service/server/founding/witness.h"
+
+#include <netdb.h>
+#include <sys/socket.h>
+
+#include <array>
+#include <cstdint>
+#include <set>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "service/base/text/shown.h"
+#include "service/server/founding/http_client.h"
+
+namespace quorum::server {
+namespace {
+
+Testimony Silence(const std::string& address, std::string failure) {
+  return {address, Testimony::Kind::kSilent, NodeId(0), std::move(failure)};
+}
+
+// The rest of the first line that begins with `start`; empty if there is none.
+absl::string_view LineAfter(absl::string_view page, absl::string_view start) {
+  for (absl::string_view line : absl::StrSplit(page, '\n')) {
+    if (absl::ConsumePrefix(&line, start)) return line;
+  }
+  return "";
+}
+
+// The last match is the right one, because only the first label holds free text.
+absl::string_view LabelOnwards(absl::string_view labels, absl::string_view name) {
+  const std::string start = absl::StrCat(name, "=\"");
+  const size_t at = labels.rfind(start);
+  return at == absl::string_view::npos ? "" : labels.substr(at + start.size());
+}
+
+absl::StatusOr<std::set<std::string>> ResolveAll(const std::string& host) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  const int failure = getaddrinfo(host.c_str(), nullptr, &hints, &found);
+  if (failure != 0) return absl::UnavailableError(gai_strerror(failure));
+  std::set<std::string> hosts;
+  for (const addrinfo* entry = found; entry != nullptr; entry = entry->ai_next) {
+    std::array<char, NI_MAXHOST> number{};
+    if (getnameinfo(entry->ai_addr, entry->ai_addrlen, number.data(), number.size(), nullptr, 0,
+                    NI_NUMERICHOST) == 0) {
+      hosts.insert(number.data());
+    }
+  }
+  freeaddrinfo(found);
+  return hosts;
+}
+
+Testimony AskAt(const Address& server, const std::string& name, const std::string& cluster_id) {
+  const absl::StatusOr<HttpReply> reply = SendHttp({server, "/metrics"});
+  if (!reply.ok()) return Silence(name, std::string(reply.status().message()));
+  if (reply->status != 200) {
+    return Silence(name, absl::StrCat("/metrics has the status ", reply->status));
+  }
+  return ReadTestimony(name, reply->body, cluster_id);
+}
+
+}  // namespace
+
+Testimony ReadTestimony(const std::string& address, const std::string& metrics,
+                        const std::string& cluster_id) {
+  const absl::string_view labels = LineAfter(metrics, "quorum_node_info{");
+  const absl::string_view met = LineAfter(metrics, "quorum_has_met_cluster ");
+  const absl::string_view id = LabelOnwards(labels, ",node_id");
+  int32_t node = 0;
+  if ((met != "0" && met != "1") || !absl::SimpleAtoi(id.substr(0, id.find('"')), &node)) {
+    return Silence(address, "its /metrics lacks quorum_has_met_cluster or quorum_node_info");
+  }
+  // The same spelling as in service/server/health/metrics.cc.
+  const std::string label =
+      absl::StrReplaceAll(text::IsUtf8(cluster_id) ? cluster_id : text::Escaped(cluster_id),
+                          {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}});
+  if (!absl::StartsWith(labels, absl::StrCat("cluster_id=\"", label, "\","))) {
+    return Silence(address, "a node with another cluster id answers there");
+  }
+  return {address, met == "1" ? Testimony::Kind::kMetCluster : Testimony::Kind::kNeverMetCluster,
+          NodeId(node)};
+}
+
+Testimony AskWitness(const Address& address, const std::string& cluster_id) {
+  const std::string name = address.ToString();
+  const absl::StatusOr<std::set<std::string>> hosts = ResolveAll(address.host);
+  if (!hosts.ok()) {
+    return Silence(name, absl::StrCat("its name has no address (", hosts.status().message(), ")"));
+  }
+  Testimony best = Silence(name, "its name has no address");
+  for (const std::string& host : *hosts) {
+    Testimony heard = AskAt({host, address.port}, name, cluster_id);
+    if (heard.kind == Testimony::Kind::kMetCluster) return heard;
+    if (best.kind == Testimony::Kind::kSilent) best = std::move(heard);
+  }
+  return best;
+}
+
+}  // namespace quorum::server

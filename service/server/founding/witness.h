@@ -1,0 +1,22 @@
+// Asks a node whether it has met its cluster. The answer stands on the page /metrics, because
+// nodes of release 13b958d have it there too.
+//
+// Thread: any. AskWitness blocks.
+
+#pragma once
+
+#include <string>
+
+#include "service/server/founding/rule.h"
+#include "service/server/process/address.h"
+
+namespace quorum::server {
+
+// A node of another cluster counts as silent, because it says nothing about this one.
+Testimony ReadTestimony(const std::string& address, const std::string& metrics,
+                        const std::string& cluster_id);
+
+// Asks each IP address of the name. One node that has met the cluster outweighs all others.
+Testimony AskWitness(const Address& address, const std::string& cluster_id);
+
+}  // namespace quorum::server

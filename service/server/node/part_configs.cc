@@ -1,0 +1,45 @@
+#include "service/server/node/part_configs.h"
+
+#include <cstddef>
+
+#include "service/controller/api/catalog_api.h"
+#include "service/server/process/address.h"
+#include "service/server/process/version.h"
+
+namespace quorum::server {
+
+controller::ControllerConfig ControllerConfigOf(const ServeConfig& config,
+                                                const storage::NodeIdentity& node) {
+  controller::ControllerConfig made;
+  made.cluster_id = node.cluster_id;
+  made.self = node.key();
+  made.incarnation = node.incarnation;
+  made.lane_count = node.lanes;
+  // A listener without a name serves all purposes.
+  static_assert(kAddressSizeMax <= controller::kEndpointTextMax);
+  made.endpoints = {controller::NodeEndpoint{config.advertise_to_clients ? "" : "peer",
+                                             config.advertised_address}};
+  made.software_version = kSoftwareVersion;
+  made.fetch_timeout = config.raft.fetch_timeout;
+  made.request_timeout = config.raft.request_timeout;
+  made.replace_after = config.replace_after;
+  made.metadata_segment_bytes = config.metadata_segment_bytes;
+  made.rack = config.rack;
+  made.metadata_voters = config.metadata_voters;
+  made.move_after = config.move_after;
+  made.balance_after = config.balance_after;
+  made.leader_return_after = config.leader_return_after;
+  made.moves_max = config.moves_max;
+  return made;
+}
+
+storage::RocksTuning TuningOf(const ServeConfig& config) {
+  storage::RocksTuning tuning;
+  if (!config.small_store) return tuning;
+  tuning.log_memtable_bytes = size_t{2} << 20;
+  tuning.metadata_memtable_bytes = size_t{2} << 20;
+  tuning.wal_bytes_max = size_t{32} << 20;
+  return tuning;
+}
+
+}  // namespace quorum::server

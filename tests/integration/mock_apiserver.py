@@ -1,0 +1,99 @@
+"""The part of a Kubernetes apiserver that gets and creates ConfigMaps, on 127.0.0.1 over TLS."""
+
+import http.server
+import json
+import os
+import ssl
+import subprocess
+import threading
+from collections.abc import Callable
+from typing import Any
+
+_CONFIG_MAPS = "/api/v1/namespaces/shop/configmaps"
+
+
+def make_certificate(stem: str, address: str) -> None:
+    """Writes STEM.crt, which is signed by itself, and STEM.key."""
+    words = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2".split()
+    words += ["-subj", "/CN=apiserver", "-addext", f"subjectAltName=IP:{address}"]
+    words += ["-keyout", f"{stem}.key", "-out", f"{stem}.crt"]
+    subprocess.run(words, check=True, capture_output=True)
+
+
+class _Handler(http.server.BaseHTTPRequestHandler):
+    server: "MockApiserver"
+
+    def do_GET(self) -> None:
+        self._serve(None)
+
+    def do_POST(self) -> None:
+        self._serve(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+
+    def _serve(self, posted: Any) -> None:
+        api = self.server
+        api.requests.append(self.command)
+        api.before(self.command)
+        status, body = self._decide(posted)
+        api.after(self.command)
+        data = json.dumps(body).encode()
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(data)))
+        self.end_headers()
+        self.wfile.write(data)
+
+    def _decide(self, posted: Any) -> tuple[int, Any]:
+        api = self.server
+        if self.headers["Authorization"] != f"Bearer {api.token}":
+            return 401, {"message": "Unauthorized"}
+        if self.command in api.forbidden:
+            return 403, {"message": "configmaps is forbidden"}
+        if posted is None:
+            found = api.objects.get(self.path.removeprefix(_CONFIG_MAPS + "/"))
+            return (404, {"message": "not found"}) if found is None else (200, found)
+        if self.path != _CONFIG_MAPS or self.headers["Content-Type"] != "application/json":
+            return 400, {"message": "bad request"}
+        if api.objects.setdefault(posted["metadata"]["name"], posted) is not posted:
+            return 409, {"message": "already exists"}
+        return 201, posted
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+class MockApiserver(http.server.ThreadingHTTPServer):
+    """Fills `account` with the files of a service account."""
+
+    def __init__(self, account: str, certified_address: str = "127.0.0.1") -> None:
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.account = account
+        self.objects: dict[str, Any] = {}
+        # The methods of all requests, and the methods that get 403.
+        self.requests: list[str] = []
+        self.forbidden: set[str] = set()
+        # Called with the method, before a request takes effect and before it is answered.
+        self.before: Callable[[str], object] = lambda _: None
+        self.after: Callable[[str], object] = lambda _: None
+        self.token = "first"
+        os.makedirs(account)
+        self.write("token", self.token)
+        self.write("namespace", "shop")
+        make_certificate(f"{account}/ca", certified_address)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(f"{account}/ca.crt", f"{account}/ca.key")
+        self.socket = context.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def write(self, name: str, text: str) -> None:
+        with open(f"{self.account}/{name}", "w", encoding="utf-8") as stream:
+            stream.write(text)
+
+    def flags(self) -> list[str]:
+        url = f"https://127.0.0.1:{self.server_port}"
+        return [f"--kube-api={url}", f"--kube-account-dir={self.account}"]
+
+    def close(self) -> None:
+        self.shutdown()
+        self.server_close()
+
+    def handle_error(self, *_: Any) -> None:
+        """The tests kill their clients."""
