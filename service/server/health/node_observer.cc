@@ -165,7 +165,8 @@ void NodeObserver::OnMisroutedAnswer(const ReplicaKey& asked, const ReplicaKey& 
   if (!AllowRefusalLine()) return;
   LOG(WARNING) << "node " << asked.id << " (directory " << asked.directory
                << ") was asked, and node " << responder.id << " (directory " << responder.directory
-               << ") answered; the answer is dropped. Check the address of node " << asked.id;
+               << ") answered; the answer is dropped. If this lasts, check the address of node "
+               << asked.id;
 }
 
 void NodeObserver::OnAppendJudged(shard::AppendRefusal refusal) {

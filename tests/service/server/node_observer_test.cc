@@ -158,7 +158,7 @@ TEST_F(NodeObserverTest, IgnoredMessagesAreCountedAndTheLogNamesThePeers) {
   EXPECT_EQ(stats_.misrouted_answers, 1u);
   EXPECT_NE(log.find("a claim of node 9 (directory "), std::string::npos) << log;
   EXPECT_NE(log.find("an answer of node 9 (directory "), std::string::npos) << log;
-  EXPECT_NE(log.find("Check the address of node 3"), std::string::npos) << log;
+  EXPECT_NE(log.find("check the address of node 3"), std::string::npos) << log;
 }
 
 TEST_F(NodeObserverTest, NoErrorIsNoRefusal) {
