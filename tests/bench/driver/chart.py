@@ -9,7 +9,7 @@ from html import escape
 from processes import Run
 from tables import by_load, by_player, median, of_kind
 
-COLUMNS, PANEL_WIDTH, LABEL_WIDTH, BAR_WIDTH_MAX, ROW_HEIGHT = 3, 290, 119, 105, 20
+COLUMNS, PANEL_WIDTH, LABEL_WIDTH, BAR_WIDTH_MAX, ROW_HEIGHT = 3, 290, 120, 104, 20
 TEXT, OURS, PEER = "#737d88", "#2f81f7", "#9aa3ad"
 
 
