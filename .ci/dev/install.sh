@@ -1,0 +1,39 @@
+#!/bin/bash
+# ./dev install --prefix=DIR: builds quorumd and quorumctl, and copies them into DIR/bin.
+set -euo pipefail
+caller="${PWD}"
+# shellcheck source=.ci/dev/common.bash
+source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+
+usage() {
+  cat <<'TEXT'
+usage: ./dev install --prefix=DIR
+
+Builds quorumd and quorumctl, and copies them into DIR/bin. They load this machine's libraries, and
+do not need the clone. ./dev release makes programs for other machines.
+TEXT
+}
+
+case "$#:${1:-}" in
+  1:--prefix=?*) prefix="${1#*=}" ;;
+  2:--prefix) prefix="$2" ;;
+  1:-h | 1:--help) usage && exit 0 ;;
+  *) prefix="" ;;
+esac
+[[ -n "${prefix}" ]] || { usage >&2 && exit 2; }
+# The shell does not expand the tilde of --prefix=~/.local.
+[[ "${prefix}/" != \~/* ]] || prefix="${HOME}${prefix:1}"
+bin="$(cd "${caller}" && realpath -m -s -- "${prefix}/bin")"
+# Find this out before a build of minutes.
+if ! mkdir -p "${bin}" || [[ ! -w "${bin}" ]]; then
+  die "cannot write into ${bin}; name a folder of your own, such as --prefix=~/.local"
+fi
+
+.ci/dev/build.sh //service/server:quorumd //client/quorumctl
+for program in bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl; do
+  # A rename leaves the old program whole if the disk is full, and lets a running one go on.
+  install -m 755 "${program}" "${bin}/.${program##*/}.new"
+  mv -fT "${bin}/.${program##*/}.new" "${bin}/${program##*/}"
+  echo "installed ${bin}/${program##*/}"
+done
+[[ ":${PATH}:" == *":${bin}:"* ]] || echo "${bin} is not in your PATH"
