@@ -38,12 +38,15 @@ class _Result(unittest.TextTestResult):
 def _write_report(path, result):
     verdicts = result.verdicts()
     cases = dict(result.cases)
+    skipped = {test.id(): reason for test, reason in result.skipped}
     suite = ElementTree.Element("testsuite", name=sys.argv[0])
     for name in list(cases) + [name for name in verdicts if name not in cases]:
         seconds = f"{cases.get(name, 0):.3f}"
         case = ElementTree.SubElement(suite, "testcase", name=name, time=seconds)
         if name in verdicts:
             ElementTree.SubElement(case, "failure").text = verdicts[name]
+        elif name in skipped:
+            ElementTree.SubElement(case, "skipped", message=skipped[name])
     ElementTree.ElementTree(suite).write(path, encoding="utf-8", xml_declaration=True)
 
 
@@ -56,6 +59,9 @@ def main():
     if "XML_OUTPUT_FILE" in os.environ:
         _write_report(os.environ["XML_OUTPUT_FILE"], result)
     verdicts = result.verdicts()
-    passed = sum(name not in verdicts for name, _ in result.cases)
+    skipped = {test.id() for test, _ in result.skipped}
+    passed = sum(name not in verdicts and name not in skipped for name, _ in result.cases)
+    if skipped:
+        print(f"{len(skipped)} skipped, for the reasons above")
     print(f"{passed} passed, {len(verdicts)} failed")
     sys.exit(0 if result.wasSuccessful() and result.testsRun > 0 else 1)

@@ -1,0 +1,10 @@
+#!/bin/bash
+# Prints the folder with docker-compose in a fixed version. If it is missing, installs it first.
+set -euo pipefail
+# shellcheck source=.ci/dev/common.bash
+source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+# shellcheck source=.ci/dev/conda.bash
+source "${QUORUM_ROOT}/.ci/dev/conda.bash"
+
+version=5.5.1
+conda_programs "${QUORUM_TOOLS}/compose-${version}" "docker-compose=${version}"
