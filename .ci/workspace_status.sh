@@ -1,6 +1,6 @@
 #!/bin/bash
 # Tells Bazel the commit that --version prints (service/base/stamp). A build without git, such as
-# that of the image, may name the commit in $QUORUM_COMMIT.
+# that of a release, may name the commit in $QUORUM_COMMIT.
 set -euo pipefail
 
 commit="${QUORUM_COMMIT:-}"

@@ -104,6 +104,18 @@ python_test() {
   [[ "${counts}" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]] || return 1
   stage_passed=$((stage_passed + BASH_REMATCH[1]))
   stage_failed=$((stage_failed + BASH_REMATCH[2]))
+  counts="$(sed -n 's/^\([0-9]*\) skipped, .*/\1/p' "${log}")"
+  stage_skipped=$((stage_skipped + ${counts:-0}))
+}
+
+# Packs the programs that were built, and installs and runs the files.
+artefacts() {
+  local quorumd=bazel-bin/service/server/quorumd quorumctl=bazel-bin/client/quorumctl/quorumctl
+  local code=0
+  python_test tests/integration/packaging_test.py "${quorumd}" "${quorumctl}" || code=1
+  python_test tests/integration/artefacts_test.py "--quorumd=${quorumd}" \
+    "--quorumctl=${quorumctl}" || code=1
+  return "${code}"
 }
 
 # Runs the commands of README.md and of docs/api.md, the tests of ./dev up and of the checkers,
@@ -185,5 +197,6 @@ if ((packages_code == 0)); then
   ! has_target tests/sim quorum_sim || run_stage sim sim
   "${fast}" || ! has_tests_tagged integration || run_stage integration integration
   "${fast}" || run_stage "README, grpcurl" command_line
+  "${fast}" || run_stage "tarball, image, .deb" artefacts
 fi
 summary || exit $((packages_code == 2 ? 2 : 1))

@@ -75,7 +75,7 @@ readme_commands() {
 here() {
   local leader="$1" command="$2"
   command="${command//\/tmp\//${scratch}/}"
-  command="${command//\/usr\/local\/bin\//${scratch}/}"
+  command="${command//\/usr\/local/${scratch}}"
   command="${command//127.0.0.1:7101/127.0.0.1:${base_port}}"
   command="${command//127.0.0.1:7102/127.0.0.1:$((base_port + 1))}"
   command="${command//.quorum\//${QUORUM_CLUSTER_DIR}/}"
@@ -108,7 +108,7 @@ run_readme() {
         0 | 6) ok "README: the appends go on after the leader is killed" ;;
         *) bad "README: ${command}" "$(cat "${scratch}/background")" ;;
       esac
-    elif [[ "${mine}" == "./dev up"* || "${mine}" == "./dev build"* ]]; then
+    elif [[ "${mine}" =~ ^\./dev\ (up|build|install) ]]; then
       # This command builds first, so it has no time limit.
       if eval "${mine}" >"${output}" 2>&1; then ok "README: ${command}"; else
         bad "README: ${command}" "$(cat "${output}")"
