@@ -53,7 +53,7 @@ struct Front::Impl {
                           parts.channels.addresses()},
                          config.memory_max),
         node_service(parts.node.cluster_id, parts.node.node, parts.margins, parts.controller),
-        log_service(client_parts),
+        log_service(client_parts, config.shards),
         admin_service(client_parts),
         health_service(NodeHealth::Names()),
         reflection_v1(transport::ServiceNames()),

@@ -17,6 +17,7 @@
 #include "service/transport/log/init_producer.h"
 #include "service/transport/log/list_offsets.h"
 #include "service/transport/log/range_read.h"
+#include "service/transport/log/tail_feeds.h"
 #include "service/transport/log/tail_stream.h"
 #include "service/transport/log/unencoded_text.h"
 #include "service/transport/log/upload_stream.h"
@@ -173,6 +174,8 @@ void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsRe
 
 // For the parts of a request that are not records, such as names and producer stamps.
 constexpr size_t kRequestBesideRecords = 64 << 10;
+// In each second. They take about a twentieth of a core, and a shard stands for two cores.
+constexpr size_t kTailMessagesPerShard = 2'500;
 
 template <typename Request, typename Response,
           void (*kServe)(ClientParts&, const WithRecords<Request>&, const CallOptions&, Response*,
@@ -213,13 +216,17 @@ void LogService::AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*
   });
 }
 
-LogService::LogService(ClientParts& parts) : ClientService("quorum.v1.LogService", parts) {
+LogService::LogService(ClientParts& parts, size_t shards)
+    : ClientService("quorum.v1.LogService", parts),
+      tail_feeds_(std::make_shared<TailFeeds>(parts, shards * kTailMessagesPerShard)) {
   using Single = AppendCall<v1::AppendRequest, v1::AppendResponse, ServeAppend>;
   using Batch = AppendCall<BatchRequest, BatchResponse, ServeAppendBatch>;
   AddAppend<v1::AppendRequest>("Append", Single::Make, /*kept=*/false);
   AddAppend<BatchRequest>("AppendBatch", Batch::Make, /*kept=*/false);
   AddAppend<BatchRequest>("AppendStream", Batch::Make, /*kept=*/true);
-  AddStream("Tail", TailStream::Start);
+  AddStream<v1::TailRequest>("Tail", [this](const auto& request, const CallOptions& options) {
+    TailStream::Start(parts_, *tail_feeds_, request, options);
+  });
   Add("Read", ServeRead);
   Add("ListOffsets", ServeListOffsets);
   Add("InitProducer", InitProducer);

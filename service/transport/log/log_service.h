@@ -8,6 +8,7 @@
 
 #pragma once
 
+#include <cstddef>
 #include <memory>
 
 #include "service/transport/log/restore_checks.h"
@@ -17,10 +18,12 @@
 
 namespace quorum::transport {
 
+class TailFeeds;
+
 class LogService : public ClientService {
  public:
-  // `parts` must outlive the gRPC server.
-  explicit LogService(ClientParts& parts);
+  // `parts` must outlive the gRPC server. The budget of the Tails grows with the node's `shards`.
+  explicit LogService(ClientParts& parts, size_t shards = 1);
 
  private:
   // Serves a unary method with records as a stream of one message each way.
@@ -28,6 +31,7 @@ class LogService : public ClientService {
   void AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*make)(), bool kept);
 
   RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
+  const std::shared_ptr<TailFeeds> tail_feeds_;
 };
 
 }  // namespace quorum::transport

@@ -28,7 +28,6 @@
 #include "service/transport/log/reading.h"
 #include "service/transport/log/stall_error.h"
 #include "service/transport/log/tail_codec.h"
-#include "service/transport/log/text_records.h"
 #include "service/transport/routing/await_catalog.h"
 #include "service/transport/routing/current_catalog.h"
 #include "service/transport/routing/leader_watermark.h"
@@ -46,7 +45,7 @@ constexpr Duration kShardAnswerMax = kReadMax + std::chrono::milliseconds(1'500)
 constexpr Duration kStallAnswerMax = std::chrono::milliseconds(500);
 
 CallError ErrorOf(raft::RaftError error) {
-  if (error == raft::RaftError::kThrottled) return Throttled("too many readers wait for records");
+  if (error == raft::RaftError::kThrottled) return Throttled("this node has too many reads to do");
   return ReplicaFailed();
 }
 
@@ -63,9 +62,10 @@ shard::ReadResult StandingOf(const shard::PartitionDescription& description) {
 
 }  // namespace
 
-PartitionTail::PartitionTail(ClientParts& parts, v1::TailRequest request, CallOptions options,
-                             std::shared_ptr<TailOutlet> outlet)
+PartitionTail::PartitionTail(ClientParts& parts, TailFeeds& feeds, v1::TailRequest request,
+                             CallOptions options, std::shared_ptr<TailOutlet> outlet)
     : parts_(parts),
+      feeds_(feeds),
       watch_(std::make_shared<AnswerWatch>(parts.clock)),
       outlet_(std::move(outlet)),
       entered_(std::move(options)),
@@ -135,14 +135,18 @@ void PartitionTail::Begin(const CallOptions& options) {
                      });
 }
 
-template <typename Call>
-void PartitionTail::Post(Call call) {
+uint64_t PartitionTail::ExpectAnswer() {
   const MonoTime now = parts_.clock.Now();
   MonoTime due = now + kShardAnswerMax;
   if (stalls_at_ > now && stalls_at_ < due - kStallAnswerMax) due = stalls_at_ + kStallAnswerMax;
-  const uint64_t ticket = watch_->Expect(due, [self = shared_from_this()] {
+  return watch_->Expect(due, [self = shared_from_this()] {
     if (!self->MustEnd()) self->Leave(shard::Stall::kDiskStuck);
   });
+}
+
+template <typename Call>
+void PartitionTail::Post(Call call) {
+  const uint64_t ticket = ExpectAnswer();
   auto done = std::move(call.done);
   call.done = [watch = watch_, ticket, done = std::move(done)](auto result) {
     if (watch->Claim(ticket)) done(std::move(result));
@@ -319,7 +323,8 @@ void PartitionTail::OnImageRead(shard::ReadImageResult read) {
   ImagePage page = plan_->TakeImage(std::move(read.bytes));
   if (page.malformed) return End(UnreadableImage().ToGrpc());
   if (page.empty()) return ReadImage();
-  SendRecords(EncodeImagePage(std::move(page), plan_->ResumeToken()));
+  SendRecords(RecordsMessage(EncodeImagePage(std::move(page), plan_->ResumeToken()),
+                             request_.as_text(), parts_.memory));
 }
 
 // Close may release the charge as soon as the stream has ended, so the lock covers the change.
@@ -343,12 +348,25 @@ void PartitionTail::Read() {
     call.seen_high_watermark = seen_->exposed;
     call.seen_epoch = seen_->hint.epoch;
   }
+  if (seen_.has_value() && call.from >= seen_->exposed) {
+    if (!JoinFeed()) return;
+    auto done = [self = shared_from_this()](SharedRead& shared) { self->OnRead(shared); };
+    return feeds_.Read(std::move(call), {watch_, ExpectAnswer(), std::move(done)});
+  }
   call.done = [self = shared_from_this()](shard::ReadResult read) {
-    if (read.batches.empty() || self->HasEnded()) return self->OnRead(read);
+    const auto shared = std::make_shared<SharedRead>(std::move(read));
+    if (shared->result().batches.empty() || self->HasEnded()) return self->OnRead(*shared);
     // This is the thread of the shard. To cut a large batch would block it for too long.
-    self->parts_.workers.Post([self, shared = Share(std::move(read))] { self->OnRead(*shared); });
+    self->parts_.workers.Post([self, shared] { self->OnRead(*shared); });
   };
   Post(std::move(call));
+}
+
+bool PartitionTail::JoinFeed() {
+  MutexLock lock(&mutex_);
+  if (closed_) return false;
+  if (!std::exchange(joined_feed_, true)) feeds_.Join(partition_);
+  return true;
 }
 
 bool PartitionTail::EndIfPositionIsRefused(const shard::ReadResult& read) {
@@ -357,7 +375,8 @@ bool PartitionTail::EndIfPositionIsRefused(const shard::ReadResult& read) {
   return error.has_value();
 }
 
-void PartitionTail::OnRead(const shard::ReadResult& read) {
+void PartitionTail::OnRead(SharedRead& shared) {
+  const shard::ReadResult& read = shared.result();
   if (MustEnd() || (read.batches.empty() && EndIfTopicIsGone())) return;
   if (read.error == raft::RaftError::kThrottled) return End(ErrorOf(read.error).ToGrpc());
   if (EndIfPositionIsRefused(read)) return;
@@ -371,12 +390,12 @@ void PartitionTail::OnRead(const shard::ReadResult& read) {
     return Describe();
   }
   if (!read.below_log_start) plan_->NoteEpoch(read);
-  GoOn(read);
+  GoOn(shared);
 }
 
-void PartitionTail::GoOn(const shard::ReadResult& read) {
-  seen_ = read;
-  seen_->batches.clear();
+void PartitionTail::GoOn(SharedRead& shared) {
+  const shard::ReadResult& read = shared.result();
+  seen_ = shared.standing();
   // The plan alone knows how far the stream has got in these batches.
   seen_->next = Offset(0);
   stalls_at_ = read.currency.stalls_at;
@@ -388,14 +407,14 @@ void PartitionTail::GoOn(const shard::ReadResult& read) {
     SendProgress(read);
     return;
   }
-  const TailRecords records = plan_->Take(read);
-  if (records.unreadable.has_value()) {
-    End(Unreadable(*records.unreadable).ToGrpc());
+  SharedRead::Taken taken = shared.Take(&*plan_, parts_.memory);
+  if (taken.records.unreadable.has_value()) {
+    End(Unreadable(*taken.records.unreadable).ToGrpc());
     return;
   }
-  if (!records.batches.empty()) {
+  if (taken.records.count > 0) {
     plan_->NoteRecords(read);
-    SendRecords(EncodeTailRecords(records, read.high_watermark));
+    SendRecords(std::move(taken.message));
     return;
   }
   if (IsProgressDue() || plan_->HasCaughtUp(read)) {
@@ -484,20 +503,22 @@ void PartitionTail::SendWithPosition(v1::TailResponse message) {
   Send(EncodeTailMessage(message));
 }
 
-void PartitionTail::SendRecords(grpc::ByteBuffer message) {
+void PartitionTail::SendRecords(std::shared_ptr<const TailMessage> message) {
   // The client may take long to read this, and the replica may hear its leader meanwhile.
   stalls_at_ = kNever;
-  if (!request_.as_text()) return Send(message);
-  std::optional<grpc::ByteBuffer> text = TailMessageAsText(std::move(message));
-  if (text.has_value()) return Send(*text);
+  if (message != nullptr) return Send(std::move(message));
   End(CallError(v1::ERROR_REASON_INTERNAL, "the records cannot be read as text").ToGrpc());
 }
 
-void PartitionTail::Send(const grpc::ByteBuffer& message) {
-  if (HasEnded() || !Hold(0)) return;
+void PartitionTail::Send(const grpc::ByteBuffer& bytes) {
+  if (!HasEnded()) Send(std::make_shared<TailMessage>(parts_.memory, bytes));
+}
+
+void PartitionTail::Send(std::shared_ptr<const TailMessage> message) {
+  if (!Hold(0)) return;
   has_sent_ = true;
   last_message_ = parts_.clock.Now();
-  outlet_->Send(std::make_shared<TailMessage>(parts_.memory, message));
+  outlet_->Send(std::move(message));
 }
 
 void PartitionTail::OnSent() {
@@ -523,12 +544,15 @@ void PartitionTail::Close() {
   // The relay holds a reference to this tail, so it must be released here.
   std::shared_ptr<TailRelay> relay;
   MemoryBudget::Charge charge;
+  bool joined_feed = false;
   {
     MutexLock lock(&mutex_);
     closed_ = true;
     relay.swap(relay_);
     charge = std::move(charge_);
+    joined_feed = joined_feed_;
   }
+  if (joined_feed) feeds_.Leave(partition_);
   if (relay != nullptr) relay->Cancel();
 }
 

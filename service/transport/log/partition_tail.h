@@ -12,6 +12,7 @@
 // another node.
 //
 // Read ends on the thread of the shard, which has no time to encode records. The workers do that.
+// At the end of the log the read goes through TailFeeds, which shares it with other tails.
 //
 // Back-pressure: the next message is read only after the client has taken the one before it, so one
 // message at a time is in memory.
@@ -24,6 +25,7 @@
 
 #include <grpcpp/support/byte_buffer.h>
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <variant>
@@ -32,6 +34,8 @@
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
 #include "service/transport/log/answer_watch.h"
+#include "service/transport/log/shared_read.h"
+#include "service/transport/log/tail_feeds.h"
 #include "service/transport/log/tail_outlet.h"
 #include "service/transport/log/tail_plan.h"
 #include "service/transport/log/tail_relay.h"
@@ -44,8 +48,8 @@ namespace quorum::transport {
 
 class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
  public:
-  // `parts` must live until Close.
-  PartitionTail(ClientParts& parts, v1::TailRequest request, CallOptions options,
+  // `parts` and `feeds` must live until Close.
+  PartitionTail(ClientParts& parts, TailFeeds& feeds, v1::TailRequest request, CallOptions options,
                 std::shared_ptr<TailOutlet> outlet);
 
   void Open();
@@ -60,6 +64,8 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   CallOptions Options();
   void SettleTopicId();
   void Begin(const CallOptions& options);
+  // Leaves the replica unless the returned ticket of `watch_` is claimed in time.
+  uint64_t ExpectAnswer();
   // Ends the stream if the shard does not take the call, and leaves the replica if the answer does
   // not come.
   template <typename Call>
@@ -87,10 +93,12 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   // Sets the memory that the stream is charged for. Returns false if the stream has ended.
   bool Hold(size_t bytes);
   void Read();
+  // Returns false if the stream has ended.
+  bool JoinFeed();
   // Returns true if the replica has refused the position of the reader.
   bool EndIfPositionIsRefused(const shard::ReadResult& read);
-  void OnRead(const shard::ReadResult& read);
-  void GoOn(const shard::ReadResult& read);
+  void OnRead(SharedRead& shared);
+  void GoOn(SharedRead& shared);
   // Continues with the replica of another node. If that is forbidden, ends with `error`.
   void RelayOr(const CallError& error, shard::Stall stall = shard::Stall::kNone);
   // Ends the stream with the status of the relay, or goes on with the rest that the status names.
@@ -99,10 +107,12 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   void RelayWithoutReplica();
   CallError NoReplica() const;
 
-  // Sends a message with records of this node's replica, as text if the client wants text.
-  void SendRecords(grpc::ByteBuffer message);
+  // Sends a message with records of this node's replica. Null stands for records that could not be
+  // turned into text.
+  void SendRecords(std::shared_ptr<const TailMessage> message);
   // Sends one message. OnSent continues the stream.
-  void Send(const grpc::ByteBuffer& message);
+  void Send(std::shared_ptr<const TailMessage> message);
+  void Send(const grpc::ByteBuffer& bytes);
   // Sends a message without records, with the token and the epoch of the plan's position.
   void SendWithPosition(v1::TailResponse message);
   void SendProgress(const shard::ReadResult& read,
@@ -116,6 +126,7 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   std::shared_ptr<TailRelay> GetRelay();
 
   ClientParts& parts_;
+  TailFeeds& feeds_;
   const std::shared_ptr<AnswerWatch> watch_;
   const std::shared_ptr<TailOutlet> outlet_;
   // The options of the call, without the parts that refer to gRPC's context.
@@ -141,6 +152,7 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   std::shared_ptr<TailRelay> relay_ ABSL_GUARDED_BY(mutex_);
   // The memory of the bytes that are read from an image.
   MemoryBudget::Charge charge_ ABSL_GUARDED_BY(mutex_);
+  bool joined_feed_ ABSL_GUARDED_BY(mutex_) = false;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

@@ -253,6 +253,7 @@ TailRecords TailPlan::Take(const shard::ReadResult& read) {
     last_epoch_ = batch.epoch();
     if (!sends) continue;
     records_sent_ += last - first;
+    taken.count += last - first;
     TailBatch& added = taken.batches.emplace_back();
     if (first == batch.base_offset() && last == batch.next_offset()) {
       added.whole = batch;
@@ -264,6 +265,19 @@ TailRecords TailPlan::Take(const shard::ReadResult& read) {
   taken.next = next_;
   taken.last_epoch = last_epoch_;
   return taken;
+}
+
+bool TailPlan::WantsAllOf(const shard::ReadResult& read) const {
+  if (read.batches.empty() || skips_older_) return false;
+  const Offset last = read.batches.back().next_offset();
+  return last < end_.value_or(kOffsetLimit) && last - next_ < RecordsLeft();
+}
+
+void TailPlan::Follow(const TailRecords& taken) {
+  continues_ = true;
+  next_ = taken.next;
+  last_epoch_ = taken.last_epoch;
+  records_sent_ += taken.count;
 }
 
 void TailPlan::Resume(v1::TailRequest* request) const {

@@ -71,6 +71,8 @@ struct TailBatch {
 
 struct TailRecords {
   std::vector<TailBatch> batches;
+  // The number of their records.
+  int64_t count = 0;
   Offset next;
   // The epoch that belongs to `next`; 0 if it is not known.
   Epoch last_epoch;
@@ -124,6 +126,11 @@ class TailPlan {
   // position behind them. The result may be empty even if the position has moved, for example after
   // a batch of control records.
   TailRecords Take(const shard::ReadResult& read);
+  // Whether `read` has batches, and neither the start time nor the end of the stream touches them.
+  // Take then gives the same to all plans that have this position and the same `as_text`.
+  bool WantsAllOf(const shard::ReadResult& read) const;
+  // Does the work of Take with the result of another such plan.
+  void Follow(const TailRecords& taken);
   // Changes `request` so that it asks another node for the rest of the stream.
   void Resume(v1::TailRequest* request) const;
 

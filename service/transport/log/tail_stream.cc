@@ -4,10 +4,10 @@
 
 namespace quorum::transport {
 
-void TailStream::Start(ClientParts& parts, const v1::TailRequest& request,
+void TailStream::Start(ClientParts& parts, TailFeeds& feeds, const v1::TailRequest& request,
                        const CallOptions& options) {
   const auto stream = std::make_shared<TailStream>(*options.context);
-  const auto tail = std::make_shared<PartitionTail>(parts, request, options, stream);
+  const auto tail = std::make_shared<PartitionTail>(parts, feeds, request, options, stream);
   stream->tail_ = tail;
   tail->Open();
 }

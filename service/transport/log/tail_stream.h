@@ -15,6 +15,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/base/mutex.h"
 #include "service/transport/log/partition_tail.h"
+#include "service/transport/log/tail_feeds.h"
 #include "service/transport/log/tail_outlet.h"
 #include "service/transport/routing/call_options.h"
 #include "service/transport/routing/client_parts.h"
@@ -24,8 +25,9 @@ namespace quorum::transport {
 
 class TailStream : public Reactor, public TailOutlet {
  public:
-  // Begins at once. `parts` must outlive the server.
-  static void Start(ClientParts& parts, const v1::TailRequest& request, const CallOptions& options);
+  // Begins at once. `parts` and `feeds` must outlive the server.
+  static void Start(ClientParts& parts, TailFeeds& feeds, const v1::TailRequest& request,
+                    const CallOptions& options);
 
   explicit TailStream(ServerCall& call) : Reactor(call) {}
 

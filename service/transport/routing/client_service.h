@@ -63,16 +63,15 @@ class ClientService : public Service {
   }
 
   // For a method with a stream of responses. The handler makes a reactor.
-  template <typename Request>
-  void AddStream(const char* name,
-                 void (*serve)(ClientParts&, const Request&, const CallOptions&)) {
+  template <typename Request, typename Serve>
+  void AddStream(const char* name, Serve serve) {
     AddResponseStream<Request>(
         name, [this, serve](ServerCall& context, const Arrival<Request>& arrival) {
           CallOptions options;
           const std::optional<CallError> error =
               this->Enter(context, arrival.request, arrival.parsed_bytes, &options);
           if (error.has_value()) return context.Finish(error->ToGrpc());
-          serve(parts_, arrival.request, options);
+          serve(arrival.request, options);
         });
   }
 
