@@ -1,7 +1,7 @@
 // The difficult part is the margin: may this node stop, or may the next node of a rolling restart
 // stop, without a partition losing its majority? Only the leader of a partition knows which of its
 // voters are alive, and the leaders are spread over all nodes. So every node publishes the counts
-// of the partitions that it leads, and this class asks all other nodes for theirs and adds them up.
+// of the partitions that it leads, and this class asks the other nodes for theirs and adds them up.
 //
 // Missing answers are the trap. If the leader of a partition has not answered, that partition may
 // be the one that would lose its majority. The margin is therefore unknown, and counts as "no",
@@ -115,7 +115,7 @@ bool IsMember(const controller::CatalogView& catalog, const ReplicaKey& key) {
 HealthWatch::HealthWatch(Self self, const Parts& parts)
     : self_(std::move(self)),
       parts_(parts),
-      poll_(self_.cluster_id, parts.clock, parts.channels),
+      poll_(self_.cluster_id, self_.key.id, parts.clock, parts.channels),
       started_at_(parts.clock.Now()) {}
 
 bool HealthWatch::Update(HealthInputs inputs) {
@@ -206,13 +206,16 @@ void HealthWatch::AddLostFiles(HealthInputs* inputs) {
 }
 
 HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& census) {
-  std::vector<NodeId> others;
+  std::set<NodeId> others;
   for (const controller::NodeView& node : parts_.catalog.Nodes()) {
-    if (node.key.id != self_.key.id) others.push_back(node.key.id);
+    if (node.key.id != self_.key.id) others.insert(node.key.id);
   }
   if (now >= ask_at_) {
     ask_at_ = now + (parts_.health.ready() ? kAskPeriod : kAskPeriodAtStart);
-    poll_.Ask(others, registered_at_);
+    // A node that starts may not know its partners yet, for example because its disk is new.
+    std::set<NodeId> partners = parts_.health.was_ready() ? census.voters : others;
+    partners.insert(census.leaders.begin(), census.leaders.end());
+    poll_.Ask(others, partners, registered_at_);
   }
   Heard heard = poll_.Collect(others);
   const transport::MarginReport own{census.margin, census.as_of, heard.reached};

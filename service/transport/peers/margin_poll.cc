@@ -1,12 +1,12 @@
 #include "service/transport/peers/margin_poll.h"
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <iterator>
 #include <memory>
 #include <utility>
+#include <vector>
 
+#include "quorum/v1/node.pb.h"
 #include "service/transport/common/unary_client.h"
 
 namespace quorum::transport {
@@ -16,30 +16,20 @@ constexpr Duration kPollTimeout = std::chrono::seconds(2);
 
 }  // namespace
 
-void MarginPoll::Ask(const std::vector<NodeId>& nodes, std::optional<MonoTime> wanted_as_of) {
-  std::vector<std::pair<NodeId, bool>> free;
+void MarginPoll::Ask(const std::set<NodeId>& nodes, const std::set<NodeId>& partners,
+                     std::optional<MonoTime> wanted_as_of) {
+  std::vector<MarginAnswers::Question> questions;
   {
     MutexLock lock(&mutex_);
-    for (auto known = answers_.begin(); known != answers_.end();) {
-      const bool removed = std::find(nodes.begin(), nodes.end(), known->first) == nodes.end();
-      known = removed && !known->second.asking ? answers_.erase(known) : std::next(known);
-    }
-    for (const NodeId& node : nodes) {
-      Answer& answer = answers_[node];
-      if (answer.asking) continue;
-      answer.asking = true;
-      answer.asked_at = clock_.Now();
-      const bool too_old = wanted_as_of.has_value() &&
-                           (!answer.report.has_value() || answer.report->as_of < *wanted_as_of);
-      free.emplace_back(node, too_old);
-    }
+    questions = answers_.Begin(nodes, partners, wanted_as_of, clock_.Now());
   }
-  for (const auto& [node, too_old] : free) AskOne(node, too_old);
+  for (const auto& [node, count_again] : questions) AskOne(node, count_again);
 }
 
 void MarginPoll::AskOne(NodeId node, bool count_again) {
   v1::DescribeVoterMarginRequest request;
   request.set_cluster_id(cluster_id_);
+  request.set_node_id(self_.value());
   request.set_count_again(count_again);
   const std::shared_ptr<PeerRoute> route = channels_.Find(node, ChannelUse::kControl);
   const uint64_t answers = channels_.addresses().Answers(node);
@@ -55,39 +45,15 @@ void MarginPoll::AskOne(NodeId node, bool count_again) {
         const bool stranger = status.ok() && response.node_id() != node.value();
         if (route != nullptr) channels_.OnDone(node, *route, status, answers);
         if (stranger) channels_.OnMisrouted(node, *route, answers);
-        OnAnswer(node, status.ok() && !stranger, response);
+        MutexLock lock(&mutex_);
+        answers_.End(node, status.ok() && !stranger ? &response : nullptr);
       },
       std::move(context));
 }
 
-void MarginPoll::OnAnswer(NodeId node, bool ok, const v1::DescribeVoterMarginResponse& response) {
+MarginPoll::Heard MarginPoll::Collect(const std::set<NodeId>& wanted) const {
   MutexLock lock(&mutex_);
-  Answer& answer = answers_[node];
-  answer.asking = false;
-  answer.concluded = true;
-  answer.failed = !ok;
-  if (!ok) return;
-  answer.of = answer.asked_at;
-  answer.report = DecodeReport(response, answer.asked_at);
-}
-
-MarginPoll::Heard MarginPoll::Collect(const std::vector<NodeId>& wanted) const {
-  Heard heard;
-  const MonoTime now = clock_.Now();
-  MutexLock lock(&mutex_);
-  for (const NodeId& node : wanted) {
-    const auto found = answers_.find(node);
-    if (found == answers_.end() || !found->second.concluded) {
-      heard.complete = false;
-      continue;
-    }
-    const Answer& answer = found->second;
-    heard.reached[node] = answer.failed ? std::nullopt : std::make_optional(answer.of);
-    if (answer.report.has_value() && now - answer.of <= kAnswerAgeMax) {
-      heard.reports[node] = *answer.report;
-    }
-  }
-  return heard;
+  return answers_.Collect(wanted, clock_.Now());
 }
 
 }  // namespace quorum::transport

@@ -15,11 +15,12 @@ uint32_t AgeInMs(MonoTime time, MonoTime now) {
 
 }  // namespace
 
-void EncodeReport(const MarginReport& report, MonoTime now,
+void EncodeReport(const MarginReport& report, NodeId asker, MonoTime now,
                   v1::DescribeVoterMarginResponse* message) {
   Encode(report.margin, message);
   message->set_age_ms(AgeInMs(report.as_of, now));
   for (const auto& [node, at] : report.reached) {
+    if (at.has_value() && asker != NodeId(0) && asker != node) continue;
     v1::DescribeVoterMarginResponse::Reach* row = message->add_reaches();
     row->set_node_id(node.value());
     if (at.has_value()) row->set_age_ms(AgeInMs(*at, now));
@@ -42,8 +43,9 @@ bool VoterMarginBoard::Answer(const v1::DescribeVoterMarginRequest& request,
                               v1::DescribeVoterMarginResponse* response) {
   if (request.count_again()) wished_ = true;
   MutexLock lock(&mutex_);
-  if (report_.has_value()) EncodeReport(*report_, clock_.Now(), response);
-  return report_.has_value();
+  if (!report_.has_value()) return false;
+  EncodeReport(*report_, NodeId(request.node_id()), clock_.Now(), response);
+  return true;
 }
 
 }  // namespace quorum::transport

@@ -31,11 +31,13 @@ struct MarginReport {
   // `margin` shows everything that has happened before this time.
   MonoTime as_of;
   // For each node that was asked, the time of the last question; absent if that has failed. Empty
-  // in the report of an earlier version.
+  // in the report of an earlier version, and incomplete in that of another node (EncodeReport).
   std::map<NodeId, std::optional<MonoTime>> reached;
 };
 
-void EncodeReport(const MarginReport& report, MonoTime now,
+// `asker` gets only the rows of `reached` that it needs: its own, and the failures. All rows would
+// make the bytes of a cluster grow with the cube of its size. Node 0 gets all.
+void EncodeReport(const MarginReport& report, NodeId asker, MonoTime now,
                   v1::DescribeVoterMarginResponse* message);
 MarginReport DecodeReport(const v1::DescribeVoterMarginResponse& message, MonoTime asked_at);
 

@@ -30,9 +30,9 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type NodeServiceClient interface {
-	// Returns how close the partitions that the node leads are to losing their majority. Every node
-	// asks all others about once a second. From the answers it decides whether it may stop, and,
-	// after its own start, whether the next node may stop.
+	// Returns how close the partitions that the node leads are to losing their majority. About once
+	// a second, a node asks those with which it shares a partition, and some others in turn. From the
+	// answers it decides whether it may stop, and, after its own start, whether the next node may.
 	DescribeVoterMargin(ctx context.Context, in *DescribeVoterMarginRequest, opts ...grpc.CallOption) (*DescribeVoterMarginResponse, error)
 	// Carries one report between the controllers of two nodes. The answer says only that the report
 	// has arrived. The sender repeats the report until it sees the effect.
@@ -69,9 +69,9 @@ func (c *nodeServiceClient) ReportPlans(ctx context.Context, in *ReportPlansRequ
 // All implementations must embed UnimplementedNodeServiceServer
 // for forward compatibility
 type NodeServiceServer interface {
-	// Returns how close the partitions that the node leads are to losing their majority. Every node
-	// asks all others about once a second. From the answers it decides whether it may stop, and,
-	// after its own start, whether the next node may stop.
+	// Returns how close the partitions that the node leads are to losing their majority. About once
+	// a second, a node asks those with which it shares a partition, and some others in turn. From the
+	// answers it decides whether it may stop, and, after its own start, whether the next node may.
 	DescribeVoterMargin(context.Context, *DescribeVoterMarginRequest) (*DescribeVoterMarginResponse, error)
 	// Carries one report between the controllers of two nodes. The answer says only that the report
 	// has arrived. The sender repeats the report until it sees the effect.

@@ -121,7 +121,7 @@ TEST(VoterMarginTest, AReportArrivesNoNewerThanItIs) {
   report.reached[NodeId(2)] = at(4'000);
   report.reached[NodeId(3)] = std::nullopt;
   v1::DescribeVoterMarginResponse message;
-  EncodeReport(report, at(5'000), &message);
+  EncodeReport(report, NodeId(0), at(5'000), &message);
   const MarginReport read = DecodeReport(message, at(90'000));
   EXPECT_TRUE(read.as_of == at(85'999));
   EXPECT_TRUE(read.reached.at(NodeId(2)) == at(89'000));

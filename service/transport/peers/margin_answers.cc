@@ -1,0 +1,77 @@
+#include "service/transport/peers/margin_answers.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace quorum::transport {
+namespace {
+
+bool CountsNothing(const VoterMargin& margin) {
+  return margin.short_of_voters == 0 && margin.at_last_majority == 0 && margin.nodes.empty();
+}
+
+}  // namespace
+
+std::vector<MarginAnswers::Question> MarginAnswers::Begin(const std::set<NodeId>& nodes,
+                                                          const std::set<NodeId>& partners,
+                                                          std::optional<MonoTime> wanted_as_of,
+                                                          MonoTime now) {
+  for (auto known = answers_.begin(); known != answers_.end();) {
+    const bool removed = nodes.count(known->first) == 0;
+    known = removed && !known->second.asking ? answers_.erase(known) : std::next(known);
+  }
+  std::vector<Question> questions;
+  std::vector<std::pair<MonoTime, NodeId>> in_turn;
+  for (const NodeId& node : nodes) {
+    const Answer& answer = answers_[node];
+    if (answer.asking) continue;
+    const bool too_old = wanted_as_of.has_value() &&
+                         (!answer.report.has_value() || answer.report->as_of < *wanted_as_of);
+    const bool calm =
+        !answer.failed && answer.report.has_value() && CountsNothing(answer.report->margin);
+    if (calm && !too_old && partners.count(node) == 0) {
+      in_turn.emplace_back(answer.asked_at, node);
+    } else {
+      questions.push_back({node, too_old});
+    }
+  }
+  std::sort(in_turn.begin(), in_turn.end());
+  in_turn.resize(std::min(in_turn.size(), kTurns));
+  for (const auto& [asked_at, node] : in_turn) questions.push_back({node, false});
+  for (const Question& question : questions) {
+    Answer& answer = answers_[question.node];
+    answer.asking = true;
+    answer.asked_at = now;
+  }
+  return questions;
+}
+
+void MarginAnswers::End(NodeId node, const v1::DescribeVoterMarginResponse* response) {
+  Answer& answer = answers_[node];
+  answer.asking = false;
+  answer.concluded = true;
+  answer.failed = response == nullptr;
+  if (response == nullptr) return;
+  answer.of = answer.asked_at;
+  answer.report = DecodeReport(*response, answer.asked_at);
+}
+
+MarginAnswers::Heard MarginAnswers::Collect(const std::set<NodeId>& wanted, MonoTime now) const {
+  Heard heard;
+  for (const NodeId& node : wanted) {
+    const auto found = answers_.find(node);
+    if (found == answers_.end() || !found->second.concluded) {
+      heard.complete = false;
+      continue;
+    }
+    const Answer& answer = found->second;
+    heard.reached[node] = answer.failed ? std::nullopt : std::make_optional(answer.of);
+    if (answer.report.has_value() && now - answer.of <= kAnswerAgeMax) {
+      heard.reports[node] = *answer.report;
+    }
+  }
+  return heard;
+}
+
+}  // namespace quorum::transport

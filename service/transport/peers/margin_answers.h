@@ -1,0 +1,72 @@
+// MarginAnswers: the newest report of each other node (margin_report.h), and the choice of the
+// nodes that are asked next.
+//
+// If every node asked all others each second, the calls of a cluster would grow with the square of
+// its size. But only the *partners* of a node, with which it shares a partition, decide whether it
+// may stop. The reports of the other nodes only add to the metrics of the whole cluster. So these
+// nodes take turns, as long as they answer and have nothing to report.
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/transport/peers/margin_report.h"
+
+namespace quorum::transport {
+
+class MarginAnswers {
+ public:
+  // An older answer does not count, because voters may have been lost since.
+  static constexpr Duration kAnswerAgeMax = std::chrono::seconds(5);
+  // So many of the nodes that take turns are asked at a time.
+  static constexpr size_t kTurns = 32;
+
+  struct Question {
+    NodeId node;
+    // The counts of the node are older than `wanted_as_of`.
+    bool count_again = false;
+  };
+  // Chooses among `nodes`, and forgets all others. A node whose last question is still open is not
+  // chosen. End must follow for each question.
+  std::vector<Question> Begin(const std::set<NodeId>& nodes, const std::set<NodeId>& partners,
+                              std::optional<MonoTime> wanted_as_of, MonoTime now);
+  // `response` is null if the question has failed.
+  void End(NodeId node, const v1::DescribeVoterMarginResponse* response);
+
+  struct Heard {
+    // The answers that are new enough.
+    std::map<NodeId, MarginReport> reports;
+    // For the report of this node; see MarginReport.
+    std::map<NodeId, std::optional<MonoTime>> reached;
+    // True if a question to each wanted node has ended, with an answer or with an error.
+    bool complete = true;
+  };
+  Heard Collect(const std::set<NodeId>& wanted, MonoTime now) const;
+
+ private:
+  struct Answer {
+    bool asking = false;
+    // The time at which the newest question was sent.
+    MonoTime asked_at;
+    // True once a question has ended, and whether the last one has ended without an answer.
+    bool concluded = false;
+    bool failed = false;
+    // The newest answer, and the time of its question.
+    std::optional<MarginReport> report;
+    MonoTime of;
+  };
+
+  // One per node, so the size of the cluster bounds it.
+  std::map<NodeId, Answer> answers_;
+};
+
+}  // namespace quorum::transport
