@@ -59,8 +59,9 @@ Discovered ReadDiscovered(const v1::DiscoverBrokersResponse& response, const std
   found.addresses = DecodeBrokers(response.known());
   const v1::PeerIdentity& responder = response.responder();
   const std::optional<ReplicaKey> key = CheckedKey(responder.node_id(), responder.directory_id());
-  AddPeer(key, &found.peers);
   if (key.has_value()) found.addresses.push_back({*key, Incarnation(0), asked});
+  if (!found.peers.empty()) return found;
+  AddPeer(key, &found.peers);
   for (const KnownAddress& known : found.addresses) AddPeer(known.key, &found.peers);
   return found;
 }

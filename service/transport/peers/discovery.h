@@ -46,8 +46,9 @@ namespace quorum::transport {
 // The content of one DiscoverBrokers answer.
 struct Discovered {
   std::vector<KnownAddress> addresses;
-  // Nodes whose replica of `__metadata` may know the leader. If the answer names the leader, it
-  // comes first.
+  // The leader of `__metadata` alone if the answer names it, else all nodes of the answer. The
+  // replica asks a random one of these and of its voters. In a large cluster the responder probably
+  // still follows a dead leader, and naming that one would cost another request timeout.
   std::vector<ReplicaKey> peers;
 };
 

@@ -49,7 +49,7 @@ void AddBroker(int32_t node, const DirectoryId& directory, uint64_t incarnation,
   broker->add_endpoints()->set_address(address);
 }
 
-TEST(ReadDiscoveredTest, TheLeaderIsAskedFirstThenTheResponder) {
+TEST(ReadDiscoveredTest, OtherNodesAreAskedOnlyIfNoLeaderIsNamed) {
   v1::DiscoverBrokersResponse response;
   v1::DiscoverBrokersResponse::Partition* partition = AddMetadata(&response);
   partition->set_leader_id(2);
@@ -59,8 +59,12 @@ TEST(ReadDiscoveredTest, TheLeaderIsAskedFirstThenTheResponder) {
   response.mutable_responder()->set_node_id(3);
   response.mutable_responder()->set_directory_id(kThird.ToBytes());
   EXPECT_THAT(transport::ReadDiscovered(response, "h:3").peers,
-              ElementsAre(ReplicaKey{NodeId(2), kSecond}, ReplicaKey{NodeId(3), kThird},
-                          ReplicaKey{NodeId(1), kFirst}));
+              ElementsAre(ReplicaKey{NodeId(2), kSecond}));
+  EXPECT_EQ(transport::ReadDiscovered(response, "h:3").addresses.size(), 3u);
+  partition->Clear();
+  EXPECT_THAT(transport::ReadDiscovered(response, "h:3").peers,
+              ElementsAre(ReplicaKey{NodeId(3), kThird}, ReplicaKey{NodeId(1), kFirst},
+                          ReplicaKey{NodeId(2), kSecond}));
 }
 
 // The address that was asked may be the name of a Kubernetes Service with several nodes.
