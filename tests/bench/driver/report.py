@@ -128,11 +128,16 @@ def _many(runs: Sequence[Run]) -> list[str]:
 
 
 def _syncs(runs: Sequence[Run]) -> list[str]:
+    def verdict(run: Run) -> str:
+        if min(run["delayed_ms"]) < run["delay_ms"]:
+            return "NO"
+        return "yes" if run["plain_ms"] < run["delay_ms"] / 2 else "unclear: slow without a delay"
+
     header = ["system", "p50 ms", f"with syncs {runs[0]['delay_ms']} ms longer at nodes 1 and 2",
               "1 and 3", "2 and 3", "waits for a majority's syncs"]
     return table(header, (
         [who, *(number(ms, 0) for ms in [run["plain_ms"], *run["delayed_ms"]]),
-         "yes" if min(run["delayed_ms"]) >= run["delay_ms"] else "NO"]
+         verdict(run)]
         for who, (run, *_) in by_player(runs).items()))
 
 

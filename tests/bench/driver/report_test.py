@@ -116,6 +116,7 @@ class LoadsTest(unittest.TestCase):
         runs = [{"run": "syncs", "system": system, "delay_ms": 100, "plain_ms": 1, "delayed_ms": ms}
                 for system, ms in (("quorum", [101, 102, 103]), ("etcd", [101, 2, 103]))]
         self.assertEqual([row[-1] for row in rows_of(runs, "syncs")], ["yes", "NO"])
+        self.assertIn("unclear", text_of([runs[0] | {"plain_ms": 90}]))
 
     def test_bars_are_as_long_as_their_rates(self):
         picture = ElementTree.fromstring(
