@@ -30,7 +30,8 @@ bool EventLoop::Post(Task task) {
   MutexLock lock(&mutex_);
   if (stopping_) return false;
   posted_.push_back(std::move(task));
-  if (!waking_) {
+  // The loop's own thread looks at the tasks before it sleeps.
+  if (!waking_ && !OnLoopThread()) {
     waking_ = true;
     // The alarm must live until its tag arrives, because gRPC 1.51 still uses an alarm that fires
     // after its destruction. It is set under the lock, so that the queue cannot be shut down in
@@ -74,7 +75,7 @@ void EventLoop::Run() {
     RunDueTimers();
     void* tag = nullptr;
     bool ok = false;
-    switch (queue_->AsyncNext(&tag, &ok, TimeSpan(Wait()))) {
+    switch (queue_->AsyncNext(&tag, &ok, WakeTime())) {
       case grpc::CompletionQueue::SHUTDOWN:
         return RunPosted();
       case grpc::CompletionQueue::GOT_EVENT: {
@@ -107,10 +108,13 @@ void EventLoop::RunDueTimers() {
   }
 }
 
-Duration EventLoop::Wait() const {
-  if (timers_.empty()) return kWaitMax;
-  const Duration wait = timers_.begin()->first.first - Now();
-  return std::clamp(wait, Duration(0), kWaitMax);
+gpr_timespec EventLoop::WakeTime() {
+  Duration wait = timers_.empty() ? kWaitMax : timers_.begin()->first.first - Now();
+  MutexLock lock(&mutex_);
+  if (!posted_.empty()) wait = Duration(0);
+  // gRPC rounds a time span up to its next millisecond, also one of zero.
+  if (wait <= Duration(0)) return gpr_inf_past(GPR_CLOCK_MONOTONIC);
+  return TimeSpan(std::min(wait, kWaitMax));
 }
 
 }  // namespace quorum::client

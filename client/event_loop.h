@@ -10,6 +10,8 @@
 
 #pragma once
 
+#include <grpc/support/time.h>
+
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -69,8 +71,8 @@ class EventLoop {
   void Run();
   void RunPosted();
   void RunDueTimers();
-  // The time until the next timer, with an upper bound.
-  Duration Wait() const;
+  // The time at which the loop has work again, with an upper bound.
+  gpr_timespec WakeTime();
 
   const Clock& clock_;
   const std::unique_ptr<grpc::CompletionQueue> queue_;

@@ -19,9 +19,14 @@ namespace {
 constexpr size_t kAppendBytes = 512;
 constexpr size_t kNameBytesMax = 255;
 
-size_t MemoryOf(const AppendSpec& spec) {
-  size_t bytes = kAppendBytes;
-  for (const v1::Record& record : spec.records) bytes += record.SpaceUsedLong();
+// Message::SpaceUsedLong would take as long as the rest of an append.
+size_t MemoryOf(const AppendSpec& spec, size_t wire_bytes) {
+  size_t bytes = kAppendBytes + wire_bytes;
+  for (const v1::Record& record : spec.records) {
+    bytes += sizeof(v1::Record) + 2 * sizeof(std::string);
+    bytes +=
+        static_cast<size_t>(record.headers_size()) * (sizeof(v1::Header) + 2 * sizeof(std::string));
+  }
   return bytes;
 }
 
@@ -45,7 +50,7 @@ class ProducerCore : public Closable {
   ProducerLane& LaneOf(const PartitionName& partition) {
     std::shared_ptr<ProducerLane>& lane = lanes_[partition];
     if (lane == nullptr) {
-      lane = std::make_shared<ProducerLane>(*client, partition, options, budget);
+      lane = std::make_shared<ProducerLane>(*client, partition, options, budget, gatherers_);
       if (closed_) lane->Close();
     }
     return *lane;
@@ -54,6 +59,7 @@ class ProducerCore : public Closable {
   void Close() override {
     closed_ = true;
     for (const auto& [partition, lane] : lanes_) lane->Close();
+    for (const auto& [node, gatherer] : *gatherers_) gatherer->Close();
   }
 
   const std::shared_ptr<ClientCore> client;
@@ -62,6 +68,7 @@ class ProducerCore : public Closable {
 
  private:
   std::map<PartitionName, std::shared_ptr<ProducerLane>> lanes_;
+  const std::shared_ptr<Gatherers> gatherers_ = std::make_shared<Gatherers>();
   bool closed_ = false;
 };
 
@@ -101,13 +108,14 @@ Result<ProducerIdentity> Producer::Init(const PartitionName& partition) {
 
 void Producer::Append(AppendSpec spec, Done done) {
   ClientCore& client = *core_->client;
-  const auto refuse = [&, partition = spec.partition](google::rpc::Code code, const char* why) {
+  const auto refuse = [&](google::rpc::Code code, const char* why) {
     if (core_->options.stop_at_failure) {
       // The ticket only marks the place of this append among the others.
       const int64_t ticket = core_->budget->Begin();
       core_->budget->End(ticket);
-      client.loop.Post(
-          [core = core_, partition, ticket] { core->LaneOf(partition).NoteFailure(ticket); });
+      client.loop.Post([core = core_, partition = spec.partition, ticket] {
+        core->LaneOf(partition).NoteFailure(ticket);
+      });
     }
     done(RefusedHere(code, why));
   };
@@ -115,26 +123,27 @@ void Producer::Append(AppendSpec spec, Done done) {
     return refuse(google::rpc::INVALID_ARGUMENT, "an append needs at least one record");
   }
   // gRPC would fail such a message too, but its error would not prove that nothing was sent.
-  if (WireBytes(spec) > kAppendBytesMax) {
+  const size_t wire_bytes = WireBytes(spec);
+  if (wire_bytes > kAppendBytesMax) {
     return refuse(google::rpc::INVALID_ARGUMENT,
                   "the append is larger than 16 MiB, the limit of a message");
   }
   const Duration timeout = spec.timeout.value_or(core_->options.timeout);
   auto append = std::make_shared<PendingAppend>();
   append->deadline = DeadlineAfter(client.loop.Now(), timeout);
-  append->bytes = WireBytes(spec);
+  append->bytes = wire_bytes;
   append->record_count = spec.records.size();
   // A request has one condition and one epoch for all its records.
   append->alone = spec.expected_offset.has_value() || spec.leader_epoch.has_value();
-  const size_t memory = MemoryOf(spec);
-  append->spec = std::move(spec);
+  const size_t memory = MemoryOf(spec, wire_bytes);
   const bool taken =
       core_->budget->Take(memory, client.loop.OnLoopThread() ? Duration(0) : timeout, client.clock);
   if (!taken) {
     return refuse(google::rpc::RESOURCE_EXHAUSTED,
                   "the producer's buffer has no room (ProducerOptions::buffer_bytes_max)");
   }
-  append->share = std::make_unique<BudgetShare>(core_->budget, memory);
+  append->spec = std::move(spec);
+  append->share.emplace(core_->budget, memory);
   append->done = std::move(done);
   append->ticket = core_->budget->Begin();
   const bool posted = client.loop.Post(

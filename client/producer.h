@@ -29,7 +29,9 @@
 //      created again, all later appends are refused with TOPIC_REPLACED; make a new producer.
 //
 // Batches form without a timer: while the largest allowed number of batches is on its way, new
-// appends gather. They leave together as soon as one of these batches is answered.
+// appends gather. They leave together as soon as one of these batches is answered. The batches of
+// several partitions share one request to their node. So a partition that loses its majority delays
+// the outcomes of the others once, by ClientOptions::attempt_timeout at most.
 //
 // A *named* producer is the only one of its name on a partition. With its Init, or its first
 // append, it fences all earlier producers of that name: they get PRODUCER_FENCED, and refuse every

@@ -14,7 +14,6 @@
 #include "client/append_spec.h"
 #include "client/call_flow.h"
 #include "client/error.h"
-#include "client/event_loop.h"
 #include "client/producer.h"
 #include "client/producer_budget.h"
 #include "quorum/v1/log.pb.h"
@@ -26,7 +25,7 @@ struct PendingAppend {
   AppendSpec spec;
   Producer::Done done;
   MonoTime deadline;
-  std::unique_ptr<BudgetShare> share;
+  std::optional<BudgetShare> share;
   // The append's ticket from the budget.
   int64_t ticket = 0;
   // The estimated size on the wire.
@@ -35,7 +34,6 @@ struct PendingAppend {
   // True if the append must not share a batch with others.
   bool alone = false;
   bool decided = false;
-  EventLoop::TimerId timer;
 };
 using PendingAppendPointer = std::shared_ptr<PendingAppend>;
 
@@ -62,6 +60,8 @@ struct ProducerBatch {
   int64_t number = 0;
   // The latest deadline of its appends.
   MonoTime deadline;
+  // When the last call began.
+  MonoTime began;
   // True if every earlier batch had its outcome when the call began. Only then do the refusals "out
   // of order" and "unknown producer" mean more than that an earlier batch was missing.
   bool began_first = false;

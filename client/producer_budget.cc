@@ -26,24 +26,24 @@ void ProducerBudget::GiveBack(size_t bytes) {
 
 int64_t ProducerBudget::Begin() {
   MutexLock lock(&mutex_);
-  undecided_.insert(undecided_.end(), ++tickets_);
-  return tickets_;
+  undecided_.push_back(true);
+  return ++tickets_;
 }
 
 void ProducerBudget::End(int64_t ticket) {
   MutexLock lock(&mutex_);
-  const auto found = undecided_.find(ticket);
-  CHECK(found != undecided_.end()) << "an append had two outcomes";
-  const bool first = found == undecided_.begin();
-  undecided_.erase(found);
-  if (first) changed_.NotifyAll();
+  const auto index = static_cast<size_t>(ticket - Oldest());
+  CHECK(index < undecided_.size() && undecided_[index]) << "an append had two outcomes";
+  undecided_[index] = false;
+  while (!undecided_.empty() && !undecided_.front()) undecided_.pop_front();
+  if (index == 0) changed_.NotifyAll();
 }
 
 bool ProducerBudget::AwaitDecided(Duration time_max, const Clock& clock) {
   const MonoTime until = DeadlineAfter(clock.Now(), time_max);
   MutexLock lock(&mutex_);
   const int64_t last = tickets_;
-  while (!undecided_.empty() && *undecided_.begin() <= last) {
+  while (Oldest() <= last) {
     const Duration left = until - clock.Now();
     if (left <= Duration(0)) return false;
     changed_.WaitFor(&mutex_, left);

@@ -7,8 +7,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
-#include <set>
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
@@ -34,12 +34,18 @@ class ProducerBudget {
   bool AwaitDecided(Duration time_max, const Clock& clock);
 
  private:
+  // The first ticket of `undecided_`.
+  int64_t Oldest() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return tickets_ - static_cast<int64_t>(undecided_.size()) + 1;
+  }
+
   const size_t bytes_max_;
   Mutex mutex_;
   CondVar changed_;
   size_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   int64_t tickets_ ABSL_GUARDED_BY(mutex_) = 0;
-  std::set<int64_t> undecided_ ABSL_GUARDED_BY(mutex_);
+  // For each ticket from the oldest undecided one on: whether it is undecided.
+  std::deque<bool> undecided_ ABSL_GUARDED_BY(mutex_);
 };
 
 // A share of a budget, given back on destruction.

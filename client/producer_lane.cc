@@ -23,13 +23,14 @@ namespace quorum::client {
 namespace {
 
 using State = ProducerBatch::State;
-using AppendCall = UnaryCall<v1::AppendRequest, v1::AppendResponse>;
 using InitCall = UnaryCall<v1::InitProducerRequest, v1::InitProducerResponse>;
 
 // The pause before a batch is resent under another stamp for the second time in a row. It doubles
 // each time, so that a server whose answers contradict each other does not keep a processor busy.
 constexpr Duration kResendWaitFirst = std::chrono::milliseconds(5);
 constexpr int kResendDoublingsMax = 7;
+// A batch travels alone if an earlier one has been on its way for so long.
+constexpr Duration kGatherLagMax = std::chrono::milliseconds(500);
 // The pause after a failed request for an identity.
 constexpr Duration kInitWait = std::chrono::milliseconds(50);
 
@@ -59,17 +60,20 @@ bool CameTooEarly(const Error& error) {
 }  // namespace
 
 ProducerLane::ProducerLane(ClientCore& core, PartitionName partition,
-                           const ProducerOptions& options, std::shared_ptr<ProducerBudget> budget)
-    : core_(core), partition_(std::move(partition)), options_(options), budget_(std::move(budget)) {
+                           const ProducerOptions& options, std::shared_ptr<ProducerBudget> budget,
+                           std::shared_ptr<Gatherers> gatherers)
+    : core_(core),
+      partition_(std::move(partition)),
+      options_(options),
+      budget_(std::move(budget)),
+      gatherers_(std::move(gatherers)) {
   const auto topic = options_.topic_ids.find(partition_.topic);
   if (topic != options_.topic_ids.end()) identity_.topic_id = topic->second;
 }
 
 void ProducerLane::Add(PendingAppendPointer append) {
   if (phase_ == Phase::kEnded) return Decide(append, Refused{*error_});
-  append->timer =
-      core_.loop.RunAfter(append->deadline - core_.loop.Now(),
-                          [self = shared_from_this(), append] { self->OnDeadline(append); });
+  WatchDeadline(append->deadline);
   queue_.push_back(std::move(append));
   SchedulePump();
 }
@@ -231,18 +235,20 @@ void ProducerLane::StartCall(const ProducerBatchPointer& batch) {
   settings.may_repeat = [self = shared_from_this(), batch] {
     return batch == self->outstanding_.front();
   };
-  auto steps = StepsOf<v1::AppendRequest, v1::AppendResponse>(
+  const MonoTime now = core_.loop.Now();
+  batch->began = now;
+  const bool gathers = commits_ && now - outstanding_.front()->began < kGatherLagMax;
+  const auto call = std::make_shared<BatchCall>(
+      core_, std::move(settings), batch, gathers ? gatherers_ : nullptr,
       [self = shared_from_this(), batch](Result<v1::AppendResponse> result) {
         self->OnAnswer(batch, std::move(result));
       });
-  steps.set_timeout = &SetTimeout<v1::AppendRequest>;
-  const auto call =
-      std::make_shared<AppendCall>(core_, std::move(settings), batch->request, std::move(steps));
   batch->call = call;
   call->Start();
 }
 
 void ProducerLane::OnAnswer(const ProducerBatchPointer& batch, Result<v1::AppendResponse> result) {
+  commits_ = result.ok();
   if (!result.ok()) return OnFailed(batch, result.error());
   AppendOutcome outcome = OutcomeOf(result.value());
   const Committed* committed = std::get_if<Committed>(&outcome);
@@ -420,7 +426,6 @@ void ProducerLane::DecideAll(const ProducerBatchPointer& batch,
 void ProducerLane::Decide(const PendingAppendPointer& append, AppendOutcome outcome) {
   if (append->decided) return;
   append->decided = true;
-  core_.loop.CancelTimer(append->timer);
   if (!std::holds_alternative<Committed>(outcome)) NoteFailure(append->ticket);
   const Producer::Done done = std::move(append->done);
   append->done = nullptr;
@@ -435,6 +440,32 @@ bool ProducerLane::IsAbsent(const PendingAppendPointer& append) const {
     return batch->state == State::kAbsent &&
            std::find(appends.begin(), appends.end(), append) != appends.end();
   });
+}
+
+void ProducerLane::WatchDeadline(MonoTime deadline) {
+  if (timer_.has_value() && timer_->first <= deadline) return;
+  if (timer_.has_value()) core_.loop.CancelTimer(*timer_);
+  timer_ = core_.loop.RunAfter(deadline - core_.loop.Now(), [weak = weak_from_this()] {
+    if (const std::shared_ptr<ProducerLane> self = weak.lock()) self->OnTimer();
+  });
+}
+
+void ProducerLane::OnTimer() {
+  timer_.reset();
+  const MonoTime now = core_.loop.Now();
+  MonoTime next = kNever;
+  std::vector<PendingAppendPointer> late;
+  const auto look = [&](const PendingAppendPointer& append) {
+    if (append->decided) return;
+    if (append->deadline <= now) return late.push_back(append);
+    next = std::min(next, append->deadline);
+  };
+  for (const ProducerBatchPointer& batch : outstanding_) {
+    std::for_each(batch->appends.begin(), batch->appends.end(), look);
+  }
+  std::for_each(queue_.begin(), queue_.end(), look);
+  if (next != kNever) WatchDeadline(next);
+  for (const PendingAppendPointer& append : late) OnDeadline(append);
 }
 
 void ProducerLane::OnDeadline(const PendingAppendPointer& append) {

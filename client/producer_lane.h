@@ -35,6 +35,7 @@
 #include <optional>
 #include <vector>
 
+#include "client/batch_call.h"
 #include "client/client_core.h"
 #include "client/producer.h"
 #include "client/producer_batch.h"
@@ -49,7 +50,7 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
 
   // `core` outlives the lane's last call.
   ProducerLane(ClientCore& core, PartitionName partition, const ProducerOptions& options,
-               std::shared_ptr<ProducerBudget> budget);
+               std::shared_ptr<ProducerBudget> budget, std::shared_ptr<Gatherers> gatherers);
 
   void Add(PendingAppendPointer append);
 
@@ -104,12 +105,16 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
   void End(Error error);
 
   void Decide(const PendingAppendPointer& append, AppendOutcome outcome);
+  // Makes sure that OnTimer runs at `deadline` or earlier.
+  void WatchDeadline(MonoTime deadline);
+  void OnTimer();
   void OnDeadline(const PendingAppendPointer& append);
 
   ClientCore& core_;
   const PartitionName partition_;
   const ProducerOptions options_;
   const std::shared_ptr<ProducerBudget> budget_;
+  const std::shared_ptr<Gatherers> gatherers_;
 
   Phase phase_ = Phase::kNew;
   ProducerIdentity identity_;
@@ -117,6 +122,11 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
   // Why the lane has ended, or why it has no identity yet.
   std::optional<Error> error_;
   bool pump_scheduled_ = false;
+  // One timer serves the deadlines of all appends.
+  std::optional<EventLoop::TimerId> timer_;
+  // True if the last call has ended with a commit. Only then may a batch share a request, whose
+  // other batches wait for it.
+  bool commits_ = false;
   // The call for an identity, while it runs.
   std::weak_ptr<CallFlow> init_call_;
 

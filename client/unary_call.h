@@ -68,6 +68,14 @@ class UnaryCall : public CallFlow {
 
   void CancelSend() override { context_->TryCancel(); }
 
+  // Ends an attempt that a subclass has made in another way.
+  void AttemptEnded(Result<Response> result) {
+    answered_ = result.ok();
+    if (!answered_) return AttemptFailed(result.error());
+    response_ = std::move(result.value());
+    Conclude(nullptr);
+  }
+
   void Finish(const Error* error) override {
     if (error != nullptr && !answered_) {
       steps_.done(Result<Response>(*error));

@@ -20,6 +20,18 @@ class FakeNode::Log : public v1::LogService::Service {
                             v1::InitProducerResponse* response) override {
     return node_.init_producer.Run(context, *request, response);
   }
+  grpc::Status AppendStream(
+      grpc::ServerContext* context,
+      grpc::ServerReaderWriter<v1::AppendBatchResponse, v1::AppendBatchRequest>* stream) override {
+    if (!node_.has_streams) return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, "");
+    for (v1::AppendBatchRequest request; stream->Read(&request);) {
+      v1::AppendBatchResponse response;
+      const grpc::Status status = node_.append_stream.Run(context, request, &response);
+      if (!status.ok()) return status;
+      stream->Write(response);
+    }
+    return grpc::Status::OK;
+  }
   grpc::Status Tail(grpc::ServerContext* context, const v1::TailRequest* request,
                     TailWriter writer) override {
     return node_.tail.Run(context, *request, writer);

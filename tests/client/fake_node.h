@@ -8,6 +8,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <map>
@@ -96,6 +97,9 @@ class FakeNode {
   void Kill();
 
   Script<v1::AppendRequest, v1::AppendResponse*> append;
+  // Gets each request of AppendStream, if `has_streams` is set.
+  Script<v1::AppendBatchRequest, v1::AppendBatchResponse*> append_stream;
+  std::atomic<bool> has_streams{false};
   Script<v1::InitProducerRequest, v1::InitProducerResponse*> init_producer;
   Script<v1::TailRequest, TailWriter> tail;
   Script<v1::ReadRequest, v1::ReadResponse*> read;

@@ -1,0 +1,228 @@
+#include "client/append_gatherer.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <set>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+#include "client/calls.h"
+
+namespace quorum::client {
+namespace {
+
+using BatchResponse = v1::AppendBatchResponse;
+
+// With two requests on their way, new batches gather. A request counts only while it is young, so
+// that neither a long round trip nor a partition without a leader limits the others.
+constexpr size_t kYoungRequestsMax = 2;
+constexpr Duration kYoungAge = std::chrono::milliseconds(10);
+// The node ends a stream that is idle for a second.
+constexpr Duration kIdleStreamMax = std::chrono::milliseconds(500);
+// A node without streams may be upgraded.
+constexpr Duration kProbeInterval = std::chrono::seconds(30);
+constexpr Duration kFailedProbeInterval = std::chrono::seconds(1);
+// A request takes no further batch above these limits, which are far below those of a node.
+constexpr size_t kRequestBytesMax = size_t{1} << 20;
+constexpr size_t kRequestBatchesMax = 2'000;
+
+bool HaveOneTopic(const v1::AppendRequest& a, const v1::AppendRequest& b) {
+  return a.topic() == b.topic() && a.has_topic_id() == b.has_topic_id() &&
+         a.topic_id() == b.topic_id();
+}
+
+// Lends the records of `from` to the entry.
+void FillEntry(v1::AppendRequest* from, v1::AppendBatchRequest::Partition* entry) {
+  entry->set_partition(from->partition());
+  if (from->has_leader_epoch()) entry->set_leader_epoch(from->leader_epoch());
+  if (from->has_expected_offset()) entry->set_expected_offset(from->expected_offset());
+  *entry->mutable_producer() = from->producer();
+  entry->mutable_records()->Swap(from->mutable_records());
+}
+
+Result<v1::AppendResponse> ResultOfEntry(const BatchResponse::Partition& entry) {
+  if (entry.has_refused()) return ErrorFromStatus(entry.refused());
+  if (entry.has_unknown()) return ErrorFromStatus(entry.unknown());
+  const BatchResponse::Committed& from = entry.committed();
+  v1::AppendResponse response;
+  if (from.has_base_offset()) response.set_base_offset(from.base_offset());
+  if (from.has_leader_epoch()) response.set_leader_epoch(from.leader_epoch());
+  if (from.has_leader_id()) response.set_leader_id(from.leader_id());
+  if (from.has_topic_id()) response.set_topic_id(from.topic_id());
+  response.set_duplicate(from.duplicate());
+  return response;
+}
+
+void Deliver(GatheredAppend* append, std::optional<Result<v1::AppendResponse>> result) {
+  if (append->done) std::exchange(append->done, nullptr)(std::move(result));
+}
+
+}  // namespace
+
+bool AppendGatherer::Add(const std::shared_ptr<GatheredAppend>& append) {
+  if (closed_) return false;
+  if (!has_streams_) {
+    Probe();
+    return false;
+  }
+  queue_.push_back(append);
+  // The other partitions of this turn of the loop join the request.
+  if (!flush_.has_value()) FlushAfter(Duration(0));
+  return true;
+}
+
+void AppendGatherer::Close() {
+  closed_ = true;
+  if (flush_.has_value()) loop_.CancelTimer(*flush_);
+  if (probe_ != nullptr) std::exchange(probe_, nullptr)->Abandon();
+  for (const auto& [number, busy] : std::exchange(busy_, {})) busy.stream->Abandon();
+  for (const Timed& idle : std::exchange(idle_, {})) idle.stream->Abandon();
+  queue_.clear();
+}
+
+// An empty stream asks, so that no batch is delayed or overtaken at an older node.
+void AppendGatherer::Probe() {
+  if (probe_ != nullptr || loop_.Now() < probe_after_) return;
+  probe_ = AppendStream::Open(loop_, node_);
+  probe_->Probe(timeout_, [self = shared_from_this()](grpc::StatusCode code) {
+    const bool older = code == grpc::StatusCode::UNIMPLEMENTED;
+    self->has_streams_ = code == grpc::StatusCode::OK;
+    self->probe_after_ = self->loop_.Now() + (older ? kProbeInterval : kFailedProbeInterval);
+    self->probe_.reset();
+  });
+}
+
+void AppendGatherer::FlushAfter(Duration delay) {
+  if (flush_.has_value()) loop_.CancelTimer(*flush_);
+  flush_ = loop_.RunAfter(delay, [self = shared_from_this()] {
+    self->flush_.reset();
+    self->Flush();
+  });
+}
+
+void AppendGatherer::Flush() {
+  while (!queue_.empty()) {
+    if (busy_.size() >= kYoungRequestsMax) {
+      const MonoTime since = std::prev(busy_.end(), kYoungRequestsMax)->second.since;
+      const Duration wait = since + kYoungAge - loop_.Now();
+      if (wait > Duration(0)) return FlushAfter(wait);
+    }
+    Appends appends = TakeRequest();
+    if (!appends.empty()) Send(std::move(appends));
+  }
+}
+
+AppendGatherer::Appends AppendGatherer::TakeRequest() {
+  Appends taken;
+  std::deque<std::shared_ptr<GatheredAppend>> left;
+  std::set<std::pair<uint32_t, std::string_view>> named;
+  size_t bytes = 0;
+  for (; !queue_.empty() && taken.size() < kRequestBatchesMax; queue_.pop_front()) {
+    std::shared_ptr<GatheredAppend>& next = queue_.front();
+    if (!next->done) continue;
+    if (!named.emplace(next->request->partition(), next->request->topic()).second) {
+      left.push_back(std::move(next));
+      continue;
+    }
+    bytes += next->request->ByteSizeLong();
+    if (bytes > kRequestBytesMax && !taken.empty()) break;
+    taken.push_back(std::move(next));
+  }
+  queue_.insert(queue_.begin(), left.begin(), left.end());
+  return taken;
+}
+
+void AppendGatherer::Send(Appends appends) {
+  std::stable_sort(appends.begin(), appends.end(), [](const auto& a, const auto& b) {
+    return a->request->topic() < b->request->topic();
+  });
+  v1::AppendBatchRequest request;
+  // The node gets a little less time, so that its own answer still arrives.
+  SetTimeout(&request, timeout_ - std::min<Duration>(timeout_ / 10, std::chrono::seconds(1)));
+  std::vector<v1::AppendBatchRequest::Partition*> entries;
+  v1::AppendBatchRequest::Topic* topic = nullptr;
+  for (size_t i = 0; i < appends.size(); ++i) {
+    v1::AppendRequest* const from = appends[i]->request;
+    if (i == 0 || !HaveOneTopic(*from, *appends[i - 1]->request)) {
+      topic = request.add_topics();
+      topic->set_topic(from->topic());
+      if (from->has_topic_id()) topic->set_topic_id(from->topic_id());
+    }
+    FillEntry(from, entries.emplace_back(topic->add_partitions()));
+    appends[i]->sent = true;
+  }
+  const std::shared_ptr<AppendStream> stream = TakeStream();
+  const uint64_t number = ++requests_;
+  busy_[number] = {stream, loop_.Now()};
+  stream->Send(request, timeout_, [self = shared_from_this(), number, appends](const auto& result) {
+    self->OnAnswer(number, appends, result);
+  });
+  for (size_t i = 0; i < appends.size(); ++i) {
+    appends[i]->request->mutable_records()->Swap(entries[i]->mutable_records());
+  }
+}
+
+std::shared_ptr<AppendStream> AppendGatherer::TakeStream() {
+  for (; !idle_.empty() && loop_.Now() - idle_.front().since > kIdleStreamMax; idle_.pop_front()) {
+    idle_.front().stream->Abandon();
+  }
+  if (idle_.empty()) return AppendStream::Open(loop_, node_);
+  std::shared_ptr<AppendStream> newest = std::move(idle_.back().stream);
+  idle_.pop_back();
+  return newest;
+}
+
+void AppendGatherer::OnAnswer(uint64_t number, const Appends& appends,
+                              const Result<BatchResponse>& result) {
+  const std::shared_ptr<AppendStream> stream = busy_.extract(number).mapped().stream;
+  if (!queue_.empty()) FlushAfter(Duration(0));
+  if (!result.ok()) {
+    stream->Abandon();
+    return OnFailure(appends, result.error());
+  }
+  idle_.push_back({stream, loop_.Now()});
+  // The entries of an answer are in the order of the request.
+  std::vector<const BatchResponse::Partition*> entries;
+  for (const BatchResponse::Topic& topic : result.value().topics()) {
+    for (const BatchResponse::Partition& entry : topic.partitions()) entries.push_back(&entry);
+  }
+  for (size_t i = 0; i < appends.size(); ++i) {
+    if (!appends[i]->done) continue;
+    const bool fits = entries.size() == appends.size() &&
+                      entries[i]->partition() == appends[i]->request->partition();
+    Deliver(appends[i].get(),
+            fits ? ResultOfEntry(*entries[i])
+                 : ClientError(google::rpc::INTERNAL, "the server's answer has other partitions"));
+  }
+}
+
+void AppendGatherer::OnFailure(const Appends& appends, const Error& error) {
+  // The other streams have probably ended for the same reason.
+  for (const Timed& idle : std::exchange(idle_, {})) idle.stream->Abandon();
+  const bool older = error.code == google::rpc::UNIMPLEMENTED;
+  if (older) has_streams_ = false;
+  const bool refused = ProvesRefusal(error);
+  // The node has ended the stream, and would take the request on a new one.
+  const bool stream_ended = refused && error.reason == v1::ERROR_REASON_THROTTLED &&
+                            error.retry_delay.value_or(Duration(0)) == Duration(0);
+  // One batch may be the cause, which only a call for each can tell.
+  const bool invalid = refused && error.reason == v1::ERROR_REASON_INVALID_REQUEST;
+  Appends again;
+  for (const std::shared_ptr<GatheredAppend>& append : appends) {
+    if (older || refused) append->sent = false;
+    if (stream_ended && !std::exchange(append->requeued, true)) {
+      again.push_back(append);
+    } else if (older || stream_ended || invalid) {
+      Deliver(append.get(), std::nullopt);
+    } else {
+      Deliver(append.get(), error);
+    }
+  }
+  if (again.empty() || closed_) return;
+  queue_.insert(queue_.begin(), again.begin(), again.end());
+  FlushAfter(Duration(0));
+}
+
+}  // namespace quorum::client

@@ -1,0 +1,86 @@
+// AppendGatherer sends the batches of a producer to one node, those of many partitions in one
+// request, on streams that stay open.
+//
+// A request is answered when its slowest batch is decided. So the caller gathers only batches that
+// are expected to commit at once, and a request that takes long does not hold back later ones.
+//
+// Lifecycle: held by the producer and by its running operations. Thread: the event loop's.
+
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "client/append_stream.h"
+#include "client/channel_pool.h"
+#include "client/error.h"
+#include "client/event_loop.h"
+#include "quorum/v1/log.pb.h"
+
+namespace quorum::client {
+
+// One attempt of one batch.
+struct GatheredAppend {
+  // Valid while `done` is set.
+  v1::AppendRequest* request = nullptr;
+  // Gets the outcome, or nothing if the batch was not executed and needs a call of its own. A
+  // caller that gives up empties it.
+  std::function<void(std::optional<Result<v1::AppendResponse>>)> done;
+  // It may have left this process.
+  bool sent = false;
+  // A stream has refused it before.
+  bool requeued = false;
+};
+
+class AppendGatherer : public std::enable_shared_from_this<AppendGatherer> {
+ public:
+  // Each request has `timeout`. `node` outlives the last call of Add.
+  AppendGatherer(EventLoop& loop, NodeStubs& node, Duration timeout)
+      : loop_(loop), node_(node), timeout_(timeout) {}
+
+  // Returns false if the node is not known to take streams; this begins to find that out.
+  bool Add(const std::shared_ptr<GatheredAppend>& append);
+  // Ends all streams. No `done` runs afterwards.
+  void Close();
+
+ private:
+  using Appends = std::vector<std::shared_ptr<GatheredAppend>>;
+  struct Timed {
+    std::shared_ptr<AppendStream> stream;
+    MonoTime since;
+  };
+
+  void Probe();
+  void FlushAfter(Duration delay);
+  void Flush();
+  // Takes the appends of the next request from the queue, at most one of each partition.
+  Appends TakeRequest();
+  void Send(Appends appends);
+  std::shared_ptr<AppendStream> TakeStream();
+  void OnAnswer(uint64_t number, const Appends& appends,
+                const Result<v1::AppendBatchResponse>& result);
+  void OnFailure(const Appends& appends, const Error& error);
+
+  EventLoop& loop_;
+  NodeStubs& node_;
+  const Duration timeout_;
+  bool has_streams_ = false;
+  bool closed_ = false;
+  MonoTime probe_after_ = MonoTime::min();
+  std::shared_ptr<AppendStream> probe_;
+  // Bounded by the batches that the producer's partitions may have on their way.
+  std::deque<std::shared_ptr<GatheredAppend>> queue_;
+  std::optional<EventLoop::TimerId> flush_;
+  // The requests without an answer, by their number.
+  std::map<uint64_t, Timed> busy_;
+  uint64_t requests_ = 0;
+  // The oldest first.
+  std::deque<Timed> idle_;
+};
+
+}  // namespace quorum::client

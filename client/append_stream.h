@@ -1,0 +1,57 @@
+// AppendStream: one open call of LogService.AppendStream, which carries one request at a time.
+//
+// Lifecycle: its running operations hold it. Thread: the event loop's.
+
+#pragma once
+
+#include <grpc/byte_buffer.h>
+#include <grpcpp/client_context.h>
+#include <grpcpp/support/async_stream.h>
+#include <grpcpp/support/status.h>
+
+#include <functional>
+#include <memory>
+
+#include "client/channel_pool.h"
+#include "client/error.h"
+#include "client/event_loop.h"
+#include "quorum/v1/log.pb.h"
+
+namespace quorum::client {
+
+class AppendStream : public std::enable_shared_from_this<AppendStream> {
+ public:
+  // After an error the stream has ended.
+  using Done = std::function<void(Result<v1::AppendBatchResponse>)>;
+
+  static std::shared_ptr<AppendStream> Open(EventLoop& loop, NodeStubs& node);
+  explicit AppendStream(EventLoop& loop) : loop_(loop) {}
+
+  // Sends the request before it returns. `done` runs once, later, unless Abandon comes first.
+  void Send(const v1::AppendBatchRequest& request, Duration timeout, Done done);
+  // Ends a stream that has sent nothing. `done` learns whether the node has this call.
+  void Probe(Duration timeout, std::function<void(grpc::StatusCode)> done);
+  // Ends the stream. It starts no further operation, so the loop may stop.
+  void Abandon();
+
+ private:
+  void SetTimer(Duration timeout);
+  void OnAnswer(bool ok);
+  void AwaitStatus(std::function<void()> then);
+  void Complete(Result<v1::AppendBatchResponse> result);
+
+  EventLoop& loop_;
+  grpc::ClientContext context_;
+  // Lies in memory that belongs to `context_`.
+  std::unique_ptr<grpc::ClientAsyncReaderWriter<v1::AppendBatchRequest, v1::AppendBatchResponse>>
+      call_;
+  grpc_byte_buffer* request_ = nullptr;
+  grpc_byte_buffer* answer_ = nullptr;
+  grpc::Status status_;
+  Done done_;
+  EventLoop::TimerId timer_;
+  bool timed_out_ = false;
+  bool abandoned_ = false;
+};
+
+}  // namespace quorum::client

@@ -1,0 +1,66 @@
+#include "client/batch_call.h"
+
+#include <optional>
+#include <utility>
+
+#include "client/calls.h"
+
+namespace quorum::client {
+namespace {
+
+// The steps send the batch's own request, so that its records are not copied.
+BatchCall::Steps BatchSteps(ProducerBatch* batch,
+                            std::function<void(Result<v1::AppendResponse>)> done) {
+  BatchCall::Steps steps;
+  steps.prepare = [batch](NodeStubs& node, grpc::ClientContext* context, const v1::AppendRequest&,
+                          grpc::CompletionQueue* queue) {
+    return PrepareCall(node, context, batch->request, queue);
+  };
+  steps.set_timeout = [batch](v1::AppendRequest*, Duration timeout) {
+    SetTimeout(&batch->request, timeout);
+  };
+  steps.done = std::move(done);
+  return steps;
+}
+
+}  // namespace
+
+BatchCall::BatchCall(ClientCore& core, CallSettings settings, const ProducerBatchPointer& batch,
+                     std::shared_ptr<Gatherers> gatherers,
+                     std::function<void(Result<v1::AppendResponse>)> done)
+    : UnaryCall(core, std::move(settings), {}, BatchSteps(batch.get(), std::move(done))),
+      batch_(batch),
+      gatherers_(std::move(gatherers)) {}
+
+void BatchCall::Send(NodeStubs& node) {
+  if (!Gather(node)) UnaryCall::Send(node);
+}
+
+bool BatchCall::Gather(NodeStubs& node) {
+  const std::shared_ptr<Gatherers> gatherers = std::exchange(gatherers_, nullptr);
+  // All batches of a request have the same time-out.
+  const Duration timeout = core().options.attempt_timeout;
+  if (gatherers == nullptr || Left() < timeout) return false;
+  std::shared_ptr<AppendGatherer>& gatherer = (*gatherers)[&node];
+  if (gatherer == nullptr) gatherer = std::make_shared<AppendGatherer>(core().loop, node, timeout);
+  auto append = std::make_shared<GatheredAppend>();
+  append->request = &batch_->request;
+  append->done = [self = SharedAs<BatchCall>(),
+                  &node](std::optional<Result<v1::AppendResponse>> result) {
+    self->gathered_.reset();
+    result.has_value() ? self->AttemptEnded(*std::move(result)) : self->UnaryCall::Send(node);
+  };
+  if (!gatherer->Add(append)) return false;
+  gathered_ = std::move(append);
+  return true;
+}
+
+void BatchCall::CancelSend() {
+  if (gathered_ == nullptr) return UnaryCall::CancelSend();
+  const char* const why = "the client cancelled the call";
+  const Error error =
+      gathered_->sent ? ClientError(google::rpc::CANCELLED, why) : NotSentError(why);
+  std::exchange(gathered_->done, nullptr)(error);
+}
+
+}  // namespace quorum::client
