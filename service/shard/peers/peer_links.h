@@ -9,10 +9,10 @@
 #pragma once
 
 #include <cstddef>
-#include <map>
 #include <optional>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "service/base/ids.h"
 #include "service/base/peer_lines.h"
 #include "service/base/time.h"
@@ -114,7 +114,7 @@ class PeerLinks {
 
   PeerOutbox outbox_;
   // The peer to which the last Fetch of each partition goes.
-  std::map<PartitionId, ReplicaKey> fetch_peers_;
+  absl::flat_hash_map<PartitionId, ReplicaKey> fetch_peers_;
   // When FindSilentLeaders must look for silent leaders next.
   MonoTime ask_leaders_at_ = kNever;
 };

@@ -5,9 +5,9 @@
 
 #pragma once
 
-#include <set>
 #include <utility>
 
+#include "absl/container/btree_set.h"
 #include "service/base/time.h"
 
 namespace quorum::shard {
@@ -27,11 +27,11 @@ class DeadlineSet {
   // The earliest deadline; kNever if there is none.
   MonoTime next() const { return keys_.empty() ? kNever : keys_.begin()->first; }
   // The key with the earliest deadline. Only if next() is not kNever.
-  const Key& first() const { return keys_.begin()->second; }
+  Key first() const { return keys_.begin()->second; }
   bool IsDue(MonoTime now) const { return next() <= now && !keys_.empty(); }
 
  private:
-  std::set<std::pair<MonoTime, Key>> keys_;
+  absl::btree_set<std::pair<MonoTime, Key>> keys_;
 };
 
 }  // namespace quorum::shard

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/cleanup_policy.h"
 #include "service/base/ids.h"
@@ -118,21 +119,26 @@ class ReplicaTable {
 
   // Null if the partition is not open here.
   HostedReplica* Find(PartitionId partition) {
-    const auto found = replicas_.find(partition);
-    return found == replicas_.end() ? nullptr : &found->second;
+    const auto found = index_.find(partition);
+    return found == index_.end() ? nullptr : found->second;
   }
   const HostedReplica* Find(PartitionId partition) const {
-    const auto found = replicas_.find(partition);
-    return found == replicas_.end() ? nullptr : &found->second;
+    const auto found = index_.find(partition);
+    return found == index_.end() ? nullptr : found->second;
   }
 
   // The arguments are those of HostedReplica. The partition must not be open.
   template <typename... Arguments>
   HostedReplica& Add(PartitionId partition, Arguments&&... arguments) {
-    return replicas_.try_emplace(partition, partition, std::forward<Arguments>(arguments)...)
-        .first->second;
+    const auto added =
+        replicas_.try_emplace(partition, partition, std::forward<Arguments>(arguments)...).first;
+    index_.emplace(partition, &added->second);
+    return added->second;
   }
-  void Remove(PartitionId partition) { replicas_.erase(partition); }
+  void Remove(PartitionId partition) {
+    index_.erase(partition);
+    replicas_.erase(partition);
+  }
 
   size_t size() const { return replicas_.size(); }
   Replicas::iterator begin() { return replicas_.begin(); }
@@ -141,7 +147,10 @@ class ReplicaTable {
   Replicas::const_iterator end() const { return replicas_.end(); }
 
  private:
+  // Ordered, so that each run of the simulator can be repeated.
   Replicas replicas_;
+  // Each record takes a dozen look-ups, and each level of the tree lies on another page.
+  absl::flat_hash_map<PartitionId, HostedReplica*> index_;
 };
 
 // The leader, as far as the replica knows.

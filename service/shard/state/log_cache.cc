@@ -90,8 +90,10 @@ std::optional<std::vector<RecordBatch>> LogCache::Read(PartitionId partition, Of
   if (found == tails_.end()) return std::nullopt;
   const std::deque<Cached>& batches = found->second.batches;
   if (batches.empty() || batches.front().batch.base_offset() > from) return std::nullopt;
+  // Most reads are of the newest batch, and the older ones have left the processor's cache.
+  const bool newest = batches.back().batch.base_offset() <= from;
   auto next = std::upper_bound(
-      batches.begin(), batches.end(), from,
+      newest ? std::prev(batches.end()) : batches.begin(), batches.end(), from,
       [](Offset wanted, const Cached& cached) { return wanted < cached.batch.next_offset(); });
   std::vector<RecordBatch> read;
   size_t bytes = 0;

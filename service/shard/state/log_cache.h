@@ -15,12 +15,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_set.h"
+#include "absl/container/node_hash_map.h"
 #include "service/base/ids.h"
 #include "service/base/record_batch.h"
 
@@ -61,7 +61,7 @@ class LogCache {
     // The number under which the partition is listed in evictable_; absent if it is not.
     std::optional<uint64_t> evictable;
   };
-  using Tails = std::map<PartitionId, Tail>;
+  using Tails = absl::node_hash_map<PartitionId, Tail>;
 
   // Updates evictable_ after the tail has changed.
   void Note(Tails::value_type* entry);
@@ -73,7 +73,7 @@ class LogCache {
   uint64_t arrivals_ = 0;
   Tails tails_;
   // The partitions whose first batch may be evicted, by the arrival of that batch.
-  std::set<std::pair<uint64_t, PartitionId>> evictable_;
+  absl::btree_set<std::pair<uint64_t, PartitionId>> evictable_;
 };
 
 }  // namespace quorum::shard

@@ -50,15 +50,16 @@ void RoundWriter::Submit(std::function<void(uint64_t)> synced) {
                                [synced = std::move(synced), number] { synced(number); });
 }
 
-std::set<PartitionId> RoundWriter::OnDurable(uint64_t number) {
+absl::btree_set<PartitionId> RoundWriter::OnDurable(uint64_t number) {
   CHECK_GT(number, durable_);
   durable_ = number;
-  std::set<PartitionId> touched;
+  absl::btree_set<PartitionId> touched;
   while (!in_flight_.empty() && in_flight_.front().number <= number) {
     Round& write = in_flight_.front();
     // One slow write counts at once. Each faster one lowers the value by an eighth.
     sync_time_ = std::max(context_.now - write.submitted_at, sync_time_ - sync_time_ / 8);
-    touched.merge(write.logs);
+    if (touched.empty()) touched.swap(write.logs);
+    touched.insert(write.logs.begin(), write.logs.end());
     touched.insert(write.elections.begin(), write.elections.end());
     appended_unsynced_ -= write.appended_bytes;
     fetched_unsynced_ -= write.fetched_bytes;

@@ -14,9 +14,9 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <set>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "service/base/format_level.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
@@ -54,7 +54,7 @@ class RoundWriter {
   // For parts that add many writes at once.
   storage::WriteSet* writes() { return &writes_; }
   // The partitions whose log the writes of this round touch.
-  const std::set<PartitionId>& touched_logs() const { return round_.logs; }
+  const absl::btree_set<PartitionId>& touched_logs() const { return round_.logs; }
 
   uint64_t number() const { return number_; }
   // The newest write that there is, submitted or not.
@@ -68,7 +68,7 @@ class RoundWriter {
   void Submit(std::function<void(uint64_t)> synced);
   // Write `number`, and all before it, are synced. Returns the partitions whose log or election
   // state these writes hold. The caller steps these, and calls Release.
-  std::set<PartitionId> OnDurable(uint64_t number);
+  absl::btree_set<PartitionId> OnDurable(uint64_t number);
   // Runs what has waited for synced writes. `is_current` says whether a partition is still in that
   // role incarnation.
   void Release(const std::function<bool(PartitionId, uint64_t)>& is_current) {
@@ -89,7 +89,7 @@ class RoundWriter {
   struct Round {
     uint64_t number = 0;
     MonoTime submitted_at;
-    std::set<PartitionId> logs;
+    absl::btree_set<PartitionId> logs;
     std::vector<PartitionId> elections;
     size_t appended_bytes = 0;
     size_t fetched_bytes = 0;
