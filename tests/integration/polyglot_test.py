@@ -118,6 +118,33 @@ class ControllerTest(unittest.TestCase):
                 scenario = ControllerScenario(self, CLUSTER, topic, commands(language)[1])
                 scenario.run_moves([follower])
 
+    def test_go_gathers_lines_and_appends_each_once_while_its_leader_is_killed(self):
+        program = os.path.join(SCRATCH.name, "gather")
+        folder = os.path.join(ROOT, "client", "examples", "go")
+        run(shlex.join(["go", "build", "-o", program, "./gather"]), folder)
+        CLUSTER.start()
+        CLUSTER.create_topic("gathered")
+        lines = [b"line %d" % number for number in range(40_000)]
+        words = [program, ",".join(CLUSTER.addresses.values()), "gathered"]
+        with subprocess.Popen(words, stdin=subprocess.PIPE) as gather:
+            # More than a pipe holds, so the program is appending when this returns.
+            gather.stdin.write(b"\n".join(lines[:20_000]) + b"\n")
+            CLUSTER.kill(CLUSTER.leader("gathered", 0)[0])
+            gather.communicate(b"\n".join(lines[20_000:]), timeout=BUILD_SECONDS)
+        self.assertEqual(gather.returncode, 0)
+        CLUSTER.start()
+        from quorum.v1 import log_pb2, log_pb2_grpc
+
+        request = log_pb2.TailRequest(
+            topic="gathered", partition=0, earliest=True, until_high_watermark=True,
+            linearizable=True,
+        )
+        with CLUSTER.channel(1) as channel:
+            answers = log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=BUILD_SECONDS)
+            batches = [batch for answer in answers for batch in answer.records.batches]
+        self.assertTrue([record.value for batch in batches for record in batch.records] == lines)
+        self.assertLess(len(batches), len(lines) // 10)
+
     def test_records_that_are_gone_are_an_error(self):
         # tests/client tests the C++ client.
         for language in ("Go", "Java", "Node.js", "Python"):
