@@ -1,0 +1,19 @@
+// Gives RocksDB our CRC-32C. Debian 12 and 13 build RocksDB without the CRC instruction of the
+// processor, and its tables take a fifth of the CPU time of a catch-up.
+//
+// RocksDB has no interface for this. So fast_crc.cc defines a private function of RocksDB again,
+// and the dynamic linker prefers the definition in the program. Both give the same checksums. If a
+// RocksDB no longer calls that function, the program is slower and nothing else changes.
+//
+// Thread: any.
+
+#pragma once
+
+#include <cstdint>
+
+namespace quorum::storage {
+
+// The bytes that RocksDB has passed to our CRC on this thread. It shows that RocksDB calls it.
+uint64_t BytesOfFastCrc();
+
+}  // namespace quorum::storage
