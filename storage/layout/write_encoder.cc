@@ -79,8 +79,13 @@ void Encode(const TruncateLog& write, OperationSink* sink) {
   PutReplicaNumber(write.partition, ReplicaField::kEndBound, write.end.value(), sink);
 }
 
+// The watermark is a bound of the end too. So the end needs its key only if it is higher, which
+// saves one of three keys in each write of records. An older end stays a true bound, because all
+// that shortens a log writes it again.
 void Encode(const PutBounds& write, OperationSink* sink) {
-  PutReplicaNumber(write.partition, ReplicaField::kEndBound, write.end.value(), sink);
+  if (write.end > write.high_watermark) {
+    PutReplicaNumber(write.partition, ReplicaField::kEndBound, write.end.value(), sink);
+  }
   PutReplicaNumber(write.partition, ReplicaField::kHighWatermarkBound, write.high_watermark.value(),
                    sink);
 }
@@ -149,7 +154,8 @@ void Encode(const ReplaceLog& write, OperationSink* sink) {
   PutStart(write.partition, write.start, sink);
   // The old log may have been longer. With its end bound, recovery would call the new one damaged.
   const Offset start = write.start.point().offset;
-  Encode(PutBounds{write.partition, start, start}, sink);
+  PutReplicaNumber(write.partition, ReplicaField::kEndBound, start.value(), sink);
+  PutReplicaNumber(write.partition, ReplicaField::kHighWatermarkBound, start.value(), sink);
   if (const SharedPoint& state = write.start.state; state != nullptr) {
     Encode(PutProducers{write.partition, state->summary, state->producers, {}}, sink);
   } else {

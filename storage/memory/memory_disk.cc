@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <memory>
+#include <string>
 #include <utility>
 #include <variant>
 
@@ -18,11 +20,13 @@ namespace quorum::storage {
 namespace {
 
 void InstallWithOldEndBound(const ReplaceLog& install, MemoryImage* image) {
-  const std::string key = ReplicaKeyOf(install.partition, ReplicaField::kEndBound);
-  std::string bound;
-  const bool found = image->Get(ColumnFamily::kDefault, key, &bound).ok();
+  std::map<std::string, std::string> bounds;
+  for (const ReplicaField field : {ReplicaField::kEndBound, ReplicaField::kHighWatermarkBound}) {
+    const std::string key = ReplicaKeyOf(install.partition, field);
+    if (!image->Get(ColumnFamily::kDefault, key, &bounds[key]).ok()) bounds.erase(key);
+  }
   EncodeWriteSet(WriteSet{{install}}, image);
-  if (found) image->Put(ColumnFamily::kDefault, key, bound);
+  for (const auto& [key, bound] : bounds) image->Put(ColumnFamily::kDefault, key, bound);
 }
 
 void TrimWithoutVoters(TrimLog trim, MemoryImage* image) {

@@ -166,6 +166,17 @@ TEST_F(RecoverTest, AMissingTailIsDamageOnceABoundCoversIt) {
   EXPECT_THAT(DamageOf(kPartition), HasSubstr("once reached 8"));
 }
 
+TEST_F(RecoverTest, EqualBoundsTakeOneKeyAndStillShowAMissingTail) {
+  MakeLog(kPartition);
+  Apply(PutBounds{kPartition, Offset(8), Offset(8)});
+  std::string value;
+  EXPECT_TRUE(absl::IsNotFound(image_.Get(
+      ColumnFamily::kDefault, ReplicaKeyOf(kPartition, ReplicaField::kEndBound), &value)));
+  image_.Delete(ColumnFamily::kLog, OffsetKey(kPartition, Offset(3)));
+  image_.Delete(ColumnFamily::kLeaderEpochs, OffsetKey(kPartition, Offset(3)));
+  EXPECT_THAT(DamageOf(kPartition), HasSubstr("committed up to 8"));
+}
+
 TEST_F(RecoverTest, AnEmptyLogWithAWatermarkIsDamage) {
   Apply(BirthSet(kPartition));
   Apply(PutBounds{kPartition, Offset(0), Offset(5)});
