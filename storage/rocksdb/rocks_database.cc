@@ -14,6 +14,7 @@
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"
 #include "storage/rocksdb/named_reads.h"
+#include "storage/rocksdb/prepared_wal.h"
 #include "storage/rocksdb/table_check.h"
 #include "storage/rocksdb/wal_check.h"
 
@@ -136,6 +137,8 @@ void RocksSink::DeleteRange(ColumnFamily family, absl::string_view begin, absl::
 }
 
 absl::Status RocksSink::Commit() {
+  const rocksdb::Status marked = batch_.PutLogData(SliceOf(kEndMark));
+  CHECK(marked.ok()) << marked.ToString();
   database_.pace().NoteWrite(size());
   return StatusOfRocks(database_.db()->Write(SyncedWrite(), &batch_));
 }
@@ -149,7 +152,8 @@ rocksdb::Status RocksDatabase::OpenAs(Mode mode, const std::string& path, const 
   options.error_if_exists = mode == Mode::kCreate;
   options.wal_filter = wal_filter;
   std::unique_ptr<RocksDatabase> opened(new RocksDatabase());
-  opened->env_ = NameReads(tuning.env);
+  opened->preparing_env_ = PrepareWals(tuning.env, tuning.wal_step_bytes);
+  opened->env_ = NameReads(opened->preparing_env_.get());
   options.env = opened->env_.get();
   opened->pace_ = std::make_shared<BackgroundPace>(tuning.env->GetSystemClock());
   options.rate_limiter = opened->pace_;
@@ -208,7 +212,7 @@ std::optional<FatalError> RocksDatabase::OpenWholeReadOnly(
 
 std::optional<FatalError> RocksDatabase::CheckWal(const std::string& path,
                                                   const RocksTuning& tuning) {
-  if (auto error = CheckFragmentTypes(tuning.env, path)) return error;
+  if (auto error = CheckLogFiles(tuning.env, path)) return error;
   WalNumbers numbers;
   std::unique_ptr<RocksDatabase> tables;
   const rocksdb::Status status = OpenAs(Mode::kReadOnly, path, tuning, DieOf, &numbers, &tables);

@@ -105,7 +105,8 @@ class RocksDatabase : public Database {
   TornTails torn_tails_;
   // The files without their torn tails; null when there are none. Outlives db_.
   std::unique_ptr<rocksdb::Env> without_torn_tails_;
-  // Outlives the database.
+  // Both outlive the database, which uses the first through the second.
+  std::unique_ptr<rocksdb::Env> preparing_env_;
   std::unique_ptr<rocksdb::Env> env_;
   std::shared_ptr<BackgroundPace> pace_;
   std::unique_ptr<rocksdb::DB> db_;

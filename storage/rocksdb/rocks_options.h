@@ -25,6 +25,8 @@ struct RocksTuning {
   size_t metadata_memtable_bytes = size_t{8} << 20;
   // If all WALs together are larger than this, memtables are flushed so that old WALs can go.
   size_t wal_bytes_max = size_t{128} << 20;
+  // A WAL grows in steps of this size (prepared_wal.h).
+  size_t wal_step_bytes = size_t{1} << 20;
   // Batches of at least this size are written to blob files, once. Smaller ones are written again
   // by each compaction.
   // By default all batches go there, because a compaction can drop a damaged blob without reading

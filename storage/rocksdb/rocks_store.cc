@@ -46,6 +46,7 @@ std::optional<FatalError> WriteStart(uint64_t nonce, FoundStore* recovered, Rock
 // which is little more than all memtables of the log, and reserves room for a new WAL and manifest.
 uint64_t OpeningBytesMax(const RocksTuning& tuning) {
   const size_t memtable = std::max(tuning.log_memtable_bytes, tuning.metadata_memtable_bytes);
+  CHECK_LE(tuning.wal_step_bytes, memtable);
   return 5 * tuning.log_memtable_bytes + 2 * memtable + (size_t{16} << 20);
 }
 

@@ -2,11 +2,15 @@
 // records from the start of the file are kept; the question is whether the broken rest was ever
 // acknowledged.
 //
-// Disks write whole sectors. So after a power cut each sector of the unfinished write is either
-// complete or still zero, and at least one is zero. Damage such as a flipped bit usually leaves no
-// sector of zeros. In a WAL there is a second sign: each record is synced before the next one is
-// written. So if a whole record follows the broken one, the broken one was synced, and this is
-// damage.
+// Zeros follow the last record of a WAL (prepared_wal.h), so only the first broken fragment tells.
+// An unfinished write has left one of two signs in it:
+//
+// 1. The write breaks off: the file ends inside the fragment, or has only zeros from there on.
+// 2. A sector of the fragment is still zero. Disks write whole sectors, but in any order.
+//
+// A record may hold zeros of its own, so damage can show these signs too. Two findings overrule
+// them. If one changed bit makes the record whole, that bit has flipped. And in a WAL each record
+// is synced before the next one is written, so a whole record behind a missing sector is damage.
 
 #include "storage/rocksdb/torn_tail.h"
 
@@ -42,10 +46,23 @@ constexpr char kLast = 4;
 // The smallest sector size of disks. Larger sectors consist of several of these.
 constexpr size_t kSectorSize = 512;
 
-// RocksDB does not store the plain CRC-32C but this function of it.
-uint32_t Checksum(absl::string_view checked) {
-  const uint32_t crc = Crc32c(checked);
-  return ((crc >> 15) | (crc << 17)) + 0xa282ead8;
+// The CRC-32C that the header at the start of `fragment` names. RocksDB stores it rotated and with
+// a constant added.
+uint32_t NamedCrc(absl::string_view fragment) {
+  const uint32_t rotated =
+      static_cast<uint32_t>(ReadLittleEndian(fragment.substr(0, 4))) - 0xa282ead8;
+  return (rotated >> 17) | (rotated << 15);
+}
+
+// The end of the fragment at `at` according to its header, which may be damaged or incomplete.
+size_t NamedEnd(absl::string_view bytes, size_t at) {
+  if (at + kHeaderSize > bytes.size()) return at + kHeaderSize;
+  return at + kHeaderSize + ReadLittleEndian(bytes.substr(at + 4, 2));
+}
+
+// Also true if `from` lies behind the end.
+bool IsBlank(absl::string_view bytes, size_t from) {
+  return bytes.find_first_not_of('\0', from) == absl::string_view::npos;
 }
 
 // The size of the whole fragment that starts at `at`; 0 if there is none.
@@ -55,8 +72,7 @@ size_t FragmentSize(absl::string_view bytes, size_t at) {
   if (rest.size() < kHeaderSize || rest[6] < kFull || rest[6] > kLast) return 0;
   const size_t size = kHeaderSize + ReadLittleEndian(rest.substr(4, 2));
   if (size > rest.size()) return 0;
-  const bool whole = ReadLittleEndian(rest.substr(0, 4)) == Checksum(rest.substr(6, size - 6));
-  return whole ? size : 0;
+  return NamedCrc(rest) == Crc32c(rest.substr(6, size - 6)) ? size : 0;
 }
 
 // How far a log file is whole.
@@ -65,12 +81,16 @@ struct WholePart {
   size_t records_end = 0;
   // The beginning of the first broken fragment; at least the size of the file if there is none.
   size_t broken_at = 0;
+  // Whether earlier fragments have begun the broken record.
+  bool inside = false;
 };
 
-WholePart WholePartOf(absl::string_view bytes) {
-  size_t end = 0;
-  size_t at = 0;
-  for (bool inside = false; at < bytes.size();) {
+// A record must start at `from`.
+WholePart WholePartOf(absl::string_view bytes, size_t from = 0) {
+  size_t end = from;
+  size_t at = from;
+  bool inside = false;
+  while (at < bytes.size()) {
     const size_t left_in_block = kBlockSize - at % kBlockSize;
     if (left_in_block < kHeaderSize) {
       at += left_in_block;
@@ -85,19 +105,55 @@ WholePart WholePartOf(absl::string_view bytes) {
     inside = type == kFirst || type == kMiddle;
     if (!inside) end = at;
   }
-  return {end, at};
+  return {end, at, inside};
 }
 
-// Whether the bytes from `from` on contain a sector of zeros. Of the first sector only the part
-// after `from` counts, because an earlier write has filled the rest.
-bool LacksASector(absl::string_view bytes, size_t from) {
-  while (from < bytes.size()) {
-    const size_t end = std::min(bytes.size(), from - from % kSectorSize + kSectorSize);
-    const absl::string_view sector = bytes.substr(from, end - from);
-    if (sector.find_first_not_of('\0') == absl::string_view::npos) return true;
+// Whether one of the sectors that hold the bytes [from, to) is zero. Of the first sector only the
+// part after `from` counts, because an earlier write has filled the rest.
+bool LacksASector(absl::string_view bytes, size_t from, size_t to) {
+  while (from < std::min(to, bytes.size())) {
+    const size_t end = from - from % kSectorSize + kSectorSize;
+    if (IsBlank(bytes.substr(0, end), from)) return true;
     from = end;
   }
   return false;
+}
+
+// The one bit whose change gives `checked` the CRC `wanted`, counted from the first byte. A CRC is
+// linear: what a bit changes in it depends only on the distance of that bit from the end.
+std::optional<size_t> BitThatMendsCrc(absl::string_view checked, uint32_t wanted) {
+  constexpr uint32_t kPolynomial = 0x82f63b78;
+  const uint32_t difference = Crc32c(checked) ^ wanted;
+  uint32_t change = 1;
+  for (size_t bit = checked.size() * 8; bit > 0; --bit) {
+    change = (change >> 1) ^ ((change & 1) != 0 ? kPolynomial : 0);
+    if (change == difference) return bit - 1;
+  }
+  return std::nullopt;
+}
+
+// Whether one changed bit makes the broken record whole. A bit in a sector of zeros does not count,
+// because a power cut leaves exactly the same bytes if that sector holds no other bit.
+bool HasFlippedBit(absl::string_view bytes, const WholePart& whole) {
+  const size_t at = whole.broken_at;
+  if (at + kHeaderSize > bytes.size()) return false;
+  std::vector<size_t> suspects;
+  for (size_t bit = 0; bit < kHeaderSize * 8; ++bit) suspects.push_back(at * 8 + bit);
+  const size_t payload = at + kHeaderSize;
+  const absl::string_view checked = bytes.substr(at + 6, NamedEnd(bytes, at) - (at + 6));
+  if (const std::optional<size_t> bit = BitThatMendsCrc(checked, NamedCrc(bytes.substr(at)))) {
+    if (*bit >= 8) suspects.push_back(payload * 8 + *bit - 8);
+  }
+  std::string mended(bytes);
+  return std::any_of(suspects.begin(), suspects.end(), [&](size_t bit) {
+    const size_t byte = bit / 8;
+    if (LacksASector(bytes, std::max(at, byte - byte % kSectorSize), byte + 1)) return false;
+    mended[byte] = static_cast<char>(bytes[byte] ^ (1 << (bit % 8)));
+    const bool mends = FragmentSize(mended, at) > 0 &&
+                       WholePartOf(mended, whole.records_end).records_end > whole.records_end;
+    mended[byte] = bytes[byte];
+    return mends;
+  });
 }
 
 // Whether a whole record, or the whole first fragment of one, follows after `from`. Lengths before
@@ -108,6 +164,18 @@ bool RecordStartsBehind(absl::string_view bytes, size_t from) {
     if ((type == kFull || type == kFirst) && FragmentSize(bytes, at) > 0) return true;
   }
   return false;
+}
+
+LogEnd JudgeEnd(LogKind kind, absl::string_view bytes, const WholePart& whole) {
+  const size_t at = whole.broken_at;
+  if (IsBlank(bytes, at)) return whole.inside ? LogEnd::kUnfinished : LogEnd::kWhole;
+  if (HasFlippedBit(bytes, whole)) return LogEnd::kDamaged;
+  const size_t end = NamedEnd(bytes, at);
+  if (IsBlank(bytes, end - 1)) return LogEnd::kUnfinished;
+  // RocksDB may write a header and its payload with two calls, and a sector can show the first one.
+  const bool lacks = LacksASector(bytes, at, end) || LacksASector(bytes, at + kHeaderSize, end);
+  if (!lacks || (kind == LogKind::kWal && RecordStartsBehind(bytes, at))) return LogEnd::kDamaged;
+  return LogEnd::kUnfinished;
 }
 
 void AddTornTail(rocksdb::Env* env, LogKind kind, const std::string& path, const std::string& name,
@@ -182,11 +250,14 @@ class CutFileSystem : public rocksdb::FileSystemWrapper {
 
 }  // namespace
 
+LogEnd JudgeLogEnd(LogKind kind, absl::string_view bytes) {
+  return JudgeEnd(kind, bytes, WholePartOf(bytes));
+}
+
 std::optional<uint64_t> FindTornTail(LogKind kind, absl::string_view bytes) {
-  const size_t end = WholePartOf(bytes).records_end;
-  if (end == bytes.size() || !LacksASector(bytes, end)) return std::nullopt;
-  if (kind == LogKind::kWal && RecordStartsBehind(bytes, end)) return std::nullopt;
-  return end;
+  const WholePart whole = WholePartOf(bytes);
+  if (JudgeEnd(kind, bytes, whole) != LogEnd::kUnfinished) return std::nullopt;
+  return whole.records_end;
 }
 
 TornTails FindTornTails(rocksdb::Env* env, const std::string& path) {
@@ -209,7 +280,7 @@ TornTails FindTornTails(rocksdb::Env* env, const std::string& path) {
   return tails;
 }
 
-std::optional<FatalError> CheckFragmentTypes(rocksdb::Env* env, const std::string& path) {
+std::optional<FatalError> CheckLogFiles(rocksdb::Env* env, const std::string& path) {
   std::vector<std::string> names;
   // RocksDB reports a folder or a file that cannot be read.
   if (!env->GetChildren(path, &names).ok()) return std::nullopt;
@@ -218,10 +289,15 @@ std::optional<FatalError> CheckFragmentTypes(rocksdb::Env* env, const std::strin
     if (!NumberOfWal(name).has_value() && name != manifest) continue;
     std::string bytes;
     if (!rocksdb::ReadFileToString(env, path + "/" + name, &bytes).ok()) continue;
-    const size_t at = WholePartOf(bytes).broken_at;
+    const WholePart whole = WholePartOf(bytes);
+    const size_t at = whole.broken_at;
     if (at + kHeaderSize <= bytes.size() && static_cast<uint8_t>(bytes[at + 6]) > kLast) {
       return ErrorOfStatus(absl::DataLossError(
           absl::StrCat("the file ", name, " has a record of an unknown type at byte ", at)));
+    }
+    if (name != manifest && JudgeEnd(LogKind::kWal, bytes, whole) == LogEnd::kDamaged) {
+      return ErrorOfStatus(absl::DataLossError(
+          absl::StrCat("the file ", name, " has a damaged record at byte ", at)));
     }
   }
   return std::nullopt;

@@ -1,6 +1,6 @@
 // TornTail: the unfinished last write in a log file of RocksDB.
 //
-// A power cut during a write can leave any part of that write on the disk. The file has its new
+// A power cut during a write can leave any part of that write on the disk. The file may have its
 // size already, and the sectors that were not written read as zeros. RocksDB treats such a record
 // as damage and refuses to open, although the write was never acknowledged. It would be wrong as
 // well to drop each broken record at the end of a file, because it may be an acknowledged write
@@ -27,6 +27,10 @@
 
 namespace quorum::storage {
 
+// The last byte of each write in a WAL. No flipped bit makes it zero, so a write that breaks off
+// just before its end does not look like a damaged one.
+inline constexpr absl::string_view kEndMark = "\xff";
+
 enum class LogKind {
   // One record is written and synced at a time, so at most one can be unfinished.
   kWal,
@@ -35,6 +39,10 @@ enum class LogKind {
   // database notices that.
   kManifest,
 };
+
+// The state of a log file behind its whole records. kWhole: it ends there, or only zeros follow.
+enum class LogEnd { kWhole, kUnfinished, kDamaged };
+LogEnd JudgeLogEnd(LogKind kind, absl::string_view bytes);
 
 // The size to which a log file with the content `bytes` must be cut, which is the end of its last
 // whole record. Absent if no record is broken, or if the broken record is no unfinished write.
@@ -46,9 +54,10 @@ using TornTails = std::map<std::string, uint64_t>;
 // Examines the newest WAL and the current manifest of the database at `path`.
 TornTails FindTornTails(rocksdb::Env* env, const std::string& path);
 
-// CORRUPT if a WAL or the manifest has a fragment of a type that our databases never write. Call it
-// before RocksDB reads them, because RocksDB 9.10 reads such a fragment again without end.
-std::optional<FatalError> CheckFragmentTypes(rocksdb::Env* env, const std::string& path);
+// CORRUPT if a WAL has a damaged record, or if the manifest has a fragment of a type that our
+// databases never write. Call it before RocksDB reads them. RocksDB takes some damage for the end
+// of the file, and 9.10 reads a fragment of an unknown type again without end.
+std::optional<FatalError> CheckLogFiles(rocksdb::Env* env, const std::string& path);
 
 // An Env that shows the files of `env` as if the torn ones were cut already. Nothing on disk
 // changes. `env` must outlive the result.

@@ -61,11 +61,32 @@ TEST_F(DiskReserveTest, GrowsAsFarAsThereIsRoom) {
   EXPECT_EQ(reserve.held(), 20 * kMiB);
 }
 
+TEST_F(DiskReserveTest, AWalTakesTheLastBytesIfItsNextStepDoesNotFit) {
+  const std::string directory = disk_->folder() + "/data";
+  const std::string killed = FreshPath("killed");
+  FormatOrDie(directory);
+  StoreOptions options = MakeOptions(directory);
+  options.tuning.wal_step_bytes = kMiB;
+  options.tuning.log_memtable_bytes = 4 * kMiB;
+  const auto store = OpenOrDie(options);
+  WriteAndWait(store.get(), BirthSet(kPartition));
+  disk_->Fill(kMiB / 2);
+  for (int i = 0; i < 12; ++i) {
+    WriteAndWait(store.get(), AppendSet(kPartition, i, 1, i == 0, 1, 100'000));
+  }
+  CopyKilled(directory, killed);
+  const std::string wal = NewestFile(killed, ".log");
+  EXPECT_EQ(fs::file_size(wal), ReadWal(wal).size());
+  const auto again = OpenOrDie(MakeOptions(killed));
+  EXPECT_EQ(FindReplica(again->recovered(), kPartition)->log_end, Offset(12));
+}
+
 TEST_F(DiskReserveTest, AStoreOpensWithNoByteFree) {
   const std::string directory = disk_->folder() + "/data";
   FormatOrDie(directory);
   StoreOptions options = MakeOptions(directory);
   options.tuning.log_memtable_bytes = 2 * kMiB;
+  options.tuning.wal_step_bytes = RocksTuning().wal_step_bytes;
   {
     const auto store = OpenOrDie(options);
     WriteAndWait(store.get(), BirthSet(kPartition));

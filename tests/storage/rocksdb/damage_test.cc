@@ -47,7 +47,7 @@ class DamageTest : public ::testing::Test {
     }
     ASSERT_NE(NewestFile(source_, ".blob"), "");
     ASSERT_NE(NewestFile(source_, ".sst"), "");
-    ASSERT_GT(ReadFile(NewestFile(source_, ".log")).size(), 400u);
+    ASSERT_GT(ReadWal(NewestFile(source_, ".log")).size(), 400u);
   }
 
   static void FillTables(const std::string& live) {
@@ -143,7 +143,8 @@ class DamageTest : public ::testing::Test {
   Outcomes JudgeFlips(const std::string& file, size_t count) {
     Prng prng(count);
     Outcomes outcomes;
-    const size_t size = ReadFile(source_ + "/" + file).size();
+    const std::string path = source_ + "/" + file;
+    const size_t size = (fs::path(file).extension() == ".log" ? ReadWal : ReadFile)(path).size();
     const size_t step = std::max<size_t>(size / count, 1);
     for (size_t at = 0; at < size; at += step) {
       const size_t byte = std::min(at + prng.Below(step), size - 1);
@@ -231,7 +232,7 @@ TEST_F(DamageTest, AnEmptiedFile) {
 // lost, even if the cut is between two records.
 TEST_F(DamageTest, AShortenedWalBehindTheFloor) {
   const std::string wal = NewestFile(source_, ".log");
-  const std::string bytes = ReadFile(wal);
+  const std::string bytes = ReadWal(wal);
   Outcomes outcomes;
   for (size_t size = 0; size < bytes.size(); size += 1 + bytes.size() / 100) {
     const std::string copy = CopyOf(source_);
@@ -254,11 +255,11 @@ TEST_F(DamageTest, ATornWalTailAboveTheFloor) {
     options.writer.floor_idle = std::chrono::hours(1);
     const auto store = OpenOrDie(options);
     WriteAndWait(store.get(), BirthSet(kPartition));
-    floor_end = ReadFile(NewestFile(live, ".log")).size();
+    floor_end = ReadWal(NewestFile(live, ".log")).size();
     for (int i = 0; i < 4; ++i) WriteAndWait(store.get(), AppendSet(kPartition, i, 1, i == 0));
     CopyKilled(live, killed);
   }
-  const std::string bytes = ReadFile(NewestFile(killed, ".log"));
+  const std::string bytes = ReadWal(NewestFile(killed, ".log"));
   int64_t last_end = 0;
   for (size_t size = floor_end; size <= bytes.size(); size += 7) {
     const std::string copy = CopyOf(killed);
@@ -276,7 +277,7 @@ TEST_F(DamageTest, ATornWalTailAboveTheFloor) {
 TEST_F(DamageTest, ARefusalChangesNothing) {
   const std::string copy = CopyOf(source_);
   const std::string wal = NewestFile(copy, ".log");
-  std::string bytes = ReadFile(wal);
+  std::string bytes = ReadWal(wal);
   bytes[bytes.size() / 2] = static_cast<char>(bytes[bytes.size() / 2] ^ 1);
   WriteFile(wal, bytes);
   const std::string before = Snapshot(copy);

@@ -35,6 +35,13 @@ class TrackedFile : public rocksdb::FSWritableFileOwnerWrapper {
               PowerCutFileSystem* owner)
       : FSWritableFileOwnerWrapper(std::move(file)), path_(std::move(path)), owner_(*owner) {}
 
+  using FSWritableFileOwnerWrapper::Append;
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                           rocksdb::IODebugContext* debug) override {
+    const rocksdb::IOStatus status = FSWritableFileOwnerWrapper::Append(data, options, debug);
+    if (status.ok()) owner_.CountWrite(path_, data.size());
+    return status;
+  }
   rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
                          rocksdb::IODebugContext* debug) override {
     if (owner_.SyncFails(path_)) return rocksdb::IOStatus::NoSpace("injected sync failure");
@@ -95,7 +102,8 @@ void PowerCutFileSystem::AdoptKilled(const std::string& directory) {
     File& file = files_[Normal(entry.path().string())];
     file.durable_name = true;
     const bool is_wal = entry.path().extension() == ".log";
-    file.synced_bytes = is_wal ? 0 : fs::file_size(entry.path());
+    file.written_bytes = fs::file_size(entry.path());
+    file.synced_bytes = file.synced_size = is_wal ? 0 : file.written_bytes;
   }
 }
 
@@ -120,7 +128,9 @@ void PowerCutFileSystem::CopyNamed(
 
 void PowerCutFileSystem::CopyDurable(const std::string& directory, const std::string& target) {
   CopyNamed(directory, target, [](const std::string& path, const File& file) {
-    return ReadAll(path).substr(0, file.synced_bytes);
+    std::string bytes = ReadAll(path).substr(0, file.synced_bytes);
+    bytes.resize(file.synced_size);
+    return bytes;
   });
 }
 
@@ -129,10 +139,14 @@ void PowerCutFileSystem::CopyTorn(const std::string& directory, const std::strin
   CopyNamed(directory, target, [prng](const std::string& path, const File& file) {
     constexpr size_t kSector = 512;
     std::string bytes = ReadAll(path);
+    // Another thread may be in the middle of a write, which this read has seen only in parts.
+    const size_t size = std::max<size_t>(bytes.size(), file.synced_size);
+    bytes.resize(file.written_bytes);
     for (size_t at = file.synced_bytes; at < bytes.size(); at = at - at % kSector + kSector) {
       const size_t end = std::min(bytes.size(), at - at % kSector + kSector);
       if (prng->Below(2) == 0) std::fill(&bytes[at], &bytes[at] + (end - at), '\0');
     }
+    bytes.resize(size);
     return bytes;
   });
 }
@@ -164,10 +178,17 @@ void PowerCutFileSystem::BeforeSync(const std::string& path) {
   while (held_) released_.Wait(&mutex_);
 }
 
+void PowerCutFileSystem::CountWrite(const std::string& path, size_t bytes) {
+  MutexLock lock(&mutex_);
+  files_[path].written_bytes += bytes;
+}
+
 void PowerCutFileSystem::CountSync(const std::string& path) {
   {
     MutexLock lock(&mutex_);
-    files_[path].synced_bytes = fs::file_size(path);
+    File& file = files_[path];
+    file.synced_bytes = file.written_bytes;
+    file.synced_size = fs::file_size(path);
   }
   if (observer_) observer_();
 }

@@ -1,9 +1,9 @@
 // PowerCutFileSystem: the real file system, with a record of what was synced. A test can copy a
 // directory as a power cut would leave it, and can make syncs fail.
 //
-// After a power cut a file has the bytes up to its last sync. A new name or a rename survives if
-// its directory was synced afterwards. An unlink always survives. CopyTorn also keeps random parts
-// of the bytes that were not synced.
+// After a power cut a file has the bytes up to its last sync, and the size of that moment. A new
+// name or a rename survives if its directory was synced afterwards. An unlink always survives.
+// CopyTorn also keeps random parts of the bytes that were not synced.
 
 #pragma once
 
@@ -54,6 +54,7 @@ class PowerCutFileSystem : public rocksdb::FileSystemWrapper {
   bool SyncFails(const std::string& path) const;
   // Tells the observer, and waits while the syncs of `path` are held.
   void BeforeSync(const std::string& path);
+  void CountWrite(const std::string& path, size_t bytes);
   void CountSync(const std::string& path);
   void CountDirectorySync(const std::string& directory);
 
@@ -71,7 +72,10 @@ class PowerCutFileSystem : public rocksdb::FileSystemWrapper {
 
  private:
   struct File {
+    // A prepared file is larger than the bytes that were written to it.
+    uint64_t written_bytes = 0;
     uint64_t synced_bytes = 0;
+    uint64_t synced_size = 0;
     bool durable_name = false;
     // The content of the file under this name before a rename that is not durable yet.
     std::string old_content;

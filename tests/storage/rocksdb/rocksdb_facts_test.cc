@@ -241,6 +241,21 @@ TEST_F(TwoWalsTest, BothAreReplayed) {
   EXPECT_EQ(ReasonOfOurOpen(), "none");
 }
 
+// RocksDB does not sync the cut when it closes a WAL, so a power cut can bring the zeros back.
+TEST_F(TwoWalsTest, AnOlderWalMayKeepItsZerosButNotLoseARecordInThem) {
+  std::string wal = ReadWal(OlderWal());
+  const size_t last = LastRecord(wal);
+  const size_t end = wal.size();
+  wal.resize(RocksTuning().wal_step_bytes);
+  WriteFile(OlderWal(), wal);
+  EXPECT_EQ(NumberOfPlainOpen(true), number_);
+  EXPECT_EQ(ReasonOfOurOpen(), "none");
+  for (const size_t from : {end - 1, last + kHeaderSize, last}) {
+    WriteFile(OlderWal(), wal.replace(from, end - from, end - from, '\0'));
+    EXPECT_EQ(ReasonOfOurOpen(), kCorrupt) << from;
+  }
+}
+
 TEST_F(TwoWalsTest, AMissingWalIsNoticedOnlyWhenTracked) {
   ASSERT_EQ(unlink(OlderWal().c_str()), 0);
   EXPECT_EQ(NumberOfPlainOpen(false), number_)
@@ -250,7 +265,7 @@ TEST_F(TwoWalsTest, AMissingWalIsNoticedOnlyWhenTracked) {
 }
 
 TEST_F(TwoWalsTest, AShortenedOlderWalIsRefused) {
-  const std::string wal = ReadFile(OlderWal());
+  const std::string wal = ReadWal(OlderWal());
   WriteFile(OlderWal(), wal.substr(0, wal.size() / 2));
   EXPECT_EQ(ReasonOfOurOpen(), kCorrupt);
 }
@@ -258,7 +273,7 @@ TEST_F(TwoWalsTest, AShortenedOlderWalIsRefused) {
 // If the length of a record reaches beyond the file, RocksDB takes the record for an incomplete
 // end, even if another WAL follows. It skips the hole, and only the numbers of the writes show it.
 TEST_F(TwoWalsTest, AHoleThatTheDatabaseSkipsIsFoundByTheNumbers) {
-  const std::string wal = ReadFile(OlderWal());
+  const std::string wal = ReadWal(OlderWal());
   const size_t header = LastRecord(wal);
   int stepped_over = 0;
   // The last byte is the type, which the next test damages.
@@ -276,7 +291,7 @@ TEST_F(TwoWalsTest, AHoleThatTheDatabaseSkipsIsFoundByTheNumbers) {
 
 // RocksDB 9.10 never returns from a record that has the type of a recycled log.
 TEST_F(TwoWalsTest, ARecordOfAnotherTypeIsRefusedBeforeTheDatabaseReadsIt) {
-  std::string wal = ReadFile(OlderWal());
+  std::string wal = ReadWal(OlderWal());
   const size_t type = LastRecord(wal) + kHeaderSize - 1;
   for (int value = 5; value < 256; ++value) {
     wal[type] = static_cast<char>(value);

@@ -78,6 +78,8 @@ StoreOptions MakeOptions(const std::string& directory) {
   options.directory = directory;
   options.expected = MakeExpected();
   options.writer.clock = RealClock();
+  // The tests copy WALs very often.
+  options.tuning.wal_step_bytes = 64 << 10;
   static uint64_t starts = 0;
   options.start_nonce = ++starts;
   return options;
@@ -116,11 +118,28 @@ void CopyKilled(const std::string& source, const std::string& target) {
   if (fs::exists(DatabasePath(source))) {
     fs::copy(DatabasePath(source), DatabasePath(target), fs::copy_options::recursive);
   }
+  // A write can overtake the copy of a prepared WAL, which leaves a gap that no kill could leave.
+  for (const std::string& file : FilesBelow(target)) {
+    if (fs::path(file).extension() != ".log") continue;
+    const std::string live = source + "/" + file;
+    std::string copied = ReadFile(target + "/" + file);
+    for (std::string now = ReadFile(live); now != copied && fs::exists(live);
+         now = ReadFile(live)) {
+      copied = std::move(now);
+    }
+    WriteFile(target + "/" + file, copied);
+  }
 }
 
 std::string ReadFile(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
+}
+
+std::string ReadWal(const std::string& path) {
+  std::string bytes = ReadFile(path);
+  bytes.resize(bytes.find_last_not_of('\0') + 1);
+  return bytes;
 }
 
 void WriteFile(const std::string& path, const std::string& bytes) {

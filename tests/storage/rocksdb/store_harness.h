@@ -52,6 +52,8 @@ ReadResult ReadAndWait(RocksStore* store, PartitionId partition, Offset from, Of
 void CopyKilled(const std::string& source, const std::string& target);
 
 std::string ReadFile(const std::string& path);
+// A WAL without the zeros behind its last write.
+std::string ReadWal(const std::string& path);
 void WriteFile(const std::string& path, const std::string& bytes);
 // Paths of all files below `directory`, relative to it, sorted.
 std::vector<std::string> FilesBelow(const std::string& directory);

@@ -33,13 +33,13 @@ class TornTailTest : public ::testing::Test {
     options.writer.floor_idle = std::chrono::hours(1);
     const auto store = OpenOrDie(options);
     WriteAndWait(store.get(), BirthSet(kPartition));
-    before_first_ = ReadFile(NewestFile(live, ".log")).size();
+    before_first_ = ReadWal(NewestFile(live, ".log")).size();
     WriteAndWait(store.get(), AppendSet(kPartition, 0, 1, true, 1, 2000));
     WriteAndWait(store.get(), AppendSet(kPartition, 1, 1, false, 1, 2000));
-    before_last_ = ReadFile(NewestFile(live, ".log")).size();
+    before_last_ = ReadWal(NewestFile(live, ".log")).size();
     WriteAndWait(store.get(), AppendSet(kPartition, 2, 1, false, 1, 100'000));
     CopyKilled(live, killed_);
-    wal_ = ReadFile(NewestFile(killed_, ".log"));
+    wal_ = ReadWal(NewestFile(killed_, ".log"));
     ASSERT_GT(wal_.size(), before_last_ + 100'000);
   }
 
