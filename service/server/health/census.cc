@@ -22,7 +22,7 @@ Duration WalkPeriod(size_t replicas) {
 // The time between two walks while somebody waits for the result. A start may take minutes, and
 // each walk delays the appends of its moment.
 Duration HurriedWalkPeriod(size_t replicas) {
-  return std::chrono::milliseconds(std::clamp<size_t>(replicas / 2, 100, 1'000));
+  return std::chrono::milliseconds(std::clamp<size_t>(replicas / 40, 100, 1'000));
 }
 
 bool PlanReplacesADisk(const raft::VoterPlan& plan, const ReplicaKey& self) {

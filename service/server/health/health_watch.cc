@@ -24,10 +24,11 @@
 namespace quorum::server {
 namespace {
 
-// How often the other nodes are asked. At the start it is more often, because a rolling restart
-// waits for this node.
+// How often the other nodes are asked: by a ready node, by another one, and while a start waits for
+// the answers (health_pace.h).
 constexpr Duration kAskPeriod = std::chrono::seconds(1);
 constexpr Duration kAskPeriodAtStart = std::chrono::milliseconds(250);
+constexpr Duration kAskPeriodInHaste = std::chrono::milliseconds(50);
 // A quarantined replica is logged with the name of its topic. The log line waits this long for the
 // catalog, which tells the name.
 constexpr Duration kNameWait = std::chrono::seconds(10);
@@ -131,6 +132,7 @@ bool HealthWatch::Update(HealthInputs inputs) {
   TellCuts(heard);
   AddMargin(now, census, heard, &inputs);
   const bool became_ready = parts_.health.Update(inputs);
+  if (became_ready) pace_.NoteReady();
   TellWhyNotReady(now);
   return became_ready;
 }
@@ -150,6 +152,7 @@ void HealthWatch::NoteEvents(const HealthInputs& inputs) {
   if (std::exchange(refills_, refills) != refills) refilled_at_ = now;
   if (inputs.caught_up && !registered_at_.has_value()) registered_at_ = now;
   const bool wished = parts_.board.TakeWish();
+  if (wished) pace_.NoteWish(now);
   if (wished || refilled_at_ == now || registered_at_ == now) parts_.shards.AskForCensus(now);
 }
 
@@ -210,12 +213,15 @@ HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& cens
   for (const controller::NodeView& node : parts_.catalog.Nodes()) {
     if (node.key.id != self_.key.id) others.insert(node.key.id);
   }
-  if (now >= ask_at_) {
-    ask_at_ = now + (parts_.health.ready() ? kAskPeriod : kAskPeriodAtStart);
+  const Duration calm = parts_.health.ready() ? kAskPeriod : kAskPeriodAtStart;
+  if (now >= asked_at_ + (pace_.Hurries(now) ? kAskPeriodInHaste : calm)) {
+    asked_at_ = now;
+    std::optional<MonoTime> oldest;
+    if (registered_at_.has_value()) oldest = pace_.OldestCount(*registered_at_, now);
     // A node that starts may not know its partners yet, for example because its disk is new.
     std::set<NodeId> partners = parts_.health.was_ready() ? census.voters : others;
     partners.insert(census.leaders.begin(), census.leaders.end());
-    poll_.Ask(others, partners, registered_at_);
+    poll_.Ask(others, partners, oldest);
   }
   Heard heard = poll_.Collect(others);
   const transport::MarginReport own{census.margin, census.as_of, heard.reached};

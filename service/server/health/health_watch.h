@@ -18,6 +18,7 @@
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/health/census.h"
+#include "service/server/health/health_pace.h"
 #include "service/server/health/http_pages.h"
 #include "service/server/health/node_health.h"
 #include "service/server/health/shard_pool.h"
@@ -63,6 +64,9 @@ class HealthWatch {
   // all of them to NodeHealth. Returns true if the node has become ready just now.
   bool Update(HealthInputs inputs);
 
+  // Whether the next Update should follow soon, because this node or another one starts.
+  bool hurries() const { return pace_.Hurries(parts_.clock.Now()); }
+
   // Keeps the list of files that the database has lost. May wait for the disk.
   void NoteLostFiles(const std::vector<std::string>& files) { lost_files_.Set(files); }
 
@@ -90,9 +94,10 @@ class HealthWatch {
   const Self self_;
   const Parts parts_;
   transport::MarginPoll poll_;
-  MonoTime ask_at_;
+  MonoTime asked_at_ = MonoTime::min();
   // A call that has begun after this time cannot have reached an earlier process of this node.
   const MonoTime started_at_;
+  HealthPace pace_{started_at_};
   // When the catalog had registered this process. Older counts may speak of an earlier process, or
   // of the disk that this one replaces.
   std::optional<MonoTime> registered_at_;

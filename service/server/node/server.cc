@@ -68,6 +68,7 @@ namespace {
 
 // How often the node checks its own health, and looks for its cluster while it has no leader.
 constexpr Duration kHousekeepingPeriod = std::chrono::milliseconds(250);
+constexpr Duration kHousekeepingPeriodInHaste = std::chrono::milliseconds(50);
 // Readiness takes several checks in a row, which a small node would spend most of its start on.
 constexpr Duration kQuickStartPeriod = std::chrono::milliseconds(20);
 constexpr Duration kQuickStartTime = std::chrono::seconds(1);
@@ -395,7 +396,8 @@ MonoTime Server::Node::KeepHouse() {
   UpdateHealth();
   LookForLeader();
   const bool starts = !health.was_ready() && clock.Now() - started < kQuickStartTime;
-  return clock.Now() + (starts ? kQuickStartPeriod : kHousekeepingPeriod);
+  if (starts) return clock.Now() + kQuickStartPeriod;
+  return clock.Now() + (health_watch->hurries() ? kHousekeepingPeriodInHaste : kHousekeepingPeriod);
 }
 
 void Server::Node::TellGrowth() {

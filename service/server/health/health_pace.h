@@ -1,0 +1,46 @@
+// HealthPace: how often a node judges its health, and how new the counts of the others must be.
+//
+// A node becomes ready after several exchanges with the other nodes, and each of them waits for the
+// next round on both sides. So rounds are short while this node or another one starts, and long
+// otherwise, which keeps an idle node cheap.
+//
+// Thread: one.
+
+#pragma once
+
+#include <chrono>
+
+#include "service/base/time.h"
+
+namespace quorum::server {
+
+class HealthPace {
+ public:
+  explicit HealthPace(MonoTime started_at) : hurry_until_(started_at + kStartMax) {}
+
+  void NoteReady() { is_ready_ = true; }
+  // Another node has asked for a new count, which it does only during its start.
+  void NoteWish(MonoTime now) { help_until_ = now + kHelp; }
+
+  bool Hurries(MonoTime now) const {
+    return (!is_ready_ && now < hurry_until_) || now < help_until_;
+  }
+
+  // The time of the oldest count of another node that is good enough. A count from just after the
+  // registration may not show yet that this node has caught up, and the next one is seconds away.
+  // Counting is expensive, so the accepted age grows while a start drags on.
+  MonoTime OldestCount(MonoTime registered_at, MonoTime now) const {
+    return is_ready_ ? registered_at : now - (now - registered_at) / 8;
+  }
+
+ private:
+  // A start that takes longer waits for something else than the next round.
+  static constexpr Duration kStartMax = std::chrono::seconds(30);
+  static constexpr Duration kHelp = std::chrono::seconds(1);
+
+  const MonoTime hurry_until_;
+  MonoTime help_until_ = MonoTime::min();
+  bool is_ready_ = false;
+};
+
+}  // namespace quorum::server
