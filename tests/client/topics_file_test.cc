@@ -1,0 +1,91 @@
+#include "client/quorumctl/topics_file.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/base/text/byte_source.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+absl::StatusOr<std::vector<TopicSpec>> TopicsIn(const std::string& file) {
+  text::StringSource source(file);
+  return ReadTopicsFile(source);
+}
+
+std::string FileOfTopic(const std::string& members) {
+  return R"({"topics":[{"name":"a",)" + members + "}]}";
+}
+
+TEST(TopicsFileTest, TakesWindowsTextUnitsAndNumbers) {
+  const auto topics =
+      TopicsIn("\xEF\xBB\xBF" + FileOfTopic("\r\n"
+                                            R"("partitions":3,"replicas":null,"config":{)"
+                                            R"("retention.ms":6.048e+08,)"
+                                            R"("retention.bytes":-1,"segment.bytes":"1MiB"})"));
+  ASSERT_TRUE(topics.ok()) << topics.status();
+  EXPECT_EQ(topics->at(0).partitions, 3u);
+  EXPECT_EQ(topics->at(0).replicas, std::nullopt);
+  EXPECT_EQ(topics->at(0).config, (TopicConfig{{"retention.ms", "604800000"},
+                                               {"retention.bytes", "-1"},
+                                               {"segment.bytes", "1048576"}}));
+  EXPECT_TRUE(TopicsIn(R"({"topics":null})").value().empty());
+}
+
+TEST(TopicsFileTest, AFault_IsNamedWithItsPlace) {
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {" \n", "it is empty"},
+      {"{\n\"topics\": [\n  {,}\n]}", "line 3, column 4"},
+      {"{\"topics\": [", "line 1, column 13"},
+      {std::string("{\"topics\":[]}\0x", 15), "zero byte"},
+      {"\xFF\xFE{", "UTF-16"},
+      {std::string(100'000, '['), "nests deeper"},
+      {std::string(kTopicsFileBytesMax + 1, '\n'), "larger than 4 MiB"},
+      {"[]", "only member"},
+      {R"({"topics":[7]})", "topic 1: it must be an object"},
+      {R"({"topics":[{"name":"a"},{"name":"a"}]})", "topic 2 (a): an earlier topic"},
+      {R"({"topics":[{"name":"__a"}]})", "belong to the system"},
+      {FileOfTopic(R"("name":"b")"), "\"name\" twice"},
+      {FileOfTopic(R"("partition":1)"), "\"partition\" is not known"},
+      {FileOfTopic(R"("partitions":1.5)"), "[1, 10000], not 1.5"},
+      {FileOfTopic(R"("replicas":"3")"), "[1, 1000], not \"3\""},
+      {FileOfTopic(R"("config":{"retention":"1"})"), "no setting 'retention'"},
+      {FileOfTopic(R"("config":{"retention.ms":"soon"})"), "such as 90s"},
+      {FileOfTopic(R"("config":{"retention.ms":[]})"), "a string or a number"}};
+  for (const auto& [file, fault] : cases) {
+    EXPECT_THAT(std::string(TopicsIn(file).status().message()), testing::HasSubstr(fault));
+  }
+}
+
+TEST(TopicsFileTest, TheStep_DependsOnThePresentTopic) {
+  Topic topic;
+  topic.set_partition_count(1);
+  topic.set_replica_count(3);
+  topic.add_partitions()->add_replicas();
+  (*topic.mutable_config())["cleanup.policy"] = "delete";
+  (*topic.mutable_config())["retention.ms"] = "5";
+  const auto step = [&topic](const TopicSpec& spec) { return PlanTopicStep(spec, topic, 1); };
+  const auto fault = [](const auto& result) { return std::string(result.status().message()); };
+  EXPECT_EQ(PlanTopicStep({"a"}, std::nullopt, 0).value(), TopicStep::kCreate);
+  EXPECT_EQ(step({"a", 1, 3, {{"retention.ms", "5"}, {"segment.bytes", ""}}}).value(),
+            TopicStep::kKeep);
+  EXPECT_EQ(step({"a", 1, 1}).value(), TopicStep::kKeep) << "its assignment has one replica";
+  EXPECT_EQ(step({"a", {}, {}, {{"retention.ms", "6"}}}).value(), TopicStep::kAlter);
+  using testing::HasSubstr;
+  EXPECT_THAT(fault(step({"a", 2})), HasSubstr("1 partitions and not 2"));
+  EXPECT_THAT(fault(step({"a", 1, 2})), HasSubstr("quorum alter"));
+  EXPECT_THAT(fault(step({"a", 1, 3, {{"cleanup.policy", "compact"}}})),
+              HasSubstr("cannot change"));
+  EXPECT_THAT(fault(PlanTopicStep({"a", 1, 3, {{"retention.ms", "6"}}}, std::nullopt, 1)),
+              HasSubstr("needs cleanup.policy=delete"));
+  EXPECT_THAT(fault(PlanTopicStep({"a", 1, 3, {{"cleanup.policy", "delete"}}}, std::nullopt, 0)),
+              HasSubstr("cluster upgrade"));
+}
+
+}  // namespace
+}  // namespace quorum::client::quorumctl
