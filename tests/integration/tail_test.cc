@@ -98,6 +98,27 @@ TEST_F(TailTest, OneStreamShowsAllWhileTheLeaderIsKilled) {
   ExpectSequence(run_, 20);
 }
 
+// The readers want more messages than the node's budget has, and end at different records.
+TEST_F(TailTest, EachOfManyReadersGetsEveryRecordOnce) {
+  constexpr size_t kReaders = 200;
+  const Stubs& stubs = cluster_.stubs(before_.leader);
+  std::vector<TailRun> runs(kReaders);
+  std::vector<std::thread> readers;
+  for (size_t i = 0; i < kReaders; ++i) {
+    readers.emplace_back([&, i] {
+      v1::TailRequest request = FromStart();
+      request.set_max_records(static_cast<int64_t>(11 + i % 30));
+      runs[i] = RunTail(*stubs.log, request, kWaitMax, [](const TailRun&) { return false; });
+    });
+  }
+  AppendSome(stubs, 1, 40);
+  for (size_t i = 0; i < kReaders; ++i) {
+    readers[i].join();
+    EXPECT_TRUE(runs[i].status.ok()) << FailureOf(runs[i].status);
+    ExpectSequence(runs[i], 11 + i % 30);
+  }
+}
+
 TEST_F(TailTest, EndsWithItsProcessAndGoesOnAtTheNextOffset) {
   const int32_t follower = before_.leader % 3 + 1;
   AppendSome(cluster_.stubs(follower), 1, 10);

@@ -11,7 +11,7 @@
 // time.
 //
 // Thread: Post and Run may be called on any thread. The destructor first runs all queued work;
-// nobody may call Post or Run any more then.
+// only that work may still call Post or Run then.
 
 #pragma once
 
