@@ -1,6 +1,7 @@
 #include "service/controller/catalog/placement.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -9,20 +10,48 @@
 namespace quorum::controller {
 namespace {
 
-// Takes `count` of the nodes: each time the first one among those in the emptiest racks. Weak
-// nodes come after all others.
-std::vector<ReplicaKey> Spread(std::vector<ReplicaKey> order, uint32_t count, const Racks& racks,
-                               const std::set<NodeId>& weak) {
-  std::vector<ReplicaKey> chosen;
-  const auto cost = [&](const ReplicaKey& key) {
-    return std::make_pair(weak.count(key.id), CountRackMates(racks, chosen, key.id));
+// Holds all that the choice needs of a node, because a large topic in a large cluster looks at
+// nodes thirty million times, on the controller's only thread.
+struct PlacedNode {
+  ReplicaKey key;
+  bool weak = false;
+  // Equal for the nodes of one rack. A node without a rack has a number of its own.
+  size_t rack = 0;
+  NodeLoad load;
+};
+
+std::vector<PlacedNode> ListNodes(std::vector<ReplicaKey> live, std::map<NodeId, NodeLoad> load,
+                                  const Racks& racks, const std::set<NodeId>& weak) {
+  std::sort(live.begin(), live.end());
+  std::map<std::string, size_t> rack_numbers;
+  std::vector<PlacedNode> nodes;
+  for (const ReplicaKey& key : live) {
+    size_t rack = nodes.size();
+    const auto named = racks.find(key.id);
+    if (named != racks.end()) rack = rack_numbers.try_emplace(named->second, rack).first->second;
+    nodes.push_back({key, weak.count(key.id) > 0, rack, load[key.id]});
+  }
+  return nodes;
+}
+
+// Takes `count` of the nodes: each time the least loaded one in the emptiest racks, and of equal
+// ones the next from `first` on. Weak nodes come after all others.
+std::vector<PlacedNode*> Spread(std::vector<PlacedNode>& nodes, size_t first, uint32_t count) {
+  std::vector<PlacedNode*> chosen;
+  std::vector<uint32_t> in_rack(nodes.size());
+  const auto cost = [&in_rack](const PlacedNode* node) {
+    return std::make_tuple(node->weak, in_rack[node->rack], node->load.replicas);
   };
   while (chosen.size() < count) {
-    const auto next =
-        std::min_element(order.begin(), order.end(),
-                         [&](const auto& a, const auto& b) { return cost(a) < cost(b); });
-    chosen.push_back(*next);
-    order.erase(next);
+    PlacedNode* best = nullptr;
+    for (size_t i = first; i < first + nodes.size(); ++i) {
+      PlacedNode* node = &nodes[i < nodes.size() ? i : i - nodes.size()];
+      if (best != nullptr && cost(node) >= cost(best)) continue;
+      if (std::find(chosen.begin(), chosen.end(), node) == chosen.end()) best = node;
+    }
+    CHECK(best != nullptr);
+    chosen.push_back(best);
+    ++in_rack[best->rack];
   }
   return chosen;
 }
@@ -61,25 +90,18 @@ std::vector<std::vector<ReplicaKey>> Place(const std::vector<ReplicaKey>& live,
                                            const std::set<NodeId>& weak) {
   CHECK_GE(replica_count, 1u);
   CHECK_GE(live.size(), replica_count);
-  std::vector<std::vector<ReplicaKey>> assignments;
-  assignments.reserve(partition_count);
+  std::vector<PlacedNode> nodes = ListNodes(live, std::move(load), racks, weak);
+  std::vector<std::vector<ReplicaKey>> assignments(partition_count);
   for (uint32_t index = 0; index < partition_count; ++index) {
-    std::vector<ReplicaKey> order = live;
-    std::sort(order.begin(), order.end());
-    // The sorts below keep the order of equal nodes, so this rotation decides between them.
-    std::rotate(order.begin(), order.begin() + static_cast<int64_t>(index % order.size()),
-                order.end());
-    std::stable_sort(order.begin(), order.end(), [&load](const auto& a, const auto& b) {
-      return load[a.id].replicas < load[b.id].replicas;
+    std::vector<PlacedNode*> chosen = Spread(nodes, index % nodes.size(), replica_count);
+    std::stable_sort(chosen.begin(), chosen.end(), [](const PlacedNode* a, const PlacedNode* b) {
+      return std::tie(a->weak, a->load.leaders) < std::tie(b->weak, b->load.leaders);
     });
-    order = Spread(std::move(order), replica_count, racks, weak);
-    std::stable_sort(order.begin(), order.end(), [&](const auto& a, const auto& b) {
-      return std::make_pair(weak.count(a.id), load[a.id].leaders) <
-             std::make_pair(weak.count(b.id), load[b.id].leaders);
-    });
-    for (const ReplicaKey& key : order) ++load[key.id].replicas;
-    ++load[order.front().id].leaders;
-    assignments.push_back(std::move(order));
+    ++chosen.front()->load.leaders;
+    for (PlacedNode* node : chosen) {
+      ++node->load.replicas;
+      assignments[index].push_back(node->key);
+    }
   }
   return assignments;
 }
