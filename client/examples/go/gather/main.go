@@ -56,7 +56,7 @@ func main() {
 					Partition: &partition, Records: records, Producer: stamp}}}}})
 			answer, broken = stream.Recv()
 		}
-		// The stamp makes it safe to send the batch again, whatever has happened to it.
+		// The stamp makes it safe to send the batch again, even if it is in the log.
 		if broken != nil || answer.Topics[0].Partitions[0].GetCommitted() == nil {
 			must(quorum.Retry(ctx, stub.Append, &pb.AppendRequest{
 				Topic: topic, Partition: &partition, Records: records, Producer: stamp}))
