@@ -52,6 +52,7 @@ type LogServiceClient interface {
 	// Appends one batch to each of several partitions. The batches are independent: each has its own
 	// outcome. The call as a whole fails only with INVALID_REQUEST, INCONSISTENT_CLUSTER_ID,
 	// THROTTLED or SHUTTING_DOWN. Its `outcome` = "refused" then holds for all batches.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	AppendBatch(ctx context.Context, in *AppendBatchRequest, opts ...grpc.CallOption) (*AppendBatchResponse, error)
 	// Carries one AppendBatch after the other, which costs less than a call for each. The node
 	// answers a request before it reads the next one, so two requests at a time need two streams.
@@ -61,6 +62,9 @@ type LogServiceClient interface {
 	// The node ends a stream that is idle for a second, and one whose memory others wait for, with
 	// THROTTLED and `outcome` = "refused": send the request again on a new stream, at once. An older
 	// node answers UNIMPLEMENTED: use AppendBatch there.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
+	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
+	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	AppendStream(ctx context.Context, opts ...grpc.CallOption) (LogService_AppendStreamClient, error)
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
 	// end that the request names. The stream stays open when the leader changes. It ends with
@@ -287,6 +291,7 @@ type LogServiceServer interface {
 	// Appends one batch to each of several partitions. The batches are independent: each has its own
 	// outcome. The call as a whole fails only with INVALID_REQUEST, INCONSISTENT_CLUSTER_ID,
 	// THROTTLED or SHUTTING_DOWN. Its `outcome` = "refused" then holds for all batches.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	AppendBatch(context.Context, *AppendBatchRequest) (*AppendBatchResponse, error)
 	// Carries one AppendBatch after the other, which costs less than a call for each. The node
 	// answers a request before it reads the next one, so two requests at a time need two streams.
@@ -296,6 +301,9 @@ type LogServiceServer interface {
 	// The node ends a stream that is idle for a second, and one whose memory others wait for, with
 	// THROTTLED and `outcome` = "refused": send the request again on a new stream, at once. An older
 	// node answers UNIMPLEMENTED: use AppendBatch there.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
+	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
+	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	AppendStream(LogService_AppendStreamServer) error
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
 	// end that the request names. The stream stays open when the leader changes. It ends with

@@ -48,10 +48,14 @@ type ObserverServiceClient interface {
 	// its replica still follows the leader. A partition that an answer leaves out still has the same
 	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
 	// over the entries of the earlier one, which is then answered.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
 	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
 	// request before it reads the next one. A status that ends the stream is the outcome of the
 	// request without an answer. An older node answers UNIMPLEMENTED: use Fetch there.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
+	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
+	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	FetchStream(ctx context.Context, opts ...grpc.CallOption) (ObserverService_FetchStreamClient, error)
 	// Reads pieces of snapshots or images (KIP-630; docs/internals/snapshots.md). Any replica that
 	// holds the bytes answers, because they are equal everywhere. A snapshot is a head followed by an
@@ -177,10 +181,14 @@ type ObserverServiceServer interface {
 	// its replica still follows the leader. A partition that an answer leaves out still has the same
 	// leader in the same epoch, and nothing new. Two requests may be outstanding: the later one takes
 	// over the entries of the earlier one, which is then answered.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
 	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
 	// request before it reads the next one. A status that ends the stream is the outcome of the
 	// request without an answer. An older node answers UNIMPLEMENTED: use Fetch there.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
+	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
+	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	FetchStream(ObserverService_FetchStreamServer) error
 	// Reads pieces of snapshots or images (KIP-630; docs/internals/snapshots.md). Any replica that
 	// holds the bytes answers, because they are equal everywhere. A snapshot is a head followed by an
