@@ -3,15 +3,38 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "client/call_flow.h"
+#include "client/calls.h"
 #include "client/client_core.h"
 #include "client/waiter.h"
 #include "service/base/check.h"
 
 namespace quorum::client {
 namespace {
+
+// Shorter than the time from the start of one pod to the stop of the next in a rolling update.
+constexpr Duration kFollowNodesPeriod = std::chrono::seconds(2);
+
+bool NamesHost(const std::string& address) {
+  return address.rfind('[', 0) != 0 &&
+         address.find_first_not_of("0123456789.:") != std::string::npos;
+}
+
+// Nodes behind a name may all get new addresses, one after the other, while the client talks to
+// only one of them. When that one stops, a DNS cache may still hold the old addresses. So the
+// client must know the new ones by then.
+void FollowNodes(ClientCore* core) {
+  core->loop.RunAfter(kFollowNodesPeriod, [core] {
+    if (core->closing) return;
+    if (core->reached) AskForNodes(*core);
+    FollowNodes(core);
+  });
+}
 
 uint64_t SeedOf(const ClientOptions& options, const Clock& clock) {
   if (options.seed != 0) return options.seed;
@@ -33,7 +56,12 @@ std::shared_ptr<ClientCore> MakeCore(ClientOptions options) {
 
 }  // namespace
 
-QuorumClient::QuorumClient(ClientOptions options) : core_(MakeCore(std::move(options))) {}
+QuorumClient::QuorumClient(ClientOptions options) : core_(MakeCore(std::move(options))) {
+  const std::vector<std::string>& bootstrap = core_->options.bootstrap;
+  if (std::any_of(bootstrap.begin(), bootstrap.end(), NamesHost)) {
+    core_->loop.Post([core = core_.get()] { FollowNodes(core); });
+  }
+}
 
 QuorumClient::~QuorumClient() {
   Waiter<bool> drained;

@@ -161,6 +161,30 @@ TEST(AppendTest, LeaderKnownByIdOnly_IsLookedUp) {
   EXPECT_EQ(first.describe_cluster.requests().size(), 1u);
 }
 
+TEST(AppendTest, NameThatLeadsNowhereLater_ClientKnowsTheOtherNodes) {
+  FakeNode first;
+  FakeNode other;
+  first.append.Always(CommitAt(1, 1, 3));
+  other.append.Always(CommitAt(2, 2, 4));
+  v1::DescribeClusterResponse cluster;
+  cluster.add_nodes()->set_node_id(1);
+  cluster.mutable_nodes(0)->add_endpoints()->set_address(first.address());
+  // The client's own look-up of the leader comes before the other node has its address.
+  first.describe_cluster.Then([cluster](auto*, const auto&, auto* answer) {
+    *answer = cluster;
+    return grpc::Status::OK;
+  });
+  cluster.add_nodes()->set_node_id(2);
+  cluster.mutable_nodes(1)->add_endpoints()->set_address(other.address());
+  SetAnswer(first.describe_cluster, cluster);
+  const auto client = ClientOf({"localhost" + first.address().substr(first.address().find(':'))});
+  ASSERT_TRUE(std::holds_alternative<Committed>(client->Append()));
+  // The third question shows that the second one was answered.
+  ASSERT_TRUE(first.describe_cluster.Await(3));
+  first.Kill();
+  EXPECT_TRUE(std::holds_alternative<Committed>(client->Append()));
+}
+
 TEST(AppendTest, TransientRefusal_IsRepeatedUntilItSucceeds) {
   FakeNode node;
   for (const char* reason : {kNoLeader, "THROTTLED", "SHUTTING_DOWN", "NOT_LEADER"}) {
