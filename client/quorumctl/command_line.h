@@ -43,6 +43,8 @@ struct TopicApply {
   // "-" is standard input.
   std::string file;
   bool dry_run = false;
+  // For a topic that is created, if the file names no number. A topic that exists may have any.
+  std::optional<uint32_t> default_replicas = std::nullopt;
 };
 
 struct TopicDelete {

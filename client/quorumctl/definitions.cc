@@ -181,9 +181,11 @@ void Definitions::DefineTopicVerbs() {
   AddConfig(create);
   CLI::App* apply = AddVerb(topic, "apply", kTopicApplyHelp,
                             [](const Words& words, const CLI::App&) -> MadeCommand {
-                              return TopicApply{words.path, words.dry_run};
+                              return TopicApply{words.path, words.dry_run, Given(words.replicas)};
                             });
   AddPath(apply, "FILE", "The topics as JSON; - is standard input");
+  apply->add_option("--default-replicas", words_.replicas, "For new topics without \"replicas\"")
+      ->check(InRange(1, 1000));
   apply->add_flag("--dry-run", words_.dry_run, "Show the changes, and do not make them");
   CLI::App* remove = AddVerb(topic, "delete", kTopicDeleteHelp,
                              [](const Words& words, const CLI::App&) -> MadeCommand {

@@ -58,6 +58,8 @@ struct Words {
   int64_t producer_id = 0;
   int32_t producer_epoch = 0;
   int32_t node = 0;
+  // Apart from `node`, because CLI11 stores a variable of the environment for every verb.
+  int32_t own_node = 0;
   bool internal = false;
   bool tombstone = false;
   bool verbose = false;

@@ -84,10 +84,10 @@ void Definitions::DefineNodeVerbs() {
 
   CLI::App* prepare = AddVerb(node, "prepare-stop", kNodePrepareStopHelp,
                               [](const Words& words, const CLI::App&) -> MadeCommand {
-                                return NodePrepareStop{NodeId(words.node), words.http};
+                                return NodePrepareStop{NodeId(words.own_node), words.http};
                               });
   // A hook of Kubernetes expands no variable, and the image has no shell.
-  prepare->add_option("NODE", words_.node, "The node's id")
+  prepare->add_option("NODE", words_.own_node, "The node's id")
       ->envname("QUORUM_NODE_ID")
       ->required()
       ->check(IsNodeId());

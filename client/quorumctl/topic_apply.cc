@@ -35,9 +35,10 @@ absl::StatusOr<std::vector<TopicSpec>> LoadTopicsFile(const std::string& path, S
 
 class TopicApplication {
  public:
-  TopicApplication(std::vector<TopicSpec> wanted, bool dry_run, const Session& session)
+  TopicApplication(std::vector<TopicSpec> wanted, const TopicApply& command, const Session& session)
       : wanted_(std::move(wanted)),
-        dry_run_(dry_run),
+        dry_run_(command.dry_run),
+        default_replicas_(command.default_replicas),
         session_(session),
         waiting_(session, session.timeout) {}
 
@@ -74,6 +75,11 @@ class TopicApplication {
             Advice(error, code, "quorumctl topic list")};
   }
 
+  TopicSpec WithDefault(TopicSpec spec) const {
+    if (!spec.replicas.has_value()) spec.replicas = default_replicas_;
+    return spec;
+  }
+
   std::optional<Obstacle> Round() {
     const Result<ClusterDescription> cluster = session_.admin.DescribeCluster(waiting_.Call());
     if (!cluster.ok()) return ObstacleOf(CallKind::kRead, "", cluster.error());
@@ -88,7 +94,7 @@ class TopicApplication {
       session_.Warn(obstacle->why);
     }
     for (const TopicStep step : steps) {
-      if (auto obstacle = Take(step, wanted_[done_])) return obstacle;
+      if (auto obstacle = Take(step, WithDefault(wanted_[done_]))) return obstacle;
       ++done_;
     }
     return std::nullopt;
@@ -123,7 +129,7 @@ class TopicApplication {
         std::count_if(cluster.nodes().begin(), cluster.nodes().end(),
                       [](const auto& node) { return node.live() && !node.draining(); });
     for (size_t i = 0; i < steps.size(); ++i) {
-      const TopicSpec& spec = wanted_[done_ + i];
+      const TopicSpec spec = WithDefault(wanted_[done_ + i]);
       const uint32_t replicas = spec.replicas.value_or(1);
       if (steps[i] != TopicStep::kCreate || replicas <= live) continue;
       return Obstacle{true, ExitCode::kRefused,
@@ -156,6 +162,7 @@ class TopicApplication {
 
   const std::vector<TopicSpec> wanted_;
   const bool dry_run_;
+  const std::optional<uint32_t> default_replicas_;
   const Session& session_;
   Waiting waiting_;
   // The number of topics that are as the file wants them.
@@ -176,7 +183,7 @@ ExitCode RunVerb(const TopicApply& command, Session& session) {
     return ExitCode::kFailed;
   }
   if (wanted->empty()) session.Warn("the file names no topic");
-  return TopicApplication(*std::move(wanted), command.dry_run, session).Run();
+  return TopicApplication(*std::move(wanted), command, session).Run();
 }
 
 }  // namespace quorum::client::quorumctl

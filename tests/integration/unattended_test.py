@@ -109,6 +109,11 @@ class UnattendedTest(unittest.TestCase):
         hook = spawn(f"node prepare-stop --http={HTTP[2]}", ("env", "QUORUM_NODE_ID=2"))
         self.assertEqual(finish(hook), "node 2 may stop: it does not run\n")
 
+    def test_0_the_own_node_id_is_only_for_prepare_stop(self) -> None:
+        for command in ("node drain 4", "node remove 4", "cluster resize 4"):
+            process = spawn(command + " --timeout=100ms", ("env", "QUORUM_NODE_ID=2"))
+            self.assertRegex(finish(process, 4), r"quorumctl: [a-z ]+ 4:")
+
     def test_0_first_process_ends_on_sigterm(self) -> None:
         unshare = ("unshare", "--map-root-user", "--pid", "--kill-child")
         if subprocess.run([*unshare, "true"], check=False).returncode != 0:
@@ -144,6 +149,15 @@ class UnattendedTest(unittest.TestCase):
         self.assertEqual(ctl("topic apply topics.json"), "created b\naltered a\n")
         await_well(3)
         self.assertEqual(ctl("topic apply topics.json"), "kept b\nkept a\n")
+
+    def test_2_default_replicas_are_only_for_new_topics(self) -> None:
+        write_topics({"name": "small"}, {"name": "c"})
+        self.assertIn("topic c needs 4 live nodes",
+                      ctl("topic apply topics.json --default-replicas=4 --timeout=3s", 5))
+        self.assertEqual(ctl("topic apply topics.json --default-replicas=1"),
+                         "kept small\ncreated c\n")
+        self.assertEqual(json.loads(ctl("topic describe c -o json"))["replicaCount"], 1)
+        ctl("topic delete c")
 
     def test_3_backups_rotate_and_spare_other_files(self) -> None:
         def back_up() -> pathlib.Path:
