@@ -41,7 +41,8 @@ storage:
   # Default: the default class of the cluster.
   className: ""
 
-# A Job creates these topics, and changes their settings. It deletes no topic. For example:
+# A Job creates these topics, and changes their settings. It deletes no topic. A new topic has
+# one partition and three replicas, or one replica on one node. For example:
 #   - name: orders
 #     partitions: 3
 #     replicas: 3

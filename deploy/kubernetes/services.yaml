@@ -1,36 +1,49 @@
-# Gives each pod a name, such as quorum-1.quorum-peers, under which the nodes reach each other. Pods
-# that are not ready must have a name too, because a node becomes ready only after it has reached
-# the others.
+# deploy/render.sh has made this file from deploy/chart/templates/services.yaml.
+# Gives each pod a name. Unready pods have one too, because they become ready only after they have
+# found each other.
 apiVersion: v1
 kind: Service
 metadata:
   name: quorum-peers
   labels:
     app.kubernetes.io/name: quorum
+    app.kubernetes.io/instance: "quorum"
+    app.kubernetes.io/part-of: quorum
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: quorum
   ports:
-    - name: grpc
-      port: 7101
-      appProtocol: kubernetes.io/h2c
+    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
 ---
-# Gives clients one name for all ready pods, dns:///quorum:7101. The service is headless: with a
-# cluster IP, the single connection of a client would stay at one pod. Without one, gRPC gets all
-# addresses and distributes the calls itself.
+# The addresses of all ready pods under one name, for clients that spread their calls themselves.
 apiVersion: v1
 kind: Service
 metadata:
   name: quorum
   labels:
     app.kubernetes.io/name: quorum
+    app.kubernetes.io/instance: "quorum"
+    app.kubernetes.io/part-of: quorum
 spec:
   clusterIP: None
   selector:
     app.kubernetes.io/name: quorum
   ports:
-    - name: grpc
-      port: 7101
-      appProtocol: kubernetes.io/h2c
+    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
+---
+# One address that leads to any ready pod. It never changes, so no DNS cache can make it stale.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorum-any
+  labels:
+    app.kubernetes.io/name: quorum
+    app.kubernetes.io/instance: "quorum"
+    app.kubernetes.io/part-of: quorum
+spec:
+  selector:
+    app.kubernetes.io/name: quorum
+  ports:
+    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}

@@ -1,28 +1,21 @@
+# deploy/render.sh has made this file from deploy/chart/templates/statefulset.yaml.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: quorum
   labels:
     app.kubernetes.io/name: quorum
+    app.kubernetes.io/instance: "quorum"
+    app.kubernetes.io/part-of: quorum
 spec:
   serviceName: quorum-peers
-  # Change this number with deploy/scale.sh.
   replicas: 3
-  # Node ids start at 1, and node N is the pod quorum-N.
-  ordinals:
-    start: 1
-  # All pods start at once, because a pod becomes ready only after it has found the cluster. On a
-  # first start, the pods therefore need each other.
+  # Pod N is node N, and node ids start at 1.
+  ordinals: {start: 1}
+  # A pod becomes ready only with a majority, so no pod may wait for another to be ready.
   podManagementPolicy: Parallel
-  # A pause between two pods of a rolling update. Older versions of Kubernetes ignore it with the
-  # policy Parallel, so nothing relies on it: readiness and the preStop hook protect the majority.
-  minReadySeconds: 10
-  updateStrategy:
-    type: RollingUpdate
-  # The volumes hold the logs, so they stay when the pods are deleted.
-  persistentVolumeClaimRetentionPolicy:
-    whenDeleted: Retain
-    whenScaled: Retain
+  updateStrategy: {type: RollingUpdate}
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels:
       app.kubernetes.io/name: quorum
@@ -30,161 +23,152 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: quorum
+        app.kubernetes.io/instance: "quorum"
+        app.kubernetes.io/part-of: quorum
       annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "7201"
+        kubectl.kubernetes.io/default-container: quorumd
         prometheus.io/path: /metrics
+        prometheus.io/port: "7201"
+        prometheus.io/scrape: "true"
     spec:
-      # The preStop hook takes 85 s at most, or 560 s if it must move the replicas of the pod.
-      # SIGTERM follows, and the process then ends within 10 s (--shutdown-timeout-ms).
+      serviceAccountName: quorum
       terminationGracePeriodSeconds: 600
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
       affinity:
+        # Two voters on one machine would fail together.
         podAntiAffinity:
-          # If two voters were on one machine, one failure could stop both.
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: quorum
+              labelSelector: {matchLabels: {app.kubernetes.io/name: quorum}}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: quorum
+          labelSelector: {matchLabels: {app.kubernetes.io/name: quorum}}
       initContainers:
+        # Makes the data directory on a blank volume, and leaves a formatted one alone.
         - name: format
-          image: quorum:latest
+          command: [quorumd, format]
+          args:
+            - --data-dir=/var/lib/quorum/data
+            - "--cluster-id=quorum"
+            - --node-id=$(QUORUM_NODE_ID)
+            - --founder=1@quorum-1.quorum-peers.$(NAMESPACE).svc:7101
+            - --found-with=quorum-2.quorum-peers.$(NAMESPACE).svc:7201,quorum-3.quorum-peers.$(NAMESPACE).svc:7201
+            - --also-ask=quorum-peers.$(NAMESPACE).svc:7201
+            - --founding-mark=quorum-founded
+            - --kube-api=https://kubernetes.default.svc:443
+          image: quorum:0.2.0
           imagePullPolicy: IfNotPresent
-          command: ["/bin/bash", "/etc/quorum/format.sh"]
-          env: &identity
-            - name: NODE_ID
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            - name: NAMESPACE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.namespace
-            # Newer versions of Kubernetes copy this label from the machine to the pod. Without the
-            # label, the value is empty and the node names no rack.
-            - name: RACK
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
-            - name: CLUSTER_ID
-              valueFrom:
-                configMapKeyRef:
-                  name: quorum
-                  key: cluster-id
-          securityContext: &confined
+          securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            capabilities:
-              drop: ["ALL"]
+            capabilities: {drop: [ALL]}
+          terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            - name: QUORUM_NODE_ID
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          resources:
+            requests: {cpu: "1", memory: 1Gi}
+            limits: {memory: 1Gi}
           volumeMounts:
-            - name: data
-              mountPath: /var/lib/quorum
-            - name: config
-              mountPath: /etc/quorum
-              readOnly: true
-            - name: founding
-              mountPath: /etc/quorum-founding
-              readOnly: true
+            - {name: data, mountPath: /var/lib/quorum}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         - name: quorumd
-          image: quorum:latest
-          imagePullPolicy: IfNotPresent
           args:
             - serve
             - --data-dir=/var/lib/quorum/data
-            - --cluster-id=$(CLUSTER_ID)
-            - --node-id=$(NODE_ID)
-            - --listen-address=0.0.0.0:7101
-            - --advertised-address=quorum-$(NODE_ID).quorum-peers.$(NAMESPACE).svc:7101
-            - --http-address=0.0.0.0:7201
+            - "--cluster-id=quorum"
+            - --node-id=$(QUORUM_NODE_ID)
+            - --listen-address=[::]:7101
+            - --http-address=[::]:7201
+            # A name would lead to the pod's last address for as long as a DNS cache keeps that.
+            - --advertised-address=$(POD_IP):7101
+            - --bootstrap=quorum-1.quorum-peers.$(NAMESPACE).svc:7101,quorum-2.quorum-peers.$(NAMESPACE).svc:7101,quorum-3.quorum-peers.$(NAMESPACE).svc:7101
             - --rack=$(RACK)
-            # A node that joins finds the cluster at these addresses. Three are enough, because
-            # every node knows the others.
-            - "--bootstrap=quorum-1.quorum-peers.$(NAMESPACE).svc:7101,\
-              quorum-2.quorum-peers.$(NAMESPACE).svc:7101,\
-              quorum-3.quorum-peers.$(NAMESPACE).svc:7101"
-          env: *identity
+          image: quorum:0.2.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            - name: QUORUM_NODE_ID
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            # Empty unless Kubernetes copies this label from the machine to the pod.
+            - name: RACK
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
           ports:
-            - name: grpc
-              containerPort: 7101
-            - name: http
-              containerPort: 7201
-          # Succeeds when the node has read its data directory. A log of tens of gigabytes needs
-          # minutes, so the probe allows ten.
+            - {name: grpc, containerPort: 7101}
+            - {name: http, containerPort: 7201}
+          # A node may need minutes to read a large data directory.
           startupProbe:
-            grpc:
-              port: 7101
-              service: startup
-            periodSeconds: 5
+            grpc: {port: 7101, service: startup}
+            periodSeconds: 1
             timeoutSeconds: 3
-            failureThreshold: 120
-          # Fails when the node's own threads hang. It does not depend on other nodes or on a
-          # majority.
+            failureThreshold: 600
+          # Fails only if the node's own threads hang, and never because of other nodes.
           livenessProbe:
-            grpc:
-              port: 7101
-              service: liveness
+            grpc: {port: 7101, service: liveness}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Succeeds when the node has caught up and is not stopping. A rolling update waits for
-          # this.
+          # Succeeds when the node has caught up. Rolling updates and evictions wait for that.
           readinessProbe:
-            grpc:
-              port: 7101
-              service: readiness
-            periodSeconds: 5
+            grpc: {port: 7101, service: readiness}
+            periodSeconds: 2
             timeoutSeconds: 3
-            failureThreshold: 2
-          # Kubernetes stops a pod even if a partition then loses its majority. This hook waits
-          # until no partition does.
+            failureThreshold: 3
+          # Kubernetes stops a pod even if a partition then loses its majority, so the pod waits here.
+          # A hook expands no variable, so the command reads QUORUM_NODE_ID itself.
           lifecycle:
             preStop:
               exec:
-                command: ["/bin/bash", "/etc/quorum/before-stop.sh"]
+                command:
+                  - quorumctl
+                  - node
+                  - prepare-stop
+                  - --http=127.0.0.1:7201
+                  - --timeout=570s
           resources:
-            requests:
-              cpu: "1"
-              memory: 1Gi
-            limits:
-              memory: 1Gi
-          securityContext: *confined
+            requests: {cpu: "1", memory: 1Gi}
+            limits: {memory: 1Gi}
           volumeMounts:
-            - name: data
-              mountPath: /var/lib/quorum
-            - name: config
-              mountPath: /etc/quorum
-              readOnly: true
+            - {name: data, mountPath: /var/lib/quorum}
       volumes:
-        - name: config
-          configMap:
-            name: quorum
-        - name: founding
-          configMap:
-            name: quorum-founding
-            optional: true
+        # Only the init container gets this token, for the mark.
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap:
+                  name: kube-root-ca.crt
+                  items: [{key: ca.crt, path: ca.crt}]
+              - downwardAPI:
+                  items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
+  # Kubernetes refuses each change of this template, so it has no labels.
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
-        accessModes: ["ReadWriteOnce"]
+        accessModes: [ReadWriteOnce]
         resources:
           requests:
             storage: 20Gi

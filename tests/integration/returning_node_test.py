@@ -20,10 +20,15 @@ import uuid
 
 import case_report
 import generated_stubs
-import pods
 from local_cluster import WAIT_SECONDS, wait_until
 
-pods.enter_namespaces()
+# The test starts again in namespaces of its own, so that no process or mount outlives it.
+if os.environ.get("QUORUM_IN_NAMESPACES") != "1":
+    unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"]
+    if os.geteuid() != 0:
+        unshare += ["--user", "--map-root-user"]
+    os.execvpe("unshare", unshare + [sys.executable, "-B"] + sys.argv,
+               dict(os.environ, QUORUM_IN_NAMESPACES="1"))
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 PORT = 7101
@@ -59,6 +64,10 @@ class NameServer:
         return header + question + b"".join(records)
 
 
+def run(*words, **settings):
+    subprocess.run(words, check=True, **settings)
+
+
 def name(node):
     return f"n{node}.quorum.test:{PORT}"
 
@@ -67,15 +76,15 @@ class ReturningNodeTest(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
-        pods.run("ip", "link", "set", "lo", "up")
-        pods.run("mount", "--bind", self.folder / "resolv.conf", "/etc/resolv.conf")
-        self.addCleanup(pods.run, "umount", "/etc/resolv.conf")
+        run("ip", "link", "set", "lo", "up")
+        run("mount", "--bind", self.folder / "resolv.conf", "/etc/resolv.conf")
+        self.addCleanup(run, "umount", "/etc/resolv.conf")
         self.hosts = {f"n{node}": f"127.0.1.{node}" for node in (1, 2, 3)}
         self.name_server = NameServer(self.hosts)
         voters = ",".join(f"{node}@{name(node)}:{uuid.uuid4()}" for node in (1, 2, 3))
         for node in (1, 2, 3):
-            pods.run(QUORUMD, "format", *self.identity(node), f"--initial-voters={voters}",
-                     stdout=subprocess.DEVNULL)
+            run(QUORUMD, "format", *self.identity(node), f"--initial-voters={voters}",
+                stdout=subprocess.DEVNULL)
         self.nodes = {node: self.start(node) for node in (1, 2, 3)}
         for node in self.nodes:
             self.await_ready(node)
@@ -104,8 +113,8 @@ class ReturningNodeTest(unittest.TestCase):
         from quorum.v1 import log_pb2, log_pb2_grpc
 
         # Each node has one of these partitions alone, so node 1 must forward one append to node 3.
-        pods.run(QUORUMCTL, "topic", "create", "t", "--partitions=3", "--replicas=1",
-                 f"--bootstrap={name(1)}", "--timeout=30s", stdout=subprocess.DEVNULL)
+        run(QUORUMCTL, "topic", "create", "t", "--partitions=3", "--replicas=1",
+            f"--bootstrap={name(1)}", "--timeout=30s", stdout=subprocess.DEVNULL)
         stub = log_pb2_grpc.LogServiceStub(
             self.enterContext(grpc.insecure_channel(f"{self.hosts['n1']}:{PORT}")))
 

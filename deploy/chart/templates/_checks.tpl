@@ -36,7 +36,7 @@
   {{- end -}}
 {{- end -}}
 {{- range $place, $variable := .Values.extraEnv -}}
-  {{- if has .name (list "NODE_ID" "NAMESPACE" "POD_IP" "RACK") -}}
+  {{- if has .name (list "QUORUM_NODE_ID" "NAMESPACE" "POD_IP" "RACK") -}}
     {{- fail (printf "extraEnv[%d].name: the chart sets this variable itself; remove %s" $place .name) -}}
   {{- end -}}
 {{- end -}}

@@ -1,7 +1,7 @@
 {{/* The parts of a node's pod. statefulset.yaml puts them together. */}}
 
 {{- define "quorum.identityEnv" -}}
-- name: NODE_ID
+- name: QUORUM_NODE_ID
   valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
 - name: NAMESPACE
   valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -10,7 +10,7 @@
 {{- define "quorum.identityFlags" -}}
 - --data-dir=/var/lib/quorum/data
 - {{ printf "--cluster-id=%s" (.Values.clusterId | default (include "quorum.name" .)) | quote }}
-- --node-id=$(NODE_ID)
+- --node-id=$(QUORUM_NODE_ID)
 {{- end }}
 
 {{/*
@@ -79,6 +79,7 @@ all pods at each scaling.
     - {name: http, containerPort: 7201}
   {{- include "quorum.probes" . | nindent 2 }}
   # Kubernetes stops a pod even if a partition then loses its majority, so the pod waits here.
+  # A hook expands no variable, so the command reads QUORUM_NODE_ID itself.
   lifecycle:
     preStop:
       exec:

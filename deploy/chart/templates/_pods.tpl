@@ -52,8 +52,6 @@ The spec of a pod that runs one command. Takes a dict:
 {{- define "quorum.toolPod" -}}
 {{ include "quorum.pod" .root }}
 restartPolicy: Never
-{{- /* The kernel gives SIGTERM no default action in process 1, so the command must not be it. */}}
-shareProcessNamespace: true
 containers:
   - name: {{ first .command }}
     command: {{ toJson .command }}

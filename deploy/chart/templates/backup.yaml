@@ -11,7 +11,7 @@ metadata:
   labels: {{- include "quorum.toolLabels" . | nindent 4 }}
 spec:
   schedule: {{ quote $backup.schedule }}
-  # Backups of a cluster that is not restored yet would push the good ones out.
+  # A cluster that is half restored or stopped has nothing worth a backup.
   suspend: {{ or $backup.restorePod (eq .Values.recovery true) }}
   concurrencyPolicy: Forbid
   jobTemplate:

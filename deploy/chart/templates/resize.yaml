@@ -1,4 +1,4 @@
-{{- /* A cluster that needs a recovery cannot answer, and would block the upgrade that begins it. */ -}}
+{{- /* All nodes stop for a recovery, so none must be drained. */ -}}
 {{- if not .Values.recovery -}}
 {{- $name := include "quorum.name" . -}}
 {{- $command := list "quorumctl" "cluster" "resize" (toString (int .Values.replicas)) "--wait" "--if-running" (printf "--timeout=%s" .Values.drainTimeout) -}}

@@ -2,14 +2,12 @@
 {{- $name := printf "%s-topics" (include "quorum.name" .) -}}
 {{- $topics := list -}}
 {{- range .Values.topics -}}
-  {{- /* Without a number, a topic that is made while only pod 1 has joined would get one replica. */ -}}
-  {{- $topic := merge (omit . "config") (dict "replicas" (min 3 (int $.Values.replicas))) -}}
   {{- $config := dict -}}
   {{- /* Helm reads numbers as floats, and would write 8.64e+07. */ -}}
   {{- range $key, $value := .config -}}
     {{- $_ := set $config $key (kindIs "string" $value | ternary $value (int64 $value | toString)) -}}
   {{- end -}}
-  {{- $topics = append $topics (set $topic "config" $config) -}}
+  {{- $topics = append $topics (set (omit . "config") "config" $config) -}}
 {{- end -}}
 {{- $file := dict "topics" $topics | toPrettyJson -}}
 apiVersion: v1
@@ -20,6 +18,8 @@ metadata:
 data:
   topics.json: | {{- $file | nindent 4 }}
 ---
-{{- $command := list "quorumctl" "topic" "apply" "/etc/quorum/topics.json" "--timeout=10m" }}
+{{- /* Otherwise a topic that is made while only pod 1 has joined would get one replica. */}}
+{{- $default := printf "--default-replicas=%d" (min 3 (int .Values.replicas)) }}
+{{- $command := list "quorumctl" "topic" "apply" "/etc/quorum/topics.json" $default "--timeout=10m" }}
 {{ include "quorum.job" (dict "root" . "name" "topics" "command" $command "input" $file "volume" (dict "configMap" (dict "name" $name)) "path" "/etc/quorum") }}
 {{- end }}
