@@ -1,5 +1,5 @@
 #!/bin/bash
-# ./dev lint [--fix]: checks formats, shell scripts, Kubernetes manifests, tidy rules and layering.
+# ./dev lint [--fix]: checks formats, shell scripts, tidy rules and layering.
 # New files also get the usual checkers of their language (checkers.bash).
 # The compiler's checks of locks and of includes are a part of every build instead.
 #
@@ -92,10 +92,6 @@ shell_check() {
   files dev .ci/run '*.sh' '*.bash' | xargs -0 -r shellcheck -x
 }
 
-kubernetes_schemas() {
-  .ci/dev/check_manifests.py "${tools}" deploy/kubernetes/*.yaml
-}
-
 dockerfile_check() {
   "$(.ci/dev/install_hadolint.sh)" deploy/Dockerfile
 }
@@ -155,7 +151,6 @@ for sources in tests/releases/*/source.tar.gz; do
   check "buf breaking, against $(basename "${sources%/*}")" buf_breaking "${sources}"
 done
 check "shellcheck" shell_check
-check "Kubernetes schemas" kubernetes_schemas
 check "hadolint" dockerfile_check
 check_new_files
 bazel_checks //tests/tidy/... //tests/layering/...

@@ -1,4 +1,4 @@
-"""Tests .ci/run with a false ./dev, which only prints counts. Both commands must run, and the last
+"""Tests .ci/run with a false ./dev, which only prints counts. All commands must run, and the last
 line must be the sum of their counts."""
 
 import os
@@ -13,26 +13,32 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__
 
 
 class CiRunTest(unittest.TestCase):
-    def run_ci(self, test, polyglot):
-        """Returns the last line, and whether the exit code was 0. `test` and `polyglot` are the
-        lines of bash that the false ./dev runs for these commands."""
+    def run_ci(self, test, polyglot, kube="echo 0 passed, 0 failed"):
+        """Returns the last line, and whether the exit code was 0. The arguments are the lines
+        of bash that the false ./dev runs for these commands."""
         with tempfile.TemporaryDirectory() as folder:
             os.mkdir(os.path.join(folder, ".ci"))
             shutil.copy(os.path.join(ROOT, ".ci", "run"), os.path.join(folder, ".ci", "run"))
             dev = os.path.join(folder, "dev")
             with open(dev, "w", encoding="utf-8") as stream:
                 stream.write(f"#!/bin/bash\ncase $1 in\ntest) {test} ;;\npolyglot) {polyglot} ;;\n")
-                stream.write("esac\n")
+                stream.write(f"kube) {kube} ;;\nesac\n")
             os.chmod(dev, 0o755)
             done = subprocess.run(
                 ["bash", os.path.join(folder, ".ci", "run")], stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False,
             )
-        return done.stdout.decode().splitlines()[-1], done.returncode == 0
+        self.lines = done.stdout.decode().splitlines()
+        return self.lines[-1], done.returncode == 0
 
     def test_counts_add_up(self):
         self.assertEqual(self.run_ci("echo 7 passed, 0 failed", "echo 2 passed, 0 failed"),
                          ("9 passed, 0 failed", True))
+
+    def test_a_skipped_part_is_counted_with_its_reason(self):
+        passes, kube = "echo 2 passed, 0 failed", "echo skipped: no root; echo 1 passed, 0 failed"
+        self.assertEqual(self.run_ci(passes, passes, kube), ("5 passed, 0 failed", True))
+        self.assertEqual(self.lines[-3:-1], ["all together, with 1 skipped:", "skipped: no root"])
 
     def test_second_runs_when_the_first_fails(self):
         self.assertEqual(self.run_ci("echo 7 passed, 3 failed; exit 1", "echo 2 passed, 0 failed"),

@@ -1,0 +1,210 @@
+"""Tests the chart, and the judge of the walk, without a cluster. Needs helm in PATH."""
+
+import json
+import subprocess
+import tarfile
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+import case_report
+import history
+import manual
+import yaml
+
+DEPLOY = manual.ROOT / "deploy"
+# Turns on each optional object, except those of the recovery.
+EVERYTHING = {"topics": [{"name": "a"}], "backup": {"enabled": True, "restorePod": True},
+              "networkPolicy": {"enabled": True}}
+# Values that must be refused, each after the name that the error must contain.
+WRONG = [
+    ("replicas", {"replicas": 0}),
+    ("replicas", {"replicas": 2}),
+    ("replicas", {"replicas": "3"}),
+    ("replicas", {"replicas": None}),
+    ("replicaCount", {"replicaCount": 3}),
+    ("profile", {"profile": "tiny"}),
+    ("founding", {"founding": False}),
+    ("recovery", {"recovery": "yes"}),
+    ("mark/apiServer", {"mark": {"apiServer": "http://10.0.0.1"}}),
+    ("fullnameOverride", {"fullnameOverride": "Quorum"}),
+    ("fullnameOverride", {"fullnameOverride": "q" * 41}),
+    ("clusterId", {"clusterId": "two words"}),
+    ("image/repository", {"image": {"repository": "quorum:1"}}),
+    ("image/tag", {"image": {"tag": 1.10}}),
+    ("storage/size", {"storage": {"size": "20GB"}}),
+    ("storageClass", {"storage": {"storageClass": "fast"}}),
+    ("topics/0/name", {"topics": [{"name": "a b"}]}),
+    ("topics/0/name", {"topics": [{"name": "__metadata"}]}),
+    ("topics/0/partitions", {"topics": [{"name": "a", "partitions": 0}]}),
+    ("topics/0/config", {"topics": [{"name": "a", "config": {"retention.ms": 1.5}}]}),
+    ("topics[1].name", {"topics": [{"name": "a"}, {"name": "a"}]}),
+    ("topics[0].replicas", {"topics": [{"name": "a", "replicas": 5}]}),
+    ("backup/schedule", {"backup": {"schedule": "daily"}}),
+    ("backup/keep", {"backup": {"keep": 0}}),
+    ("backup.restorePod", {"backup": {"restorePod": True}}),
+    ("networkPolicy/clients/0", {"networkPolicy": {"clients": [{}]}}),
+    ("terminationGracePeriodSeconds", {"terminationGracePeriodSeconds": 30}),
+    ("drainTimeout", {"drainTimeout": "soon"}),
+    ("resources/limits/memory", {"resources": {"limits": {"memory": "1GB"}}}),
+    ("extraFlags/0", {"extraFlags": ["shards=1"]}),
+    ("extraFlags[0]", {"extraFlags": ["--data_dir=/tmp"]}),
+    ("extraEnv[0].name", {"extraEnv": [{"name": "POD_IP", "value": "x"}]}),
+    ("podLabels", {"podLabels": {"app.kubernetes.io/name": "other"}}),
+    ("podLabels", {"podLabels": {"team": "a"}, "commonLabels": {"team": "b"}}),
+]
+
+Objects = dict[tuple[str, str], Any]
+
+
+def helm(*words: str, values: object) -> "subprocess.CompletedProcess[str]":
+    return subprocess.run(["helm", *words, str(DEPLOY / "chart"), "--values=-"],
+                          input=json.dumps(values), text=True, capture_output=True, check=False)
+
+
+def by_name(text: str) -> Objects:
+    return {(found["kind"], found["metadata"]["name"]): found
+            for found in yaml.safe_load_all(text) if found}
+
+
+def render(values: object, *words: str, release: str = "quorum") -> Objects:
+    done = helm("template", *words, release, values=values)
+    assert done.returncode == 0, done.stderr
+    return by_name(done.stdout)
+
+
+def pods(objects: Objects) -> Objects:
+    """The pods and the templates of pods."""
+    found = {}
+    for (kind, name), pod in objects.items():
+        if kind == "CronJob":
+            pod = pod["spec"]["jobTemplate"]
+        if kind in ("Pod", "Job", "CronJob", "StatefulSet"):
+            found[kind, name] = pod["spec"].get("template", pod)
+    return found
+
+
+def node_pod(values: object) -> Any:
+    return pods(render(values))["StatefulSet", "quorum"]
+
+
+def jobs(values: object) -> set[str]:
+    return {name for kind, name in render(values, "--no-hooks") if kind == "Job"}
+
+
+class ChartTest(unittest.TestCase):
+    maxDiff = None
+
+    def test_lint(self) -> None:
+        for values in ({}, EVERYTHING, {"recovery": True}, manual.example_values()):
+            done = helm("lint", "--strict", values=values)
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def test_install_and_upgrade_render_the_same(self) -> None:
+        self.assertEqual(render(EVERYTHING), render(EVERYTHING, "--is-upgrade"))
+
+    def test_wrong_values_are_refused_by_name(self) -> None:
+        for name, values in WRONG:
+            done = helm("template", "quorum", values=values)
+            self.assertNotEqual(done.returncode, 0, values)
+            self.assertIn(name, done.stderr, values)
+
+    def test_plain_manifests_are_those_of_the_chart(self) -> None:
+        def texts(folder: Path) -> dict[str, str]:
+            return {path.name: path.read_text() for path in folder.iterdir()}
+
+        with tempfile.TemporaryDirectory() as folder:
+            subprocess.run([DEPLOY / "render.sh", folder], check=True)
+            fresh = texts(Path(folder))
+        self.assertEqual(texts(DEPLOY / "kubernetes"), fresh, "run deploy/render.sh")
+        self.assertEqual(by_name("---\n".join(fresh.values())), render({}, "--no-hooks"))
+
+    def test_immutable_fields_are_those_of_13b958d(self) -> None:
+        with tarfile.open(Path(__file__).with_name("manifests-13b958d.tar.gz")) as archive:
+            files = filter(None, map(archive.extractfile, archive))
+            old = by_name("---\n".join(file.read().decode() for file in files))
+        for values in ({}, EVERYTHING | {"profile": "small", "commonLabels": {"team": "a"}}):
+            new = render(values)
+            for key, fields in {
+                ("StatefulSet", "quorum"):
+                    ("selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates"),
+                ("Service", "quorum"): ("clusterIP",),
+                ("Service", "quorum-peers"): ("clusterIP",),
+            }.items():
+                for field in fields:
+                    self.assertEqual(new[key]["spec"][field], old[key]["spec"][field], field)
+
+    def test_selectors_find_only_the_nodes_of_their_release(self) -> None:
+        ours, theirs = render(EVERYTHING), render(EVERYTHING, release="other")
+        self.assertEqual(set(ours) & set(theirs), set())
+        for (kind, _), found in ours.items():
+            if kind in ("Service", "StatefulSet", "PodDisruptionBudget"):
+                selector = found["spec"]["selector"]
+                wanted = selector.get("matchLabels", selector).items()
+                self.assertEqual([key for key, pod in pods(ours | theirs).items()
+                                  if wanted <= pod["metadata"]["labels"].items()],
+                                 [("StatefulSet", "quorum")])
+
+    def test_each_pod_has_resources_and_the_shared_values(self) -> None:
+        shared = {"imagePullSecrets": [{"name": "s"}], "nodeSelector": {"a": "b"},
+                  "tolerations": [{"operator": "Exists"}], "priorityClassName": "high"}
+        values = EVERYTHING | shared | {"commonLabels": {"team": "a"},
+                                        "image": {"repository": "localhost:5000/q", "tag": "1"}}
+        found = pods(render(values) | render(values | {"recovery": True}))
+        self.assertEqual(len(found), 10)
+        for pod in found.values():
+            self.assertEqual({name: pod["spec"][name] for name in shared}, shared)
+            self.assertEqual(pod["metadata"]["labels"]["team"], "a")
+            self.assertIs(pod["spec"]["automountServiceAccountToken"], False)
+            for container in pod["spec"]["containers"] + pod["spec"].get("initContainers", []):
+                self.assertEqual(container["image"], "localhost:5000/q:1")
+                self.assertEqual(set(container["resources"]["requests"]), {"cpu", "memory"})
+                self.assertIn("memory", container["resources"]["limits"])
+
+    def test_only_a_founder_with_a_mark_gets_a_token(self) -> None:
+        spec = node_pod({})["spec"]
+        self.assertEqual([[mount["name"] for mount in container["volumeMounts"]]
+                          for container in spec["initContainers"] + spec["containers"]],
+                         [["data", "account"], ["data"]])
+        for values in ({"founding": "never"}, {"mark": {"enabled": False}}):
+            self.assertNotIn("volumes", node_pod(values)["spec"])
+            self.assertNotIn("Role", [kind for kind, _ in render(values)])
+
+    def test_scaling_leaves_the_pods_as_they_are(self) -> None:
+        self.assertEqual(node_pod({"replicas": 3}), node_pod({"replicas": 7}))
+
+    def test_a_changed_job_has_a_new_name(self) -> None:
+        first = {"topics": [{"name": "a"}]}
+        for change in ({"topics": [{"name": "b"}]}, {"image": {"tag": "9"}},
+                       {"commonLabels": {"a": "b"}}):
+            self.assertEqual(len(jobs(first) | jobs(first | change)), 2, change)
+        self.assertEqual(jobs(first), jobs(first | {"replicas": 5}))
+
+    def test_large_numbers_of_a_topic_keep_their_digits(self) -> None:
+        topic = {"name": "a", "partitions": 3, "config": {"retention.bytes": 10**12}}
+        text = render({"topics": [topic]})["ConfigMap", "quorum-topics"]["data"]["topics.json"]
+        self.assertEqual(json.loads(text),
+                         {"topics": [topic | {"config": {"retention.bytes": "1000000000000"}}]})
+
+    def test_an_empty_list_of_peers_admits_nobody(self) -> None:
+        policy = render({"networkPolicy": {"enabled": True, "clients": []}})
+        (rule,) = policy["NetworkPolicy", "quorum"]["spec"]["ingress"]
+        self.assertEqual([peer["podSelector"]["matchLabels"] for peer in rule["from"]],
+                         [{"app.kubernetes.io/name": name} for name in ("quorum", "quorum-tools")])
+
+
+class HistoryTest(unittest.TestCase):
+    def test_faults_are_found(self) -> None:
+        self.assertIsNone(history.first_fault("123", 3))
+        for values, fault in (("124", "3 is lost"), ("12", "3 to 3 are lost"),
+                              ("1223", "2 is doubled"), ("132", "3 comes before record 2")):
+            self.assertIn(fault, history.first_fault(list(values), 3) or "")
+
+    def test_a_pause_belongs_to_the_step_in_which_it_ends(self) -> None:
+        self.assertEqual(history.longest_pause([0, 10, 11, 14], since=5), 10)
+        self.assertEqual(history.longest_pause([0, 10, 11, 14], since=10), 3)
+
+
+if __name__ == "__main__":
+    case_report.main()

@@ -1,0 +1,44 @@
+# Makes images for tests.
+# shellcheck shell=bash
+
+# Paths in the root of an image.
+LOADER=lib64/ld-linux-x86-64.so.2
+LIBRARIES=usr/lib/x86_64-linux-gnu
+
+# pack_image NAME ROOT ENTRY_POINT: prints an archive in the format of `docker save`, whose one
+# layer is the folder ROOT. ENTRY_POINT is a list in JSON.
+pack_image() (
+  folder="$(mktemp -d)"
+  trap 'rm -rf "${folder}"' EXIT
+  tar -C "$2" -cf "${folder}/layer.tar" .
+  cat >"${folder}/config.json" <<END
+{"os": "linux", "architecture": "amd64",
+ "config": {"User": "65532:65532", "Env": ["PATH=/bin:/usr/local/bin"], "Entrypoint": $3},
+ "rootfs": {"type": "layers", "diff_ids": ["sha256:$(sha256sum <"${folder}/layer.tar" | cut -c1-64)"]}}
+END
+  echo "[{\"Config\": \"config.json\", \"RepoTags\": [\"$1\"], \"Layers\": [\"layer.tar\"]}]" \
+    >"${folder}/manifest.json"
+  tar -C "${folder}" -c manifest.json config.json layer.tar
+)
+
+# unpack_image ARCHIVE ROOT
+unpack_image() {
+  local layers layer
+  layers="$(tar -xOf "$1" manifest.json | /usr/bin/python3 -c \
+    'import json, sys; print(*json.load(sys.stdin)[0]["Layers"])')" || return
+  mkdir -m 755 "$2"
+  for layer in ${layers}; do tar -xOf "$1" "${layer}" | tar -xz -C "$2" || return; done
+}
+
+# add_programs ROOT PROGRAM...: copies programs of this machine to ROOT/bin, with the libraries that
+# ROOT lacks.
+add_programs() {
+  local root="$1" programs library
+  mapfile -t programs < <(type -P "${@:2}")
+  install -D -t "${root}/bin" "${programs[@]}"
+  [[ -e "${root}/${LOADER}" ]] || install -D "/${LOADER}" "${root}/${LOADER}"
+  for library in $(ldd "${programs[@]}" | awk '$2 == "=>" { print $3 }'); do
+    [[ -e "${root}/${LIBRARIES}/${library##*/}" ]] ||
+      install -D -t "${root}/${LIBRARIES}" "${library}"
+  done
+}

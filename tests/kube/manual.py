@@ -1,0 +1,38 @@
+"""The commands and the example values of deploy/README.md."""
+
+import dataclasses
+import re
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = (ROOT / "deploy/README.md").read_text()
+
+
+@dataclasses.dataclass(frozen=True)
+class Block:
+    """An indented block. Its lines that begin with "# " must be parts of the output."""
+
+    commands: str
+    expected: tuple[str, ...]
+
+
+def blocks() -> dict[tuple[str, int], Block]:
+    """All blocks, by the title of their section and their place in it."""
+    _, *parts = re.split(r"^## (.*)\n", PAGE, flags=re.MULTILINE)
+    found = {}
+    for title, section in zip(parts[::2], parts[1::2], strict=True):
+        for place, text in enumerate(re.findall(r"(?:^    .*\n)+", section, re.MULTILINE)):
+            lines = [line[4:] for line in text.splitlines()]
+            found[title, place] = Block(
+                "\n".join(line for line in lines if not line.startswith("# ")),
+                tuple(line[2:] for line in lines if line.startswith("# ")))
+    return found
+
+
+def example_values() -> dict[str, Any]:
+    (text,) = re.findall(r"^```yaml\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+    values: dict[str, Any] = yaml.safe_load(text)
+    return values

@@ -1,0 +1,67 @@
+"""Events that stop a whole cluster. It must come back with its records, or wait and say why."""
+
+import json
+import time
+
+import history
+import manual
+from load import Load
+from namespace import expect
+from story import Story
+
+# Far below the ten minutes after which Kubernetes kills a pod.
+STOP_SECONDS = 90
+
+
+def tell(story: Story) -> None:
+    space, nodes = story.space, story.nodes
+    with story.step("install"):
+        space.write_values(manual.example_values())
+        space.follow("Install")
+        nodes.await_whole(3)
+        load = story.start_load()
+    with story.step("uninstall, and install again", may_pause=True):
+        directories = nodes.directories()
+        space.follow("Uninstall")
+        expect(not nodes.pods(), "pods are left")
+        space.follow("Install")
+        nodes.await_whole(3)
+        expect(nodes.directories() == directories, "a node has a new directory")
+    with story.step("recover from the loss of two volumes", may_pause=True):
+        # A recovery may lose the newest records, so there must be none on their way.
+        load.hold()
+        nodes.lose_volumes(2, 3)
+        space.follow("Recover from a lost majority", 0)
+        space.follow("Recover from a lost majority", 1,
+                     lost=f"--lost={directories[2]} --lost={directories[3]}")
+        nodes.await_whole(3)
+    with story.step("back up"):
+        saved = len(load.values)
+        space.follow("Back up")
+    with story.step("check the whole history"):
+        story.finish_load()
+    lose_everything(story, load, saved)
+
+
+def lose_everything(story: Story, load: Load, saved: int) -> None:
+    space, nodes = story.space, story.nodes
+    topic_id = json.loads(nodes.ctl("topic describe orders -o json"))["topicId"]
+    with story.step("lose all volumes: the pods wait, and say why"):
+        nodes.lose_volumes(1, 2, 3)
+        space.await_log("quorum-1", "has existed")
+        space.await_log("quorum-2", "not ready")
+        expect(not nodes.ready(), "a pod is ready")
+    with story.step("pods that wait end on SIGTERM"):
+        began = time.monotonic()
+        space.run("kubectl delete pod quorum-1 quorum-2")
+        expect(time.monotonic() - began < STOP_SECONDS, "the pods were slow to end")
+    with story.step("begin again: an old reader is refused"):
+        space.follow("Begin again after all volumes are lost")
+        nodes.ctl("topic create orders")
+        nodes.await_whole(3)
+        space.refused(f"kubectl exec client -- quorumctl tail orders:0 --until-end --id={topic_id}",
+                      str(topic_id))
+    with story.step("restore"):
+        space.follow("Restore")
+        fault = history.first_fault(load.stored(), saved)
+        expect(fault is None, f"in the restored log, {fault}")

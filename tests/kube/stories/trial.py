@@ -1,0 +1,46 @@
+"""A first install that cannot run on one machine, and a second cluster of one node beside it."""
+
+from namespace import expect, wait_until
+from nodes import Nodes
+from story import Story
+
+# The production profile would take the cores that the other stories need.
+LITTLE = {"requests": {"cpu": "20m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}}
+
+
+def tell(story: Story) -> None:
+    space, first = story.space, story.nodes
+    space.write_values({"resources": LITTLE})
+    with story.step("correct a start that has failed"):
+        space.run("helm install quorum deploy/chart -f values.yaml")
+        wait_until("one pod has the machine", lambda: any(
+            status.get("started") or status["ready"] for pod in first.pods().values()
+            for status in pod["status"].get("initContainerStatuses", [])))
+        expect(not first.ready(), "a pod is ready without the others")
+        space.follow("Correct a start that has failed")
+        first.await_whole(3)
+    with story.step("replace the StatefulSet for larger volumes"):
+        before = first.uids()
+        space.follow("Enlarge the volumes")
+        expect(first.uids() == before, "a pod was restarted")
+    story.nodes = second = Nodes(space, "one-quorum")
+    upgrade = "helm upgrade --install one deploy/chart -f values.yaml --wait --wait-for-jobs --set"
+    with story.step("a second cluster, of one node"):
+        space.run(f"{upgrade} profile=small,replicas=1,topics[0].name=orders")
+        second.await_whole(1)
+        expect("orders" not in first.ctl("topic list"), "the two clusters have met")
+        story.start_load()
+    with story.step("1 to 3 nodes", may_pause=True):
+        space.run(f"{upgrade} profile=small,replicas=3,topics[0].name=orders")
+        second.await_whole(3)
+    with story.step("check the whole history"):
+        story.finish_load()
+    with story.step("founding=never: a lost namespace stays empty"):
+        space.run("""helm uninstall quorum --cascade=foreground --wait
+                     kubectl delete persistentvolumeclaim data-quorum-{1,2,3}
+                     kubectl delete configmap quorum-founded
+                     helm install quorum deploy/chart -f values.yaml \
+                       --set profile=small,founding=never""")
+        for node in (1, 2, 3):
+            space.await_log(f"quorum-{node}", "never founds")
+        expect(not first.ready(), "a pod is ready")

@@ -1,0 +1,70 @@
+"""A story is a row of steps in one namespace. It ends at the first step that fails."""
+
+import contextlib
+import time
+import traceback
+from collections.abc import Iterator
+from pathlib import Path
+
+import history
+from load import Load
+from namespace import Failure, Namespace, expect
+from nodes import Nodes
+
+# The aim is 2 s. An election after a time-out takes up to 4 s, and a busy machine can cause one.
+# Nodes that wait for a DNS cache pause for 10 s and more.
+PAUSE_LIMIT_SECONDS = 6.0
+
+
+class Story:
+    def __init__(self, name: str, scratch: Path) -> None:
+        self.space = Namespace(name, scratch)
+        self.nodes = Nodes(self.space)
+        self.load: Load | None = None
+        self.passed = 0
+        self.failed = 0
+
+    def start_load(self) -> Load:
+        self.load = Load(self.space, self.nodes.name)
+        return self.load
+
+    def finish_load(self) -> None:
+        assert self.load
+        self.load.finish()
+        self.load = None
+
+    @contextlib.contextmanager
+    def step(self, name: str, *, may_pause: bool = False) -> Iterator[None]:
+        """Prints a line with the result. If the load runs throughout, its history must be right,
+        and it must not pause for long unless the step stops the cluster on purpose."""
+        began, load, pause = time.monotonic(), self.load, ""
+        verdict = "FAIL"
+        try:
+            yield
+            if load and load is self.load:
+                load.catch_up()
+                seconds = history.longest_pause(load.arrivals, began)
+                pause = f"longest pause {seconds:5.2f} s" + (" (no limit)" if may_pause else "")
+                expect(may_pause or seconds <= PAUSE_LIMIT_SECONDS,
+                       f"the reader got no record for more than {PAUSE_LIMIT_SECONDS} s")
+            verdict = "ok"
+            self.passed += 1
+        finally:
+            title = f"{self.space.name}: {name}"
+            print(f"  {verdict:4}  {title:58} {time.monotonic() - began:4.0f} s  {pause}".rstrip()
+                  + "\n", end="", flush=True)
+
+    @contextlib.contextmanager
+    def told(self) -> Iterator[None]:
+        """Encloses all steps. Reports a failure, and stops the pods, which would load the next
+        stories."""
+        try:
+            yield
+        except Exception as error:
+            self.failed += 1
+            cause = str(error) if isinstance(error, Failure) else traceback.format_exc()
+            print(f"{cause}\n{self.space.describe()}", flush=True)
+        finally:
+            if self.load:
+                self.load.close()
+            self.space.run(f"kubectl delete namespace {self.space.name} --wait=false")

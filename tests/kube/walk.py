@@ -1,0 +1,51 @@
+"""Follows deploy/README.md on the test cluster: walk.py [STORY...]
+
+`./dev kube` starts the cluster and this program. The last line is "N passed, N failed".
+"""
+
+import concurrent.futures
+import sys
+import tempfile
+from pathlib import Path
+
+import manual
+from stories import disasters, old_manifests, routine, trial
+from story import Story
+
+STORIES = {
+    "routine": routine.tell,
+    "disasters": disasters.tell,
+    "trial": trial.tell,
+    "apply": old_manifests.tell_apply,
+    "adopt": old_manifests.tell_adoption,
+}
+# This story runs alone, because its pauses are the measurement, and because it cordons the machine.
+# The others mostly wait, so they run at the same time.
+ALONE = "routine"
+
+
+def tell(name: str, scratch: Path) -> Story:
+    story = Story(name, scratch)
+    with story.told():
+        STORIES[name](story)
+    return story
+
+
+def main(names: list[str]) -> int:
+    if not set(names) <= set(STORIES):
+        print(f"dev: the stories are {', '.join(STORIES)}", file=sys.stderr)
+        return 2
+    with tempfile.TemporaryDirectory() as folder, concurrent.futures.ThreadPoolExecutor() as pool:
+        stories = [tell(ALONE, Path(folder))] if ALONE in names else []
+        stories += pool.map(lambda name: tell(name, Path(folder)), sorted(set(names) - {ALONE}))
+    failed = sum(story.failed for story in stories)
+    unfollowed = set(manual.blocks()).difference(*(story.space.followed for story in stories))
+    if unfollowed and not failed and set(names) == set(STORIES):
+        print(f"  FAIL  no story runs these blocks of deploy/README.md: {sorted(unfollowed)}")
+        failed += 1
+    print(f"{sum(story.passed for story in stories)} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:] or list(STORIES)))
