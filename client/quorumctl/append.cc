@@ -142,6 +142,17 @@ ExitCode AppendAll(const Append& command, const Topic& topic, Session& session,
   return code;
 }
 
+// An existing topic needs no controller, so it is looked for first.
+Result<Topic> FindOrCreate(const PartitionName& partition, const Session& session) {
+  Result<Topic> topic = session.admin.DescribeTopic(partition.topic, session.Call());
+  if (topic.ok() || topic.error().reason != v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) {
+    return topic;
+  }
+  topic = session.admin.CreateTopic({partition.topic, partition.index + 1}, session.Call());
+  if (topic.ok() || topic.error().reason != v1::ERROR_REASON_TOPIC_ALREADY_EXISTS) return topic;
+  return session.admin.DescribeTopic(partition.topic, session.Call());
+}
+
 }  // namespace
 
 ExitCode RunVerb(const Append& command, Session& session) {
@@ -156,7 +167,11 @@ ExitCode RunVerb(const Append& command, Session& session) {
     return RunVerb(with_value, session);
   }
   Result<Topic> topic = Topic();
-  if (command.by_key) topic = session.admin.DescribeTopic(command.partition.topic, session.Call());
+  if (command.create) {
+    topic = FindOrCreate(command.partition, session);
+  } else if (command.by_key) {
+    topic = session.admin.DescribeTopic(command.partition.topic, session.Call());
+  }
   if (topic.ok() && command.by_key && topic.value().partition_count() == 0) {
     topic = ClientError(google::rpc::INTERNAL, "the node's answer has no number of partitions");
   }

@@ -76,6 +76,8 @@ struct Append {
   PartitionName partition;
   // True: the key of each record chooses its partition, and `partition` names only the topic.
   bool by_key = false;
+  // True: a topic that does not exist is created, with as many partitions as `partition` needs.
+  bool create = false;
   std::optional<std::string> key;
   // Empty: read records from standard input, one per line.
   std::vector<std::string> values;

@@ -51,6 +51,7 @@ MadeCommand MakeAppend(const Words& words, const CLI::App& verb) {
     const size_t equals = header.find('=');
     command.headers.emplace_back(header.substr(0, equals), header.substr(equals + 1));
   }
+  command.create = verb.count("--create") > 0;
   command.lines.json = words.input == "json";
   command.lines.key_separator = SeparatorOf(words.key_separator);
   command.lines.keep_bytes = verb.count("--keep-bytes") > 0;
@@ -206,6 +207,7 @@ void Definitions::AddLineOptions(CLI::App* append) {
       ->excludes(marker);
   append->add_flag("--keep-bytes",
                    "Keep carriage returns and byte order marks, and take lines of any encoding");
+  append->add_flag("--create", "Create the topic with default settings if it does not exist");
 }
 
 void Definitions::DefineReading() {

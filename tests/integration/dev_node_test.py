@@ -62,6 +62,13 @@ class DevNodeTest(ProgramsTest):
         self.assertEqual(set(os.listdir(self.temporary)), kept)
         self.follow_instructions(node)
 
+    def test_append_creates_a_topic_only_if_it_is_missing(self) -> None:
+        address = self.dev(ANY_PORT)[1]["address"]
+        ctl(address, "append", "--create", "orders:2", "first")
+        ctl(address, "append", "--create", "orders:2", "second")
+        values = ctl(address, "tail", "orders:2", "--until-end", "-o", "raw")
+        self.assertEqual(values.split(), ["first", "second"])
+
     def test_directory_is_used_again_on_another_port(self) -> None:
         node, _ = self.dev(f"--data-dir={self.data(1)}")
         self.follow_instructions(node)

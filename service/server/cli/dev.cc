@@ -67,8 +67,7 @@ void Welcome(const ServeConfig& config, bool temporary) {
   std::cout << "\n\nThis is one node, without replication. Its data are in " << config.data_dir
             << (temporary ? ",\nwhich is removed at the end; --data-dir keeps them" : "")
             << ". Append and read a first record:\n\n"
-            << ctl << " topic create hello --replicas=1\n"
-            << ctl << " append hello:0 world\n"
+            << ctl << " append --create hello:0 world\n"
             << ctl << " tail hello:0 --until-end\n\n"
             << "Ctrl-C stops the node." << std::endl;
 }
