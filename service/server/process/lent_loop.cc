@@ -11,6 +11,13 @@
 #include "service/server/process/loop_thread.h"
 
 namespace quorum::server {
+namespace {
+
+// After a long round, no round is lent for so many times its length. So long rounds take at most
+// this part of a borrower's time.
+constexpr int kLongRoundPause = 20;
+
+}  // namespace
 
 class LentLoop::Turn final : public Borrower::Loop {
  public:
@@ -74,7 +81,9 @@ class LentLoop::Turn final : public Borrower::Loop {
 
   bool TakeTurn() {
     MutexLock lock(&mutex_);
-    if (taken_ || stopping_ || !lends_ || due_ <= clock_.Now()) return false;
+    if (taken_ || stopping_) return false;
+    const MonoTime now = clock_.Now();
+    if (now < lends_from_ || due_ <= now) return false;
     woken_ = false;
     taken_ = true;
     return true;
@@ -84,10 +93,11 @@ class LentLoop::Turn final : public Borrower::Loop {
     const MonoTime began = clock_.Now();
     last_round_ = began.time_since_epoch().count();
     const MonoTime due = std::min(round_(), began + LoopThread::kRoundPeriodMax);
-    const bool was_short = clock_.Now() - began <= kShortRoundMax;
+    const Duration took = clock_.Now() - began;
     MutexLock lock(&mutex_);
     due_ = due;
-    lends_ = was_short;
+    if (lends_from_ == kNever) lends_from_ = began;
+    if (took > kShortRoundMax) lends_from_ = began + kLongRoundPause * took;
   }
 
   const Clock& clock_;
@@ -98,8 +108,8 @@ class LentLoop::Turn final : public Borrower::Loop {
   bool taken_ ABSL_GUARDED_BY(mutex_) = false;
   bool woken_ ABSL_GUARDED_BY(mutex_) = true;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  // False before the first round, and after a long one.
-  bool lends_ ABSL_GUARDED_BY(mutex_) = false;
+  // kNever before the first round.
+  MonoTime lends_from_ ABSL_GUARDED_BY(mutex_) = kNever;
   MonoTime due_ ABSL_GUARDED_BY(mutex_) = kNever;
   MonoTime sleeps_until_ ABSL_GUARDED_BY(mutex_) = kNever;
 };

@@ -2,8 +2,9 @@
 // bring it work (service/base/turns/borrower.h). Only the holder of the *turn* runs a round, so
 // the rounds need no lock of their own.
 //
-// The loop's thread runs every round in which a timer is due, and every round after a long one.
-// Thousands of elections therefore do not hold up the thread that reads from the network.
+// The loop's thread runs every round in which a timer is due, and all rounds for a while after a
+// long one. Thousands of elections therefore hold up the thread that reads from the network for one
+// round at most.
 //
 // Thread: Wake and last_round from any; the rest from the owner's.
 

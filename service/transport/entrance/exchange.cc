@@ -73,7 +73,7 @@ class KeptCall final : public Reactor, public UnaryAnswer {
   void Finish(const grpc::Status& status) override {
     ServerCall& call = server_call();
     if (!status.ok()) return call.Finish(status);
-    grpc::ByteBuffer response = exchange_->TakeResponse();
+    grpc::ByteBuffer response = std::exchange(exchange_, nullptr)->TakeResponse();
     {
       MutexLock lock(&mutex_);
       if (!call.IsStopping()) {

@@ -141,7 +141,7 @@ void ObserverService::FetchSnapshot(
   if (!decoded.ok()) return call.Finish(RefusalOf(decoded.status(), self_));
 
   PostToLane(parts_.shards, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
-    snapshot_workers_.Post([call, answer] {
+    slow_workers_.Post([call, answer] {
       Encode(answer->responder, std::get<shard::SnapshotAnswer>(answer->body), call.request,
              call.response);
       call.Finish(grpc::Status::OK);
@@ -161,12 +161,13 @@ void ObserverService::Metadata(const ServedCall<v1::MetadataRequest, v1::Metadat
   if (hint.leader.has_value()) call.response->set_controller_id(hint.leader->id.value());
   if (hint.epoch > Epoch(0)) call.response->set_controller_epoch(hint.epoch.value());
   EncodeBrokers(parts_.catalog, call.response);
-  const bool complete =
-      EncodeMetadataTopics(parts_.catalog, parts_.hints, call.request, call.response);
-  if (!complete) {
-    return call.Fail(InvalidField("topics", "too many for one answer: name fewer"));
-  }
-  call.Finish(grpc::Status::OK);
+  // One topic may have thousands of partitions. Not `workers_`, for which Fetches wait.
+  slow_workers_.Post([this, call] {
+    if (!EncodeMetadataTopics(parts_.catalog, parts_.hints, call.request, call.response)) {
+      return call.Fail(InvalidField("topics", "too many for one answer: name fewer"));
+    }
+    call.Finish(grpc::Status::OK);
+  });
 }
 
 void ObserverService::DiscoverBrokers(

@@ -54,8 +54,8 @@ class ObserverService : public Service {
   const Parts parts_;
   DialBackServer dial_backs_{self_.cluster_id, parts_.addresses};
   Workers workers_{1};
-  // Copies the pieces of snapshots, so that neither a shard nor a Fetch waits for that.
-  Workers snapshot_workers_{1};
+  // Copies the pieces of snapshots and lists topics, so that no shard, poller or Fetch waits.
+  Workers slow_workers_{1};
 };
 
 }  // namespace quorum::transport

@@ -13,6 +13,11 @@
 namespace quorum::transport {
 namespace {
 
+// A stream whose first request has not come by then gives up its memory if others wait for it.
+constexpr Duration kFirstRequestGrace = kMemoryWaitMax / 5;
+// A larger request takes milliseconds, for which the poller would read no vote and no fetch.
+constexpr size_t kPollerBytesMax = size_t{2} << 20;
+
 // The thread that takes the call out of the states kAwaitsMemory, kReads and kIdle goes on with it.
 // A timer or the budget may hold the object for longer than the call and the budget live. So they
 // touch nothing else unless they are that thread.
@@ -26,15 +31,18 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
     self_ = shared_from_this();
     unread_ = parts_.memory.Take(MemoryUse::kUnread, kUnreadCallBytes);
     if (!unread_) return Fail(NoMemory());
-    if (method_.kept) Watch(kStreamIdleMax);
+    if (method_.kept) Watch(kFirstRequestGrace);
     const uint64_t waiting = parts_.memory.Await(
         MemoryUse::kRequests, kRequestCopies * method_.usual_max,
         [self = self_](MemoryBudget::Charge charge) { self->ReadFirst(std::move(charge)); });
     if (waiting == 0) return;
     waiting_ = waiting;
-    // Each idle stream holds one copy.
-    parts_.memory.EndIdle(kRequestCopies);
-    RunAfter(kMemoryWaitMax, [self = self_] { self->EndWait(); });
+    MakeRoom();
+    RunAfter(2 * kFirstRequestGrace, [self = self_] {
+      if (!self->AwaitsMemory()) return;
+      self->MakeRoom();
+      RunAfter(kMemoryWaitMax - 2 * kFirstRequestGrace, [self] { self->EndWait(); });
+    });
   }
 
   void OnReadDone(bool ok) override {
@@ -42,12 +50,8 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
     if (!ok && method_.kept) return Close(nullptr, grpc::Status::OK);
     if (!ok) return End(grpc::Status(grpc::StatusCode::CANCELLED, "the client has gone"));
     if (const auto unread = flat_.Take(&wire_)) return Fail(*unread);
-    size_t bytes = flat_.bytes().size();
-    request_ = method_.make();
-    const std::optional<CallError> error = request_->Parse(parser_, flat_.bytes(), &bytes);
-    if (error.has_value()) return Fail(*error);
-    if (!ChargeFor(kRequestCopies * bytes)) return Fail(NoMemory());
-    request_->Serve(parts_, server_call(), [this](const grpc::Status& status) { Answer(status); });
+    if (flat_.bytes().size() <= kPollerBytesMax) return Serve();
+    parts_.workers.Post([this] { Serve(); });
   }
 
   void OnCancel() override {
@@ -83,13 +87,26 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
     kDone,
   };
 
+  void Serve() {
+    size_t bytes = flat_.bytes().size();
+    request_ = method_.make();
+    const std::optional<CallError> error = request_->Parse(parser_, flat_.bytes(), &bytes);
+    if (error.has_value()) return Fail(*error);
+    if (!ChargeFor(kRequestCopies * bytes)) return Fail(NoMemory());
+    request_->Serve(parts_, server_call(), [this](const grpc::Status& status) { Answer(status); });
+  }
+
+  bool AwaitsMemory() {
+    MutexLock lock(&mutex_);
+    return state_ == State::kAwaitsMemory;
+  }
+
+  // Each idle stream holds one copy of a request.
+  void MakeRoom() { parts_.memory.EndIdle(kRequestCopies); }
+
   // Returns false if the call did not wait for memory any more. Only on the call's poller.
   bool GiveUpWaiting() {
-    {
-      MutexLock lock(&mutex_);
-      if (state_ != State::kAwaitsMemory) return false;
-    }
-    return parts_.memory.GiveUp(MemoryUse::kRequests, waiting_);
+    return AwaitsMemory() && parts_.memory.GiveUp(MemoryUse::kRequests, waiting_);
   }
 
   void EndWait() {
@@ -179,11 +196,11 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
     }
     // The client does not take its last answer, behind which the status waits.
     if (state == State::kEnds && age >= kArrivalMax) return server_call().Cancel();
-    const bool awaits_request = state == State::kReads || state == State::kIdle;
-    if (awaits_request && age < kStreamIdleMax) return Watch(kStreamIdleMax - age);
-    Watch(kStreamIdleMax);
     // A stream may be opened long before its first request. It stays until others need its memory.
     if (state == State::kReads) OfferMemory();
+    if (state == State::kAwaitsMemory) return Watch(kFirstRequestGrace);
+    if (state == State::kIdle && age < kStreamIdleMax) return Watch(kStreamIdleMax - age);
+    Watch(kStreamIdleMax);
     if (state == State::kIdle && EndReading()) Close(nullptr, GivenUp("it was idle"));
   }
 

@@ -72,11 +72,14 @@ TEST_F(LentLoopTest, ABorrowerThatIsBusyWakesTheLoop) {
   EXPECT_FALSE(Borrows(/*run=*/false));
 }
 
-TEST_F(LentLoopTest, TheRoundAfterALongOneIsNotLent) {
+TEST_F(LentLoopTest, AfterALongRoundNoneIsLentForAWhile) {
   StartAndBorrow();
   round_takes_ = 2 * LentLoop::kShortRoundMax;
   EXPECT_TRUE(Borrows());
-  EXPECT_FALSE(Borrows());
+  round_takes_ = Duration::zero();
+  for (int i = 0; i < 100; ++i) EXPECT_FALSE(Borrows());
+  clock_.Pass(100 * LentLoop::kShortRoundMax);
+  while (!Borrows()) std::this_thread::yield();
 }
 
 TEST_F(LentLoopTest, ARoundThatIsDueIsNotLent) {

@@ -133,7 +133,7 @@ TEST_F(AppendStreamTest, StreamsThatNeverSendMakeRoomToo) {
   for (int i = 0; i < 4; ++i) silent.push_back(std::make_unique<Stream>(node_));
   // Each try waits half a second for memory. A call that sends slowly is ended only after five.
   bool committed = false;
-  for (int tries = 0; tries < 8 && !committed; ++tries) {
+  for (int tries = 0; tries < 4 && !committed; ++tries) {
     grpc::ClientContext context;
     v1::AppendBatchResponse response;
     committed = node_.log().AppendBatch(&context, OneRecord(), &response).ok();
