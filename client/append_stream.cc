@@ -107,7 +107,7 @@ void AppendStream::OnAnswer(bool ok) {
   const Buffer request(std::exchange(request_, nullptr), &grpc_byte_buffer_destroy);
   const Buffer answer(std::exchange(answer_, nullptr), &grpc_byte_buffer_destroy);
   if (abandoned_) return;
-  if (ok && answer != nullptr) return Complete(ResponseIn(answer.get()));
+  if (ok && answer != nullptr && !timed_out_) return Complete(ResponseIn(answer.get()));
   AwaitStatus([this] {
     if (timed_out_)
       return Complete(ClientError(google::rpc::DEADLINE_EXCEEDED, "Deadline Exceeded"));

@@ -237,7 +237,12 @@ void ProducerLane::StartCall(const ProducerBatchPointer& batch) {
   };
   const MonoTime now = core_.loop.Now();
   batch->began = now;
-  const bool gathers = commits_ && now - outstanding_.front()->began < kGatherLagMax;
+  // A shared request may take a whole attempt, which an append with less time must not wait for.
+  const MonoTime slowest = now + core_.options.attempt_timeout;
+  const bool gathers =
+      commits_ && now - outstanding_.front()->began < kGatherLagMax &&
+      std::all_of(batch->appends.begin(), batch->appends.end(),
+                  [slowest](const auto& append) { return append->deadline > slowest; });
   const auto call = std::make_shared<BatchCall>(
       core_, std::move(settings), batch, gathers ? gatherers_ : nullptr,
       [self = shared_from_this(), batch](Result<v1::AppendResponse> result) {

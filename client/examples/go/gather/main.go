@@ -4,6 +4,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"io"
 	"log"
 	"os"
 
@@ -41,12 +42,16 @@ func main() {
 		ProducerId: me.ProducerId, ProducerEpoch: me.ProducerEpoch, BaseSequence: &sequence}
 	lines := make(chan *pb.Record, 1000)
 	go readLines(lines)
-	stream, broken := stub.AppendStream(ctx)
+	var stream pb.LogService_AppendStreamClient
+	broken := io.EOF
 	for first := range lines {
 		records := []*pb.Record{first}
 		for size := len(first.Value); len(lines) > 0 && len(records) < 1000 && size < 1<<20; {
 			records = append(records, <-lines)
 			size += len(records[len(records)-1].Value)
+		}
+		if broken != nil {
+			stream, broken = stub.AppendStream(ctx)
 		}
 		var answer *pb.AppendBatchResponse
 		if broken == nil {
@@ -60,9 +65,6 @@ func main() {
 		if broken != nil || answer.Topics[0].Partitions[0].GetCommitted() == nil {
 			must(quorum.Retry(ctx, stub.Append, &pb.AppendRequest{
 				Topic: topic, Partition: &partition, Records: records, Producer: stamp}))
-		}
-		if broken != nil {
-			stream, broken = stub.AppendStream(ctx)
 		}
 		sequence += int64(len(records))
 	}
