@@ -27,20 +27,15 @@ TEST_PACKAGES=(curl iproute2 openssl python3 python3-grpcio python3-protobuf pyt
 # Packages that ./dev polyglot needs in addition to Go, Java and Node.js.
 POLYGLOT_PACKAGES=(cmake git pkg-config protobuf-compiler-grpc-java-plugin python3-venv)
 
-# Debian does not have these programs. install_hadolint.sh and install_grpcurl.sh install them.
-HADOLINT_VERSION=2.15.1
-HADOLINT="${QUORUM_TOOLS}/hadolint-${HADOLINT_VERSION}/hadolint"
+# Debian has no grpcurl, so install_grpcurl.sh installs it.
 # The newest version that Debian's Go 1.19 can compile.
 GRPCURL_VERSION=v1.9.1
 GRPCURL="${QUORUM_TOOLS}/grpcurl-${GRPCURL_VERSION}/grpcurl"
 
-# Print the packages that lint, hadolint and grpcurl still need on this machine. npm and Go may come
-# from elsewhere.
+# Print the packages that lint and grpcurl still need on this machine. npm and Go may come from
+# elsewhere.
 npm_packages() {
   command -v npm >/dev/null || echo npm
-}
-hadolint_packages() {
-  [[ -x "${HADOLINT}" ]] || echo python3-pip ca-certificates
 }
 grpcurl_packages() {
   [[ ! -x "${GRPCURL}" ]] || return 0

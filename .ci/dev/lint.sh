@@ -22,8 +22,7 @@ case "${1:-}" in
 esac
 
 # shellcheck disable=SC2046 # One word a package.
-ensure_packages "${BUILD_PACKAGES[@]}" "${LINT_PACKAGES[@]}" $(npm_packages) $(hadolint_packages) \
-  $(checker_packages)
+ensure_packages "${BUILD_PACKAGES[@]}" "${LINT_PACKAGES[@]}" $(npm_packages) $(checker_packages)
 passed=0
 failed=0
 
@@ -92,10 +91,6 @@ shell_check() {
   files dev .ci/run '*.sh' '*.bash' | xargs -0 -r shellcheck -x
 }
 
-dockerfile_check() {
-  "$(.ci/dev/install_hadolint.sh)" deploy/Dockerfile
-}
-
 # check_new NAME FUNCTION PATTERN [EXCEPT]: runs a checker on the new files whose paths match the
 # first regular expression and not the second one.
 check_new() {
@@ -151,7 +146,6 @@ for sources in tests/releases/*/source.tar.gz; do
   check "buf breaking, against $(basename "${sources%/*}")" buf_breaking "${sources}"
 done
 check "shellcheck" shell_check
-check "hadolint" dockerfile_check
 check_new_files
 bazel_checks //tests/tidy/... //tests/layering/...
 

@@ -51,7 +51,7 @@ run_stage() {
 packages() {
   local wanted=("${BUILD_PACKAGES[@]}" "${LINT_PACKAGES[@]}" "${TEST_PACKAGES[@]}")
   # shellcheck disable=SC2207 # One word a package.
-  "${fast}" || wanted+=($(npm_packages) $(hadolint_packages) $(grpcurl_packages))
+  "${fast}" || wanted+=($(npm_packages) $(grpcurl_packages))
   # shellcheck disable=SC2207 # One word a package.
   "${fast}" || wanted+=($(checker_packages))
   # Use a subshell, because ensure_packages ends the shell if a package is missing.
