@@ -12,7 +12,7 @@ from namespace import Failure, Namespace, expect
 from nodes import Nodes
 
 # The aim is 2 s. An election after a time-out takes up to 4 s, and a busy machine can cause one.
-# Nodes that wait for a DNS cache pause for 10 s and more.
+# A node or a client that waits for a DNS cache pauses for 10 s and more.
 PAUSE_LIMIT_SECONDS = 6.0
 
 
