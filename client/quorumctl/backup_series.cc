@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <filesystem>
 #include <optional>
+#include <set>
 #include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
@@ -38,6 +40,19 @@ bool IsDecimal(absl::string_view text) {
 
 uint64_t FoundingOf(const Manifest& manifest) {
   return manifest.topics.front().id / static_cast<uint64_t>(kIdsPerFounding);
+}
+
+// Returns the newest folder of each founding.
+std::vector<std::string> NewestOfEachFounding(const std::string& folder, const Series& series) {
+  std::set<uint64_t> foundings;
+  std::vector<std::string> newest;
+  for (auto name = series.dated.rbegin(); name != series.dated.rend(); ++name) {
+    const std::string path = (std::filesystem::path(folder) / *name).string();
+    const Result<Manifest> manifest = ReadManifest(path);
+    if (!manifest.ok() || manifest.value().topics.empty()) continue;
+    if (foundings.insert(FoundingOf(manifest.value())).second) newest.push_back(path);
+  }
+  return newest;
 }
 
 }  // namespace
@@ -93,6 +108,15 @@ std::string ChooseBackup(const std::string& folder, const Session& session) {
     return folder;
   const Result<Series> series = ListSeries(folder);
   if (!series.ok() || series.value().dated.empty()) return folder;
+  // After all volumes were lost, the newest backup may be that of the new, empty cluster.
+  const std::vector<std::string> choices = NewestOfEachFounding(folder, series.value());
+  if (choices.size() > 1) {
+    session.streams.err << MessageLine(absl::StrCat(
+                               "the cluster was founded again between these backups, so name one: ",
+                               absl::StrJoin(choices, ", ")))
+                        << "\n";
+    return folder;
+  }
   std::string newest = (std::filesystem::path(folder) / series.value().dated.back()).string();
   session.streams.err << MessageLine("using the newest backup, " + newest) << "\n";
   return newest;

@@ -69,6 +69,18 @@ class DevNodeTest(ProgramsTest):
         values = ctl(address, "tail", "orders:2", "--until-end", "-o", "raw")
         self.assertEqual(values.split(), ["first", "second"])
 
+    def test_restore_does_not_choose_between_two_foundings(self) -> None:
+        series = f"{self.folder}/backups"
+        for value in ("before the loss", "after it"):
+            address = self.dev(ANY_PORT)[1]["address"]
+            ctl(address, "append", "--create", "orders:0", value)
+            ctl(address, "backup", "--all", f"--into={series}")
+        words = [QUORUMCTL, f"--bootstrap={address}", "restore", f"--from={series}", "--replace"]
+        refused = subprocess.run(words, capture_output=True, text=True, check=False)
+        self.assertNotEqual(refused.returncode, 0)
+        for name in os.listdir(series):
+            self.assertIn(name, refused.stderr)
+
     def test_directory_is_used_again_on_another_port(self) -> None:
         node, _ = self.dev(f"--data-dir={self.data(1)}")
         self.follow_instructions(node)
