@@ -279,6 +279,17 @@ std::optional<FatalError> LoadFounderConfig(std::optional<FounderConfig>* config
   }
   const Voter founder = *ParseFounder(FLAGS_founder);
   if (founder.key.id.value() != FLAGS_node_id) return std::nullopt;
+  // A founder without witnesses founds at once, which is right only for a cluster of one node.
+  const std::vector<Address> bootstrap = AddressesOfFlag(FLAGS_bootstrap);
+  const bool has_others = std::any_of(bootstrap.begin(), bootstrap.end(), [&](const Address& node) {
+    return node.ToString() != founder.endpoint;
+  });
+  if (FLAGS_found_with.empty() && (has_others || IsGiven("found_with"))) {
+    return ConfigError(kBadFlag,
+                       "--found-with names no witness, so this node could found a second cluster "
+                       "beside the others. Name their HTTP addresses, or use --join. A cluster of "
+                       "one node needs neither --found-with nor --bootstrap.");
+  }
   *config = FounderConfig{founder.endpoint, AddressesOfFlag(FLAGS_found_with),
                           AddressesOfFlag(FLAGS_also_ask), std::nullopt};
   if (FLAGS_founding_mark.empty()) return std::nullopt;

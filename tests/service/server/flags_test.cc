@@ -318,6 +318,8 @@ TEST_F(FlagsTest, FlagsOfTheFoundingRuleAreNeverIgnored) {
                                              {"--founder=1@a:1", directory},
                                              {"--founder=2@a:1", "--founding-mark=m"},
                                              {"--founder=1@a:1", "--kube-api=https://a"},
+                                             {"--founder=1@a:1", "--found-with="},
+                                             {"--founder=1@a:1", "--bootstrap=a:1,b:1"},
                                              {"--join", "--found-with=a:1"}}) {
     const gflags::FlagSaver restores_the_flags;
     std::optional<FounderConfig> founder;
