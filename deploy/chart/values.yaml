@@ -88,7 +88,8 @@ jobResources:
   requests: {cpu: 50m, memory: 128Mi}
   limits: {cpu: "1", memory: 512Mi}
 
-# More flags for `quorumd serve`, such as --move-after-ms=600000.
+# More flags for `quorumd serve`, such as --move-after-ms=600000. Only the pod checks their
+# names: it ends, and its log names the wrong one.
 extraFlags: []
 # More variables for the container of a node, as in a pod.
 extraEnv: []

@@ -11,6 +11,18 @@
 {{- if and .Values.backup.restorePod (not (or .Values.backup.enabled .Values.backup.existingClaim)) -}}
   {{- fail "backup.restorePod: there is no claim with backups; set backup.enabled or backup.existingClaim" -}}
 {{- end -}}
+{{- $drain := .Values.drainTimeout -}}
+{{- $unit := get (dict "s" 1 "m" 60 "h" 3600) (regexFind "[smh]$" $drain) -}}
+{{- if gt (mul (regexFind "^[0-9]+" $drain) $unit) 86400 -}}
+  {{- fail (printf "drainTimeout: %s is longer than 24h, the most that quorumctl waits" $drain) -}}
+{{- end -}}
+{{- range $value := list "resources" "jobResources" -}}
+  {{- range $kind, $amounts := index $.Values $value -}}
+    {{- if hasSuffix "m" (toString (get ($amounts | default dict) "memory")) -}}
+      {{- fail (printf "%s.%s.memory: m means a thousandth of a byte; write Mi" $value $kind) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
 {{- include "quorum.checkTopics" . -}}
 {{- include "quorum.checkOwnFields" . -}}
 {{- end }}

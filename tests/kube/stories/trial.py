@@ -1,5 +1,8 @@
 """A first install that cannot run on one machine, and a second cluster of one node beside it."""
 
+import re
+
+from manual import ROOT
 from namespace import expect, wait_until
 from nodes import Nodes
 from story import Story
@@ -44,3 +47,9 @@ def tell(story: Story) -> None:
         for node in (1, 2, 3):
             space.await_log(f"quorum-{node}", "never founds")
         expect(not first.ready(), "a pod is ready")
+    with story.step("begin again, with the command of the README"):
+        (install,) = re.findall(r"^helm install .*", (ROOT / "README.md").read_text(), re.MULTILINE)
+        space.run(f"""helm uninstall quorum --cascade=foreground --wait
+                      kubectl delete persistentvolumeclaim data-quorum-{{1,2,3}}
+                      {install}""")
+        first.await_whole(3)
