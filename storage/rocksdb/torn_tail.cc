@@ -149,8 +149,13 @@ bool HasFlippedBit(absl::string_view bytes, const WholePart& whole) {
     const size_t byte = bit / 8;
     if (LacksASector(bytes, std::max(at, byte - byte % kSectorSize), byte + 1)) return false;
     mended[byte] = static_cast<char>(bytes[byte] ^ (1 << (bit % 8)));
-    const bool mends = FragmentSize(mended, at) > 0 &&
-                       WholePartOf(mended, whole.records_end).records_end > whole.records_end;
+    const size_t end = FragmentSize(mended, at) > 0
+                           ? WholePartOf(mended, whole.records_end).records_end
+                           : whole.records_end;
+    // One of so many bits may mend the checksum of a write that broke off, by chance. Such a write
+    // still lacks its end mark. Files without marks end with their last record.
+    const bool mends =
+        end > whole.records_end && (end == mended.size() || mended[end - 1] == kEndMark.back());
     mended[byte] = bytes[byte];
     return mends;
   });

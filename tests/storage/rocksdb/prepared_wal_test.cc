@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/base/crc32c.h"
 #include "service/base/prng.h"
 #include "service/base/wire.h"
 #include "storage/rocksdb/torn_tail.h"
@@ -191,6 +192,15 @@ TEST_P(LastWriteTest, AWriteThatBreaksOffAtAnyByteIsDropped) {
   for (const size_t at : {begin_, begin_ + 5, begin_ + 7, end_ - 8, end_ - 1}) {
     EXPECT_EQ(StartWith(Blanked(at, end_, wal_)), "1") << at;
   }
+}
+
+TEST_P(LastWriteTest, AWriteThatBreaksOffIsDroppedEvenIfOneBitMendsItsChecksum) {
+  std::string wal = Blanked(end_ - 1, end_, wal_);
+  const size_t fragment = std::max(begin_, (end_ - 1) / kBlock * kBlock);
+  const uint32_t crc = Crc32c(wal.substr(fragment + 6, end_ - fragment - 6));
+  const uint32_t stored = (((crc >> 15) | (crc << 17)) + 0xa282ead8) ^ 1;
+  for (size_t i = 0; i < 4; ++i) wal[fragment + i] = static_cast<char>(stored >> (8 * i));
+  EXPECT_EQ(JudgeLogEnd(LogKind::kWal, wal), LogEnd::kUnfinished);
 }
 
 TEST_P(LastWriteTest, AWriteThatLacksAnySectorsIsDropped) {
