@@ -43,7 +43,7 @@ TEST(TopicsFileTest, AFault_IsNamedWithItsPlace) {
       {"{\n\"topics\": [\n  {,}\n]}", "line 3, column 4"},
       {"{\"topics\": [", "line 1, column 13"},
       {std::string("{\"topics\":[]}\0x", 15), "zero byte"},
-      {"\xFF\xFE{", "UTF-16"},
+      {std::string("\xFF\xFE{\0}\0", 6), "UTF-16"},
       {std::string(100'000, '['), "nests deeper"},
       {std::string(kTopicsFileBytesMax + 1, '\n'), "larger than 4 MiB"},
       {"[]", "only member"},

@@ -85,7 +85,7 @@ TEST(RecoveryPlan, C211_BadInput_IsRefused) {
   const Inspection first = Node(1, End(1, 9), {1, 2, 3});
   Inspection foreign = Node(2, End(1, 9), {1, 2, 3});
   foreign.cluster_id = "other";
-  ExpectRefusal(Plan({first}, {2}).status(), "of node 3 is a voter");
+  ExpectRefusal(Plan({first}, {2}).status(), "of node 3 (partition 2:0)");
   ExpectRefusal(Plan({}, {2}).status(), "needs an inspection");
   ExpectRefusal(Plan({first, first}, {2, 3}).status(), "two inspections");
   ExpectRefusal(Plan({first, foreign}, {3}).status(), "one cluster");
