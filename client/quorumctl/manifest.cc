@@ -1,6 +1,7 @@
 #include "client/quorumctl/manifest.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -65,7 +66,13 @@ bool ParseHex(const std::string& text, std::string* bytes) {
   if (text.size() % 2 != 0 || !std::all_of(text.begin(), text.end(), absl::ascii_isxdigit)) {
     return false;
   }
-  *bytes = absl::HexStringToBytes(text);
+  // The Abseil of Debian 12 lacks the form of HexStringToBytes that the one of Debian 13 asks for.
+  bytes->clear();
+  for (size_t at = 0; at < text.size(); at += 2) {
+    uint8_t byte = 0;
+    std::from_chars(&text[at], &text[at + 2], byte, 16);
+    bytes->push_back(static_cast<char>(byte));
+  }
   return true;
 }
 
