@@ -77,7 +77,7 @@ clang_tidy_file() {
   local generated
   while read -r generated; do
     flags+=("--extra-arg=-isystem${generated}")
-  done < <(grep -o 'bazel-out/[^" ]*/generated' compile_commands.json | sort -u)
+  done < <(grep -o '/[^" ]*/bazel-out/[^" ]*/generated' compile_commands.json | sort -u)
   if ! output="$(clang-tidy "${flags[@]}" "$1" 2>&1)"; then
     printf '%s\n' "${output}"
     return 1
