@@ -60,9 +60,16 @@ class Nodes:
         wait_until(f"{pod} is evicted", lambda: self.space.attempt(
             f"kubectl create --raw {path} -f -", json.dumps(eviction)).returncode == 0)
 
+    def delete(self, *nodes: int, flags: str = "") -> None:
+        """Waits until the pods have ended. kubectl's own wait can miss that, and then waits for the
+        end of the new pod of the same name."""
+        old = {pod["metadata"]["uid"] for node, pod in self.pods().items() if node in nodes}
+        names = " ".join(f"{self.name}-{node}" for node in nodes)
+        self.space.run(f"kubectl delete pod {names} --wait=false {flags}")
+        wait_until(f"{names} have ended", lambda: not old & self.uids())
+
     def lose_volumes(self, *nodes: int) -> None:
         """Ends the pods at once. They come back with blank volumes."""
-        pods = [f"{self.name}-{node}" for node in nodes]
-        claims = [f"data-{pod}" for pod in pods]
-        self.space.run(f"""kubectl delete persistentvolumeclaim {" ".join(claims)} --wait=false
-                           kubectl delete pod {" ".join(pods)} --grace-period=1""")
+        claims = " ".join(f"data-{self.name}-{node}" for node in nodes)
+        self.space.run(f"kubectl delete persistentvolumeclaim {claims} --wait=false")
+        self.delete(*nodes, flags="--grace-period=1")

@@ -53,7 +53,7 @@ def lose_everything(story: Story, load: Load, saved: int) -> None:
         expect(not nodes.ready(), "a pod is ready")
     with story.step("pods that wait end on SIGTERM"):
         began = time.monotonic()
-        space.run("kubectl delete pod quorum-1 quorum-2")
+        nodes.delete(1, 2)
         expect(time.monotonic() - began < STOP_SECONDS, "the pods were slow to end")
     with story.step("begin again: an old reader is refused"):
         space.follow("Begin again after all volumes are lost")

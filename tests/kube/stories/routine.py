@@ -49,8 +49,9 @@ def tell(story: Story) -> None:
 def hold_needed_pod(story: Story) -> None:
     """While pod 3 finds no machine, somebody deletes pod 2."""
     space, nodes = story.space, story.nodes
-    space.run("kubectl cordon node && kubectl delete pod quorum-3")
+    space.run("kubectl cordon node")
     try:
+        nodes.delete(3)
         wait_until("the cluster misses pod 3",
                    lambda: (nodes.status() or {}).get("partitionsShortOfVoters"))
         before = nodes.uids()

@@ -49,7 +49,8 @@ def tell(story: Story) -> None:
         expect(not first.ready(), "a pod is ready")
     with story.step("begin again, with the command of the README"):
         (install,) = re.findall(r"^helm install .*", (ROOT / "README.md").read_text(), re.MULTILINE)
+        # The values name the apiserver, because this cluster has no kube-proxy.
         space.run(f"""helm uninstall quorum --cascade=foreground --wait
                       kubectl delete persistentvolumeclaim data-quorum-{{1,2,3}}
-                      {install}""")
+                      {install} -f values.yaml""")
         first.await_whole(3)
