@@ -53,6 +53,16 @@ class SlowDiskTest : public testing::Test {
     ASSERT_TRUE(cluster_.Start());
     ASSERT_TRUE(cluster_.CreateTopic(kTopic, 1, 3));
     ASSERT_TRUE(cluster_.AwaitLeader(kTopic, 0, leadership));
+    // A follower that has not fetched yet learns of the leader's death only by its timer. It then
+    // votes in one partition after the other, and its slow syncs add up.
+    ASSERT_TRUE(Await("all voters have fetched", [this]() -> std::string {
+      PartitionQuorum quorum;
+      if (!cluster_.AwaitQuorum(kTopic, 0, &quorum)) return "no leader";
+      for (const auto& voter : quorum.current_voters()) {
+        if (voter.log_end_offset() < quorum.high_watermark()) return "a voter is behind";
+      }
+      return "";
+    }));
   }
 
   // Waits for a leader of a later epoch, and checks how long that takes.
