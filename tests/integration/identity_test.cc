@@ -176,6 +176,9 @@ TEST_F(IdentityTest, OlderImageElectsNobodyWhileOneVoterKnowsBetter) {
   restored.Kill();
   std::filesystem::copy(restored.data_dir(), image, std::filesystem::copy_options::recursive);
   restored.Start();
+  // A start that has not registered is protected only by a controller that has heard of it
+  // (a limit that docs/adr/0010-which-start-counts.md names).
+  ASSERT_TRUE(cluster_.AwaitServing(2));
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(await_append());
   const int64_t last = *offset;
 
