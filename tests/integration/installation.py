@@ -103,6 +103,12 @@ class Installation:
         self.test.assertEqual(read.returncode, 0, read.stderr)
         self.test.assertEqual(read.stdout.split(), [str(value) for value in range(count)])
 
+    def catalog_survives_a_loss(self) -> bool:
+        described = self.ask("quorum", "describe", "__metadata:0", "-o", "json")
+        catalog = json.loads(described.stdout) if described.returncode == 0 else {}
+        ends = [int(voter.get("logEndOffset", -1)) for voter in catalog.get("currentVoters", [])]
+        return len(ends) == 3 and min(ends) >= int(catalog.get("highWatermark", 2**62))
+
     def survive_the_leader(self, nodes: dict[int, subprocess.Popen]) -> None:
         """Appends, kills the leader, appends again, and reads everything back."""
         # The controller refuses three replicas until all nodes have registered.
@@ -110,6 +116,8 @@ class Installation:
         wait_until("the topic exists", lambda: self.ask(*create).returncode == 0
                    or self.ask("topic", "describe", "orders").returncode == 0)
         self.append(range(1000))
+        # A cluster that one node has founded depends on it until the catalog has three voters.
+        wait_until("the catalog has three voters", self.catalog_survives_a_loss)
         described = self.ask("quorum", "describe", "orders:0", "-o", "json")
         leader = nodes[json.loads(described.stdout)["leaderId"]]
         self.test.assertIsNone(leader.poll())
