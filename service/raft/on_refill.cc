@@ -59,8 +59,12 @@ std::optional<OffsetAndEpoch> PromiseWithoutLeader(const State& state,
     return std::nullopt;
   }
   // With two voters, each commit has needed the other one. A higher promise would keep it from
-  // being elected.
-  if (state.voters.Latest().size() == 2) return state.fetch.demands_refill ? theirs : std::nullopt;
+  // being elected. That holds only once the set is committed: the commits of a larger set before it
+  // may have left the other one out.
+  if (state.voters.Latest().size() == 2) {
+    if (!state.fetch.demands_refill) return std::nullopt;
+    if (state.IsLatestSetCommitted() || theirs->offset > state.voters.LatestOffset()) return theirs;
+  }
   if (state.end_unknown || *theirs < DefendedEnd(state)) return std::nullopt;
   return WithPromise(state, std::nullopt).promised_end;
 }
