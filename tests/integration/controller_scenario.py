@@ -14,6 +14,7 @@ import signal
 import subprocess
 import tempfile
 
+import grpc
 from local_cluster import WAIT_SECONDS, wait_until
 
 SHARDS = 1000
@@ -81,25 +82,31 @@ class ControllerScenario:
                     for record in batch.records:
                         yield batch.leader_epoch, record.key.decode()
 
-    def _await_records(self, count):
-        """Waits until the log has so many records."""
-        self._case.assertEqual(len(list(self._tail(max_records=count))), count)
+    def _await_records(self, count, program):
+        """Waits until the program has brought the log to so many records."""
+        records = []
+        try:
+            records.extend(self._tail(max_records=count))
+        except grpc.RpcError as error:
+            self._case.fail(f"{error.code()} after {len(records)} of {count} records. Exit code of "
+                            f"the controller: {program.process.poll()}\n{program.output()}")
+        self._case.assertEqual(len(records), count)
 
     def run(self):
         case, cluster = self._case, self._cluster
         first = self._start()
         case.assertEqual(first.known(), 0)
-        self._await_records(SHARDS * 2 // 10)
+        self._await_records(SHARDS * 2 // 10, first)
         leader, epoch = cluster.leader(self._topic, 0)
         cluster.kill(leader)
-        self._await_records(SHARDS * 4 // 10)
+        self._await_records(SHARDS * 4 // 10, first)
         first.process.send_signal(signal.SIGSTOP)
         cluster.start()
 
         second = self._start()
         known = second.known()
         case.assertGreaterEqual(known, SHARDS * 4 // 10 - 1)
-        self._await_records(SHARDS * 8 // 10)
+        self._await_records(SHARDS * 8 // 10, second)
         second.process.kill()
         # The first controller wakes up in the middle of a decision, which must be refused.
         first.process.send_signal(signal.SIGCONT)
