@@ -158,6 +158,14 @@ class ControllerTest(unittest.TestCase):
                 BUILDS[language].result()
                 scripted_log.check_lost(self, commands(language)[1])
 
+    def test_java_repeats_a_call_on_a_closed_connection(self):
+        BUILDS["Java"].result()
+        classes = self.enterContext(tempfile.TemporaryDirectory())
+        path = f"{commands('Java')[1][-1]}:{classes}"
+        run(f"javac -Xlint:all,-path -Werror -cp {path} -d {classes} "
+            "tests/integration/ClosedChannelTest.java")
+        run(f"java -cp {path} examples.ClosedChannelTest")
+
     def test_a_message_that_is_too_large_is_an_error(self):
         for language in ("Go", "Java", "Node.js", "Python"):
             with self.subTest(language):
@@ -184,12 +192,24 @@ class ReleasedExamplesTest(unittest.TestCase):
             for command in steps:
                 # Today's Go module may need newer packages than the old go.mod names.
                 run(command, root, GOFLAGS="-buildvcs=false -mod=mod")
-            CLUSTER.start()
-            topic = f"{folder}-{archive.parent.name}"
-            CLUSTER.create_topic(topic)
-            ControllerScenario(self, CLUSTER, topic, ["env", f"--chdir={root}", *program]).run()
+            words = ["env", f"--chdir={root}", *program]
+            self.run_scenario(f"{folder}-{archive.parent.name}", words)
             tested += 1
         self.assertGreater(tested, 0)
+
+    def run_scenario(self, name, words):
+        """The Java example of 13b958d ends if it writes a call just as its node is killed, with
+        any server. Only that error gets another attempt."""
+        for left in reversed(range(3)):
+            CLUSTER.start()
+            topic = f"{name}-{left}"
+            CLUSTER.create_topic(topic)
+            try:
+                ControllerScenario(self, CLUSTER, topic, words).run()
+                return
+            except AssertionError as error:
+                if left == 0 or "UNKNOWN: channel closed" not in str(error):
+                    raise
 
     def test_go(self):
         self.run_controllers("Go", "go")

@@ -151,6 +151,10 @@ final class QuorumLog {
       case RESOURCE_EXHAUSTED -> {
         if (!List.of("THROTTLED", "STORAGE_FULL").contains(reason(error))) throw error;
       }
+      // gRPC for Java gives this code to a call that it wrote to a connection that had just broken.
+      case UNKNOWN -> {
+        if (!(error.getCause() instanceof IOException)) throw error;
+      }
       default -> throw error;
     }
     Thread.sleep(100);
