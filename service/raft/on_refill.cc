@@ -47,6 +47,14 @@ bool AllowsRefill(const State& state, const Leader& leader, const FetchRequest& 
   return static_cast<size_t>(holders) >= voters.Majority();
 }
 
+// True if a log that ends at `theirs`, at or above the known commit, has the record of the latest
+// set of voters. The epoch counts, because a longer log may end in a stale tail.
+bool HoldsLatestSet(const State& state, const OffsetAndEpoch& theirs) {
+  const std::optional<Offset> set = state.voters.LatestOffset();
+  if (!set.has_value() || *set < state.log.start() || state.IsLatestSetCommitted()) return true;
+  return *set < state.log.end() && OffsetAndEpoch{*set, state.log.epochs().EpochAt(*set)} < theirs;
+}
+
 // The promise with which this replica may give up its log although nobody leads. Absent unless the
 // answer shows that its sender holds all committed records of this replica.
 std::optional<OffsetAndEpoch> PromiseWithoutLeader(const State& state,
@@ -59,11 +67,10 @@ std::optional<OffsetAndEpoch> PromiseWithoutLeader(const State& state,
     return std::nullopt;
   }
   // With two voters, each commit has needed the other one. A higher promise would keep it from
-  // being elected. That holds only once the set is committed: the commits of a larger set before it
-  // may have left the other one out.
+  // being elected. The commits of a larger set before it may have left the other one out.
   if (state.voters.Latest().size() == 2) {
     if (!state.fetch.demands_refill) return std::nullopt;
-    if (state.IsLatestSetCommitted() || theirs->offset > state.voters.LatestOffset()) return theirs;
+    if (HoldsLatestSet(state, *theirs)) return theirs;
   }
   if (state.end_unknown || *theirs < DefendedEnd(state)) return std::nullopt;
   return WithPromise(state, std::nullopt).promised_end;
