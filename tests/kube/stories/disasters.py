@@ -34,6 +34,7 @@ def tell(story: Story) -> None:
         space.follow("Recover from a lost majority", 0)
         space.follow("Recover from a lost majority", 1,
                      lost=f"--lost={directories[2]} --lost={directories[3]}")
+        space.follow("Recover from a lost majority", 2)
         nodes.await_whole(3)
     with story.step("back up"):
         saved = len(load.values)
