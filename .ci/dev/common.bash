@@ -75,22 +75,28 @@ missing_packages() {
 # Installs the given packages that are missing. Takes only milliseconds if there are none.
 ensure_packages() {
   install_packages "$@"
-  refresh_toolchain
+  [[ " $* " != *" bazel-bootstrap "* ]] || refresh_toolchain
 }
 
-# Bazel lists the headers of the system once, and the layering check refuses all others. So the list
-# is made again if a package of the build is newer, also if the user has installed it by hand.
+# Bazel lists the headers of the system once, and the layering check refuses all others. The list
+# lies in Bazel's output base, which outlives a clone. So the versions of the build's packages are
+# noted there, and the list is made again when they differ, also after an installation by hand.
 refresh_toolchain() {
-  local headers=bazel-out/../../../external/local_config_cc/module.modulemap package list
-  [[ -f "${headers}" ]] || return 0
-  for package in "${BUILD_PACKAGES[@]}"; do
-    for list in "${DPKG_ADMINDIR:-/var/lib/dpkg}/info/${package}"{,:*}.list; do
-      [[ "${list}" -nt "${headers}" ]] || continue
-      echo "dev: ${package} is newer than the last build, so Bazel lists the headers again" >&2
-      bazel sync --configure >&2 || die "bazel sync --configure failed (above)"
-      return 0
-    done
-  done
+  command -v bazel >/dev/null && command -v dpkg-query >/dev/null || return 0
+  local base versions noted
+  if [[ -d bazel-out/ ]]; then
+    base="$(realpath bazel-out/../../..)"
+  else
+    base="$(bazel info output_base)" || die "bazel info failed (above)"
+  fi
+  versions="$(dpkg-query -W "${BUILD_PACKAGES[@]}" 2>/dev/null || true)"
+  noted="${base}/quorum-packages"
+  [[ ! -f "${noted}" || "$(<"${noted}")" != "${versions}" ]] || return 0
+  if [[ -f "${base}/external/local_config_cc/module.modulemap" ]]; then
+    echo "dev: packages have changed since the last build, so Bazel lists the headers again" >&2
+    bazel sync --configure >&2 || die "bazel sync --configure failed (above)"
+  fi
+  echo "${versions}" >"${noted}"
 }
 
 install_packages() {

@@ -285,19 +285,29 @@ class ProgressTest(unittest.TestCase):
 
 
 class ToolchainTest(unittest.TestCase):
-    def test_headers_are_listed_again_only_after_a_package_of_the_build_is_installed(self):
+    def calls_of(self, steps):
+        """Runs the steps in a clone whose output base has a list of headers already."""
         with tempfile.TemporaryDirectory() as root:
             script = f"""
-                source {ROOT}/.ci/dev/common.bash; cd {root}; export DPKG_ADMINDIR=.
-                bazel() {{ echo "$*" >>calls; }}; install_packages() {{ :; }}; touch calls
-                mkdir -p info base/execroot/quorum/out base/external/local_config_cc
-                ln -s base/execroot/quorum/out bazel-out
-                touch -d '1 hour ago' base/external/local_config_cc/module.modulemap
-                touch info/shellcheck.list; ensure_packages; echo installed >>calls
-                touch info/libssl-dev:amd64.list; ensure_packages; cat calls
+                source {ROOT}/.ci/dev/common.bash; cd {root}; touch calls versions
+                bazel() {{ [[ $1 == info ]] && echo {root}/base || echo "$*" >>calls; }}
+                dpkg-query() {{ cat versions; }}; install_packages() {{ :; }}
+                build() {{ echo "$1" >>calls; ensure_packages "${{BUILD_PACKAGES[@]}}"; }}
+                mkdir -p base/execroot/quorum/out base/external/local_config_cc
+                touch base/external/local_config_cc/module.modulemap
+                {steps}
+                cat calls
             """
-            said = subprocess.check_output(["bash", "-ec", script], text=True)
-        self.assertEqual(said, "installed\nsync --configure\n")
+            return subprocess.check_output(["bash", "-ec", script], text=True).splitlines()
+
+    def test_headers_are_listed_again_only_after_a_package_of_the_build_has_changed(self):
+        calls = self.calls_of("""
+            ln -s base/execroot/quorum/out bazel-out; touch base/quorum-packages
+            build same; echo libssl-dev 3 >versions; build changed; build same""")
+        self.assertEqual(calls, ["same", "changed", "sync --configure", "same"])
+
+    def test_a_new_clone_does_not_trust_the_list_of_an_earlier_clone_at_its_path(self):
+        self.assertEqual(self.calls_of("build first; build second"), ["first", "sync --configure", "second"])
 
 
 class PackagesTest(DevCase):
