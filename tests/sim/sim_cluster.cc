@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "service/base/topics/topic_config.h"
 #include "service/controller/api/move_reason.h"
-#include "service/controller/api/topic_config.h"
 
 namespace quorum::sim {
 
@@ -50,7 +50,7 @@ SimCluster::SimCluster(const SimOptions& options, Statistics* statistics, std::o
   });
   catalog_.SetPolicyObserver([this](TopicId topic, const CleanupPolicy& policy) {
     tracer_.Note(NodeId(0), absl::StrCat("topic ", topic.value(), ": ",
-                                         absl::StrJoin(controller::FormatTopicConfig(policy), " ",
+                                         absl::StrJoin(topics::FormatTopicConfig(policy), " ",
                                                        absl::PairFormatter("="))));
     snapshots_.OnPolicy(topic, policy);
   });

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
-#include "service/controller/api/topic_config.h"
+#include "service/base/topics/topic_config.h"
 
 namespace quorum::sim {
 
@@ -15,7 +15,7 @@ using controller::ControllerError;
 using controller::ControllerResult;
 using Kind = CleanupPolicy::Kind;
 
-controller::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world, Prng& prng) {
+topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world, Prng& prng) {
   const SimOptions& options = world.options;
   const int64_t election_ms = options.raft.election_timeout / std::chrono::milliseconds(1);
   CleanupPolicy policy;
@@ -31,7 +31,7 @@ controller::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& w
     // Only time makes such a topic fold.
     if (prng.Chance(500'000)) policy.segment_bytes = CleanupPolicy().segment_bytes;
   }
-  return controller::FormatTopicConfig(policy);
+  return topics::FormatTopicConfig(policy);
 }
 
 Topics::Topics(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes, Prng prng)

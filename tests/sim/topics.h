@@ -30,7 +30,7 @@
 namespace quorum::sim {
 
 // Random settings for a topic with this policy.
-controller::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world, Prng& prng);
+topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world, Prng& prng);
 
 class Topics {
  public:

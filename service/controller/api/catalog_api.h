@@ -21,8 +21,8 @@
 #include "service/base/ids.h"
 #include "service/base/process_start.h"
 #include "service/base/time.h"
+#include "service/base/topics/topic_config.h"
 #include "service/controller/api/move_reason.h"
-#include "service/controller/api/topic_config.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::controller {
@@ -250,7 +250,7 @@ struct TopicCreation {
   std::optional<uint32_t> replicas;
   MonoTime deadline = kNever;
   // Checked by the controller. Any value other than its default needs kLevelOfPoints.
-  TopicConfig config = {};
+  topics::TopicConfig config = {};
   // For a restore, one entry for each partition; otherwise empty. An entry is the end of the
   // backup, and an epoch that is at least every epoch in it. The offset is in [1, kOffsetLimit /
   // 2], and the epoch in [1, kEpochLimit / 2]. A partition without an origin begins empty at 0.
@@ -266,7 +266,7 @@ struct TopicAlteration {
   // Only the topic of this id.
   std::optional<TopicId> id;
   // At least one setting. The others stay. The policy cannot change from or to `compact`.
-  TopicConfig config;
+  topics::TopicConfig config;
   MonoTime deadline = kNever;
 };
 

@@ -15,9 +15,9 @@
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
 #include "service/base/time.h"
+#include "service/base/topics/topic_config.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/controller/api/controller_link.h"
-#include "service/controller/api/topic_config.h"
 #include "service/shard/api/peer_transport.h"
 #include "service/shard/api/shard_api.h"
 
@@ -50,7 +50,7 @@ struct ControllerConfig {
   // The highest format level that this node supports. Tests lower it to act as an older program.
   uint32_t format_level_max = kFormatLevelMax;
   // The lowest segment.bytes that a topic may get, and that of `__metadata`. At least 1.
-  uint64_t segment_bytes_min = kSegmentBytesMin;
+  uint64_t segment_bytes_min = topics::kSegmentBytesMin;
   uint64_t metadata_segment_bytes = 4 << 20;
   // While a topic has a retention, the node proves so often that its catalog is current. Retention
   // stops when the last proof is twice as old.

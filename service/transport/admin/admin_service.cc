@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
 #include "service/base/format_level.h"
-#include "service/controller/api/topic_config.h"
+#include "service/base/topics/topic_config.h"
 #include "service/transport/admin/describe_quorum.h"
 #include "service/transport/admin/handlers.h"
 #include "service/transport/log/init_producer.h"
@@ -34,7 +34,7 @@ void EncodeTopic(const controller::TopicView& view, v1::TopicDescription* topic)
   topic->set_partition_count(static_cast<uint32_t>(view.partitions.size()));
   topic->set_replica_count(view.replica_count);
   topic->set_internal(view.internal);
-  const controller::TopicConfig config = controller::FormatTopicConfig(view.policy);
+  const topics::TopicConfig config = topics::FormatTopicConfig(view.policy);
   topic->mutable_config()->insert(config.begin(), config.end());
 }
 

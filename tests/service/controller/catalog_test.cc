@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/prng.h"
+#include "service/base/topics/topic_config.h"
 #include "service/base/topics/topic_name.h"
-#include "service/controller/api/topic_config.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/placement.h"
 
@@ -206,31 +206,34 @@ TEST(CatalogRecordsTest, SettingsAndOriginsOutOfRange_AreErrors) {
 
 TEST(TopicConfigTest, Settings_SurviveTheirTextAndChangeOneByOne) {
   const CleanupPolicy policy{CleanupPolicy::Kind::kDelete, 0, 7, 4096};
-  EXPECT_EQ(*ParseTopicConfig(FormatTopicConfig(policy)), policy);
-  EXPECT_EQ(*ParseTopicConfig(FormatTopicConfig({})), CleanupPolicy());
-  EXPECT_EQ(*ParseTopicConfig({{"retention.ms", "-1"}, {"segment.bytes", ""}}, policy),
+  EXPECT_EQ(*topics::ParseTopicConfig(topics::FormatTopicConfig(policy)), policy);
+  EXPECT_EQ(*topics::ParseTopicConfig(topics::FormatTopicConfig({})), CleanupPolicy());
+  EXPECT_EQ(*topics::ParseTopicConfig({{"retention.ms", "-1"}, {"segment.bytes", ""}}, policy),
             (CleanupPolicy{CleanupPolicy::Kind::kDelete, std::nullopt, 7}));
-  EXPECT_EQ(*ParseTopicConfig({{"cleanup.policy", "delete"}}, policy), policy);
-  EXPECT_EQ(ParseTopicConfig({{"cleanup.policy", "none"}}, policy)->retention_bytes, std::nullopt);
+  EXPECT_EQ(*topics::ParseTopicConfig({{"cleanup.policy", "delete"}}, policy), policy);
+  EXPECT_EQ(topics::ParseTopicConfig({{"cleanup.policy", "none"}}, policy)->retention_bytes,
+            std::nullopt);
 }
 
 TEST(TopicConfigTest, CompactionLag_NeedsCompactAndIsNamedOnlyIfSet) {
   const std::string name = "max.compaction.lag.ms";
   const CleanupPolicy plain{CleanupPolicy::Kind::kCompact};
-  const CleanupPolicy policy = *ParseTopicConfig({{"cleanup.policy", "compact"}, {name, "5"}});
+  const CleanupPolicy policy =
+      *topics::ParseTopicConfig({{"cleanup.policy", "compact"}, {name, "5"}});
   EXPECT_EQ(policy.compaction_lag_ms, 5);
   EXPECT_NE(policy, plain);
-  EXPECT_EQ(*ParseTopicConfig(FormatTopicConfig(policy)), policy);
-  EXPECT_EQ(FormatTopicConfig(plain).count(name), 0u);
+  EXPECT_EQ(*topics::ParseTopicConfig(topics::FormatTopicConfig(policy)), policy);
+  EXPECT_EQ(topics::FormatTopicConfig(plain).count(name), 0u);
   for (const char* none : {"", "-1", "9223372036854775807"}) {
-    EXPECT_EQ(*ParseTopicConfig({{name, none}}, policy), plain) << none;
+    EXPECT_EQ(*topics::ParseTopicConfig({{name, none}}, policy), plain) << none;
   }
   for (const char* bad : {"0", "-2", "7d", "3153600000001"}) {
-    EXPECT_THAT(std::string(ParseTopicConfig({{name, bad}}, plain).status().message()),
+    EXPECT_THAT(std::string(topics::ParseTopicConfig({{name, bad}}, plain).status().message()),
                 testing::HasSubstr(name + " must be a whole number in [1, 3153600000000]"));
   }
-  EXPECT_EQ(ParseTopicConfig({{"cleanup.policy", "delete"}, {name, "5"}}).status().message(),
-            "max.compaction.lag.ms needs cleanup.policy=compact, but the policy is delete");
+  EXPECT_EQ(
+      topics::ParseTopicConfig({{"cleanup.policy", "delete"}, {name, "5"}}).status().message(),
+      "max.compaction.lag.ms needs cleanup.policy=compact, but the policy is delete");
 }
 
 TEST(CatalogRecordsTest, CompactionLag_IsStoredAndChecked) {
@@ -246,21 +249,21 @@ TEST(CatalogRecordsTest, CompactionLag_IsStoredAndChecked) {
 }
 
 TEST(TopicConfigTest, BadSetting_IsNamed) {
-  const TopicConfig::value_type settings[] = {{"cleanup.policy", "compact,delete"},
-                                              {"retention", "1"},
-                                              {"retention.ms", "-2"},
-                                              {"retention.ms", "7d"},
-                                              {"retention.ms", " 1"},
-                                              {"retention.ms", "3153600000001"},
-                                              {"retention.bytes", std::string(9000, '9')},
-                                              {"segment.bytes", "4095"},
-                                              {"segment.bytes", "-1"}};
+  const topics::TopicConfig::value_type settings[] = {{"cleanup.policy", "compact,delete"},
+                                                      {"retention", "1"},
+                                                      {"retention.ms", "-2"},
+                                                      {"retention.ms", "7d"},
+                                                      {"retention.ms", " 1"},
+                                                      {"retention.ms", "3153600000001"},
+                                                      {"retention.bytes", std::string(9000, '9')},
+                                                      {"segment.bytes", "4095"},
+                                                      {"segment.bytes", "-1"}};
   for (const auto& setting : settings) {
-    const auto parsed = ParseTopicConfig({setting}, {CleanupPolicy::Kind::kDelete});
+    const auto parsed = topics::ParseTopicConfig({setting}, {CleanupPolicy::Kind::kDelete});
     EXPECT_THAT(std::string(parsed.status().message()), testing::HasSubstr(setting.first));
     EXPECT_LT(parsed.status().message().size(), 200u);
   }
-  EXPECT_EQ(ParseTopicConfig({{"retention.ms", "5"}}).status().message(),
+  EXPECT_EQ(topics::ParseTopicConfig({{"retention.ms", "5"}}).status().message(),
             "retention.ms needs cleanup.policy=delete, but the policy is none");
 }
 

@@ -31,7 +31,7 @@ using std::chrono::seconds;
 using Error = ControllerError;
 using Kind = CleanupPolicy::Kind;
 
-TopicCreation Creation(const std::string& name, TopicConfig config = {}) {
+TopicCreation Creation(const std::string& name, topics::TopicConfig config = {}) {
   TopicCreation creation;
   creation.name = name;
   creation.config = std::move(config);
@@ -81,7 +81,7 @@ class CleanupTest : public testing::Test {
     Settle();
     return PartitionId{created.topic->id, 0};
   }
-  ControllerResult Alter(const std::string& name, const TopicConfig& config,
+  ControllerResult Alter(const std::string& name, const topics::TopicConfig& config,
                          std::optional<TopicId> id = std::nullopt) {
     return cluster_.Ask(&ControllerApi::AlterTopic, TopicAlteration{name, id, config});
   }
@@ -221,7 +221,8 @@ TEST_F(UpgradeTest, C190_OldNode_BlocksUntilItIsLeftOutAndIsRefusedThen) {
 TEST_F(UpgradeTest, CompactionLag_NeedsLevelTwo) {
   Renew({1, 2, 3, 4});
   ASSERT_EQ(Upgrade({1, {}}).format_level, 1u);
-  const TopicConfig config = {{"cleanup.policy", "compact"}, {"max.compaction.lag.ms", "9000"}};
+  const topics::TopicConfig config = {{"cleanup.policy", "compact"},
+                                      {"max.compaction.lag.ms", "9000"}};
   Spread(Creation("table", {{"cleanup.policy", "compact"}}));
   EXPECT_EQ(Create(Creation("new", config)).error, Error::kLevelTooLow);
   EXPECT_EQ(Alter("table", config).error, Error::kLevelTooLow);
@@ -240,7 +241,7 @@ TEST_F(CleanupTest, BadSettings_AreRefused) {
   EXPECT_EQ(Alter("plain", {{"cleanup.policy", "compact"}}).field, "config");
   EXPECT_EQ(Alter("plain", {{"retention.ms", "1"}}).field, "config");
   EXPECT_EQ(Alter("plain", {}).field, "config");
-  const TopicConfig good = {{"segment.bytes", "9000"}};
+  const topics::TopicConfig good = {{"segment.bytes", "9000"}};
   EXPECT_EQ(Alter("table", good, TopicId(99)).error, Error::kUnknownTopic);
   EXPECT_EQ(Alter("other", good).error, Error::kUnknownTopic);
   EXPECT_EQ(Alter("__metadata", good).error, Error::kInternalTopic);

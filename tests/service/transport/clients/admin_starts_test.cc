@@ -99,7 +99,7 @@ TEST_F(AdminStartsTest, ARemovedSettingReturnsToItsDefault) {
   ASSERT_EQ(Ask(&Admin::AlterTopic, request, &response), "");
   EXPECT_EQ(two_.controller.alterations.at(0).id, TopicId(2));
   EXPECT_EQ(two_.controller.alterations.at(0).config,
-            (controller::TopicConfig{{"retention.bytes", ""}, {"retention.ms", "5"}}));
+            (topics::TopicConfig{{"retention.bytes", ""}, {"retention.ms", "5"}}));
   EXPECT_EQ(response.topic().config().at("cleanup.policy"), "none");
 }
 
