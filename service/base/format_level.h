@@ -23,6 +23,7 @@ inline constexpr uint32_t kLevelOfVoterChanges = kLevelOfPoints;
 // Level 2.
 inline constexpr uint32_t kLevelOfFoundingNumbers = 2;
 inline constexpr uint32_t kLevelOfCompactionLags = 2;
+inline constexpr uint32_t kLevelOfAccess = 2;
 // The highest level that this program supports.
 inline constexpr uint32_t kFormatLevelMax = 2;
 
@@ -46,6 +47,8 @@ enum class Feature {
   kFoundingNumber,
   // The topic setting max.compaction.lag.ms.
   kCompactionLag,
+  // Grants, static tokens and quotas.
+  kAccess,
 };
 
 // The lowest level at which the feature may be written.
@@ -64,6 +67,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfFoundingNumbers;
     case Feature::kCompactionLag:
       return kLevelOfCompactionLags;
+    case Feature::kAccess:
+      return kLevelOfAccess;
   }
   return kFormatLevelMax;
 }

@@ -366,6 +366,11 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
       return Read(message.recovery());
     case wire::CatalogRecord::kFoundTopic:
       return CatalogRecord(FoundTopic{TopicId(message.found_topic().topic_id())});
+    case wire::CatalogRecord::kGrant:
+    case wire::CatalogRecord::kToken:
+    case wire::CatalogRecord::kQuota:
+    case wire::CatalogRecord::kTopicQuota:
+    case wire::CatalogRecord::kAccessFounded:
     case wire::CatalogRecord::RECORD_NOT_SET:
       break;
   }

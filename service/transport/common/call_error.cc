@@ -33,6 +33,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_PARTITION_CREATING:
     case v1::ERROR_REASON_NODE_UNFIT:
     case v1::ERROR_REASON_NODE_IN_USE:
+    case v1::ERROR_REASON_QUOTA_EXCEEDED:
       return grpc::StatusCode::FAILED_PRECONDITION;
     case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
     case v1::ERROR_REASON_VOTER_NOT_FOUND:
@@ -43,7 +44,13 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_STORAGE_FAILED:
     case v1::ERROR_REASON_SHUTTING_DOWN:
     case v1::ERROR_REASON_REPLICA_BEHIND:
+    case v1::ERROR_REASON_CREDENTIAL_EXPIRED:
+    case v1::ERROR_REASON_WRONG_PORT:
       return grpc::StatusCode::UNAVAILABLE;
+    case v1::ERROR_REASON_UNAUTHENTICATED:
+      return grpc::StatusCode::UNAUTHENTICATED;
+    case v1::ERROR_REASON_ACCESS_DENIED:
+      return grpc::StatusCode::PERMISSION_DENIED;
     case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
       return grpc::StatusCode::OUT_OF_RANGE;
     case v1::ERROR_REASON_THROTTLED:

@@ -155,6 +155,79 @@ func (ReplicaRole) EnumDescriptor() ([]byte, []int) {
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{1}
 }
 
+// What a grant allows. The first four roles hold for topics, and the others for the cluster.
+type AccessRole int32
+
+const (
+	// Not valid.
+	AccessRole_ACCESS_ROLE_UNSPECIFIED AccessRole = 0
+	// Read the records of a topic.
+	AccessRole_ACCESS_ROLE_READ AccessRole = 1
+	// Append to a topic.
+	AccessRole_ACCESS_ROLE_WRITE AccessRole = 2
+	// WRITE; also bind and use the names of producers, and upload snapshots.
+	AccessRole_ACCESS_ROLE_FENCE AccessRole = 3
+	// READ and FENCE; also create, change, trim, restore and delete a topic.
+	AccessRole_ACCESS_ROLE_MANAGE AccessRole = 4
+	// Describe all topics and quorums. It gives no records.
+	AccessRole_ACCESS_ROLE_OBSERVE AccessRole = 5
+	// OBSERVE; also move replicas and leaders, remove nodes, and upgrade the cluster.
+	AccessRole_ACCESS_ROLE_OPERATE AccessRole = 6
+	// Every role; also change the access, and read the catalog.
+	AccessRole_ACCESS_ROLE_ADMIN AccessRole = 7
+)
+
+// Enum value maps for AccessRole.
+var (
+	AccessRole_name = map[int32]string{
+		0: "ACCESS_ROLE_UNSPECIFIED",
+		1: "ACCESS_ROLE_READ",
+		2: "ACCESS_ROLE_WRITE",
+		3: "ACCESS_ROLE_FENCE",
+		4: "ACCESS_ROLE_MANAGE",
+		5: "ACCESS_ROLE_OBSERVE",
+		6: "ACCESS_ROLE_OPERATE",
+		7: "ACCESS_ROLE_ADMIN",
+	}
+	AccessRole_value = map[string]int32{
+		"ACCESS_ROLE_UNSPECIFIED": 0,
+		"ACCESS_ROLE_READ":        1,
+		"ACCESS_ROLE_WRITE":       2,
+		"ACCESS_ROLE_FENCE":       3,
+		"ACCESS_ROLE_MANAGE":      4,
+		"ACCESS_ROLE_OBSERVE":     5,
+		"ACCESS_ROLE_OPERATE":     6,
+		"ACCESS_ROLE_ADMIN":       7,
+	}
+)
+
+func (x AccessRole) Enum() *AccessRole {
+	p := new(AccessRole)
+	*p = x
+	return p
+}
+
+func (x AccessRole) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AccessRole) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorum_v1_admin_proto_enumTypes[2].Descriptor()
+}
+
+func (AccessRole) Type() protoreflect.EnumType {
+	return &file_quorum_v1_admin_proto_enumTypes[2]
+}
+
+func (x AccessRole) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AccessRole.Descriptor instead.
+func (AccessRole) EnumDescriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
 // The kinds of change.
 type DescribeQuorumResponse_PendingChange_Kind int32
 
@@ -196,11 +269,11 @@ func (x DescribeQuorumResponse_PendingChange_Kind) String() string {
 }
 
 func (DescribeQuorumResponse_PendingChange_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorum_v1_admin_proto_enumTypes[2].Descriptor()
+	return file_quorum_v1_admin_proto_enumTypes[3].Descriptor()
 }
 
 func (DescribeQuorumResponse_PendingChange_Kind) Type() protoreflect.EnumType {
-	return &file_quorum_v1_admin_proto_enumTypes[2]
+	return &file_quorum_v1_admin_proto_enumTypes[3]
 }
 
 func (x DescribeQuorumResponse_PendingChange_Kind) Number() protoreflect.EnumNumber {
@@ -3310,6 +3383,810 @@ func (x *AllocateProducerIdsResponse) GetCount() uint32 {
 	return 0
 }
 
+// Gives a role to a principal. What no grant allows is refused.
+type AccessGrant struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// `uri:NAME`, `cn:NAME` or `dns:NAME` for a certificate, `jwt:SUBJECT`, `token:NAME`,
+	// `anonymous`, or `anyone` for every caller. A name may end in `*`, for all names that begin so.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The role.
+	Role AccessRole `protobuf:"varint,2,opt,name=role,proto3,enum=quorum.v1.AccessRole" json:"role,omitempty"`
+	// The name of a topic, which may end in `*`; empty for a role of the cluster. No pattern matches a
+	// name that begins with `__`.
+	Topic string `protobuf:"bytes,3,opt,name=topic,proto3" json:"topic,omitempty"`
+}
+
+func (x *AccessGrant) Reset() {
+	*x = AccessGrant{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[39]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *AccessGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessGrant) ProtoMessage() {}
+
+func (x *AccessGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[39]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessGrant.ProtoReflect.Descriptor instead.
+func (*AccessGrant) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *AccessGrant) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *AccessGrant) GetRole() AccessRole {
+	if x != nil {
+		return x.Role
+	}
+	return AccessRole_ACCESS_ROLE_UNSPECIFIED
+}
+
+func (x *AccessGrant) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+// A secret that makes its bearer the principal `token:NAME`. The secret is `qrm_` and 32 random
+// bytes in base64url. The client makes it, and the cluster only learns its digest.
+type StaticToken struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// The name.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The SHA-256 of the secret's whole text: 32 bytes. Empty in answers.
+	Sha256 []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// The time from which the token is refused. Absent: never.
+	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+}
+
+func (x *StaticToken) Reset() {
+	*x = StaticToken{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[40]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *StaticToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StaticToken) ProtoMessage() {}
+
+func (x *StaticToken) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[40]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StaticToken.ProtoReflect.Descriptor instead.
+func (*StaticToken) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *StaticToken) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StaticToken) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
+func (x *StaticToken) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
+}
+
+// Limits a principal on each node. Of several quotas that match, the longest pattern counts. An
+// absent limit is no limit, and 0 is not valid.
+type PrincipalQuota struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// As in AccessGrant. Each principal that matches has the whole quota for itself.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The bytes of requests. A call costs at least 1 KiB.
+	WriteBytesPerSecond *uint64 `protobuf:"varint,2,opt,name=write_bytes_per_second,json=writeBytesPerSecond,proto3,oneof" json:"write_bytes_per_second,omitempty"`
+	// The bytes of answers.
+	ReadBytesPerSecond *uint64 `protobuf:"varint,3,opt,name=read_bytes_per_second,json=readBytesPerSecond,proto3,oneof" json:"read_bytes_per_second,omitempty"`
+	// The open calls and streams.
+	CallsMax *uint32 `protobuf:"varint,4,opt,name=calls_max,json=callsMax,proto3,oneof" json:"calls_max,omitempty"`
+}
+
+func (x *PrincipalQuota) Reset() {
+	*x = PrincipalQuota{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[41]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *PrincipalQuota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrincipalQuota) ProtoMessage() {}
+
+func (x *PrincipalQuota) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[41]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrincipalQuota.ProtoReflect.Descriptor instead.
+func (*PrincipalQuota) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *PrincipalQuota) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *PrincipalQuota) GetWriteBytesPerSecond() uint64 {
+	if x != nil && x.WriteBytesPerSecond != nil {
+		return *x.WriteBytesPerSecond
+	}
+	return 0
+}
+
+func (x *PrincipalQuota) GetReadBytesPerSecond() uint64 {
+	if x != nil && x.ReadBytesPerSecond != nil {
+		return *x.ReadBytesPerSecond
+	}
+	return 0
+}
+
+func (x *PrincipalQuota) GetCallsMax() uint32 {
+	if x != nil && x.CallsMax != nil {
+		return *x.CallsMax
+	}
+	return 0
+}
+
+// Limits all topics of a pattern together.
+type TopicQuota struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// As in AccessGrant.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The most partitions; at least 1. A lower limit deletes nothing.
+	PartitionsMax *uint32 `protobuf:"varint,2,opt,name=partitions_max,json=partitionsMax,proto3,oneof" json:"partitions_max,omitempty"`
+}
+
+func (x *TopicQuota) Reset() {
+	*x = TopicQuota{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[42]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *TopicQuota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicQuota) ProtoMessage() {}
+
+func (x *TopicQuota) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[42]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicQuota.ProtoReflect.Descriptor instead.
+func (*TopicQuota) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *TopicQuota) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *TopicQuota) GetPartitionsMax() uint32 {
+	if x != nil && x.PartitionsMax != nil {
+		return *x.PartitionsMax
+	}
+	return 0
+}
+
+// Changes the access. All lists together have at most 1000 entries. A cluster holds at most 10000
+// entries of each kind. Deleting what does not exist is no error.
+type AlterAccessRequest struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// Grants to add.
+	PutGrants []*AccessGrant `protobuf:"bytes,1,rep,name=put_grants,json=putGrants,proto3" json:"put_grants,omitempty"`
+	// Grants to revoke.
+	DeleteGrants []*AccessGrant `protobuf:"bytes,2,rep,name=delete_grants,json=deleteGrants,proto3" json:"delete_grants,omitempty"`
+	// Tokens to add. A name that exists must keep its digest, and a digest has one name.
+	PutTokens []*StaticToken `protobuf:"bytes,3,rep,name=put_tokens,json=putTokens,proto3" json:"put_tokens,omitempty"`
+	// The names of tokens to delete.
+	DeleteTokens []string `protobuf:"bytes,4,rep,name=delete_tokens,json=deleteTokens,proto3" json:"delete_tokens,omitempty"`
+	// Quotas to add or replace.
+	PutQuotas []*PrincipalQuota `protobuf:"bytes,5,rep,name=put_quotas,json=putQuotas,proto3" json:"put_quotas,omitempty"`
+	// The principals whose quotas are deleted.
+	DeleteQuotas []string `protobuf:"bytes,6,rep,name=delete_quotas,json=deleteQuotas,proto3" json:"delete_quotas,omitempty"`
+	// Quotas of topics to add or replace.
+	PutTopicQuotas []*TopicQuota `protobuf:"bytes,7,rep,name=put_topic_quotas,json=putTopicQuotas,proto3" json:"put_topic_quotas,omitempty"`
+	// The topics whose quotas are deleted.
+	DeleteTopicQuotas []string `protobuf:"bytes,8,rep,name=delete_topic_quotas,json=deleteTopicQuotas,proto3" json:"delete_topic_quotas,omitempty"`
+	// True: check the request, and change nothing.
+	ValidateOnly bool `protobuf:"varint,9,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// The longest time to wait for the commit. Absent: the server's limit, 30 s.
+	Timeout *durationpb.Duration `protobuf:"bytes,10,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// True: a node that cannot answer the call itself returns NOT_LEADER with a hint, instead of
+	// forwarding the call.
+	NoForward bool `protobuf:"varint,11,opt,name=no_forward,json=noForward,proto3" json:"no_forward,omitempty"`
+	// The id of the node that forwards the call. The receiver does not forward it again. Clients
+	// leave this field out.
+	ForwardedBy *int32 `protobuf:"varint,12,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
+	// The id of the cluster that the caller means. A node of another cluster refuses the call with
+	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
+	ClusterId string `protobuf:"bytes,13,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+}
+
+func (x *AlterAccessRequest) Reset() {
+	*x = AlterAccessRequest{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[43]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *AlterAccessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterAccessRequest) ProtoMessage() {}
+
+func (x *AlterAccessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[43]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterAccessRequest.ProtoReflect.Descriptor instead.
+func (*AlterAccessRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *AlterAccessRequest) GetPutGrants() []*AccessGrant {
+	if x != nil {
+		return x.PutGrants
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetDeleteGrants() []*AccessGrant {
+	if x != nil {
+		return x.DeleteGrants
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetPutTokens() []*StaticToken {
+	if x != nil {
+		return x.PutTokens
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetDeleteTokens() []string {
+	if x != nil {
+		return x.DeleteTokens
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetPutQuotas() []*PrincipalQuota {
+	if x != nil {
+		return x.PutQuotas
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetDeleteQuotas() []string {
+	if x != nil {
+		return x.DeleteQuotas
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetPutTopicQuotas() []*TopicQuota {
+	if x != nil {
+		return x.PutTopicQuotas
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetDeleteTopicQuotas() []string {
+	if x != nil {
+		return x.DeleteTopicQuotas
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *AlterAccessRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *AlterAccessRequest) GetNoForward() bool {
+	if x != nil {
+		return x.NoForward
+	}
+	return false
+}
+
+func (x *AlterAccessRequest) GetForwardedBy() int32 {
+	if x != nil && x.ForwardedBy != nil {
+		return *x.ForwardedBy
+	}
+	return 0
+}
+
+func (x *AlterAccessRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+// The outcome of a change of the access.
+type AlterAccessResponse struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// A node shows the change once the `catalog_position` of its DescribeCaller is at least this.
+	CatalogPosition *int64 `protobuf:"varint,1,opt,name=catalog_position,json=catalogPosition,proto3,oneof" json:"catalog_position,omitempty"`
+}
+
+func (x *AlterAccessResponse) Reset() {
+	*x = AlterAccessResponse{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[44]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *AlterAccessResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterAccessResponse) ProtoMessage() {}
+
+func (x *AlterAccessResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[44]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterAccessResponse.ProtoReflect.Descriptor instead.
+func (*AlterAccessResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *AlterAccessResponse) GetCatalogPosition() int64 {
+	if x != nil && x.CatalogPosition != nil {
+		return *x.CatalogPosition
+	}
+	return 0
+}
+
+// Lists the access.
+type DescribeAccessRequest struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// The largest number of entries to return. 0 means 100. Values above 1000 mean 1000.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the page before. Empty: the first page.
+	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// The id of the cluster that the caller means. A node of another cluster refuses the call with
+	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
+	ClusterId string `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+}
+
+func (x *DescribeAccessRequest) Reset() {
+	*x = DescribeAccessRequest{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[45]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *DescribeAccessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeAccessRequest) ProtoMessage() {}
+
+func (x *DescribeAccessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[45]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeAccessRequest.ProtoReflect.Descriptor instead.
+func (*DescribeAccessRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *DescribeAccessRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *DescribeAccessRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *DescribeAccessRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+// A page of the access. The pages go through the four lists in order.
+type DescribeAccessResponse struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// Grants.
+	Grants []*AccessGrant `protobuf:"bytes,1,rep,name=grants,proto3" json:"grants,omitempty"`
+	// Static tokens, without their digests.
+	Tokens []*StaticToken `protobuf:"bytes,2,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	// Quotas of principals.
+	Quotas []*PrincipalQuota `protobuf:"bytes,3,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	// Quotas of topics.
+	TopicQuotas []*TopicQuota `protobuf:"bytes,4,rep,name=topic_quotas,json=topicQuotas,proto3" json:"topic_quotas,omitempty"`
+	// The `page_token` of the next page; empty when this is the last page.
+	NextPageToken string `protobuf:"bytes,5,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+}
+
+func (x *DescribeAccessResponse) Reset() {
+	*x = DescribeAccessResponse{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[46]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *DescribeAccessResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeAccessResponse) ProtoMessage() {}
+
+func (x *DescribeAccessResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[46]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeAccessResponse.ProtoReflect.Descriptor instead.
+func (*DescribeAccessResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *DescribeAccessResponse) GetGrants() []*AccessGrant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *DescribeAccessResponse) GetTokens() []*StaticToken {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
+func (x *DescribeAccessResponse) GetQuotas() []*PrincipalQuota {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
+}
+
+func (x *DescribeAccessResponse) GetTopicQuotas() []*TopicQuota {
+	if x != nil {
+		return x.TopicQuotas
+	}
+	return nil
+}
+
+func (x *DescribeAccessResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// Asks who the caller is. It has no field, because a node reads no message of a stranger.
+type DescribeCallerRequest struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+}
+
+func (x *DescribeCallerRequest) Reset() {
+	*x = DescribeCallerRequest{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[47]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *DescribeCallerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeCallerRequest) ProtoMessage() {}
+
+func (x *DescribeCallerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[47]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeCallerRequest.ProtoReflect.Descriptor instead.
+func (*DescribeCallerRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{47}
+}
+
+// A caller, as one node sees it.
+type DescribeCallerResponse struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// The principal; `anonymous` without credentials, and `node` on the port of the peers.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The grants that match the principal. Empty until the node has read the catalog.
+	Grants []*AccessGrant `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
+	// The quota that holds for the principal, if any.
+	Quota *PrincipalQuota `protobuf:"bytes,3,opt,name=quota,proto3" json:"quota,omitempty"`
+	// The end of the caller's token, if it has one.
+	TokenExpireTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=token_expire_time,json=tokenExpireTime,proto3" json:"token_expire_time,omitempty"`
+	// The node that answers. Absent while it has no id.
+	NodeId *int32 `protobuf:"varint,5,opt,name=node_id,json=nodeId,proto3,oneof" json:"node_id,omitempty"`
+	// The node's `--tls-mode`, or `off` without TLS.
+	TlsMode string `protobuf:"bytes,6,opt,name=tls_mode,json=tlsMode,proto3" json:"tls_mode,omitempty"`
+	// The node's `--access`, or `off` without TLS.
+	AccessMode string `protobuf:"bytes,7,opt,name=access_mode,json=accessMode,proto3" json:"access_mode,omitempty"`
+	// The node has applied the catalog below this offset. Absent until it has read the catalog.
+	CatalogPosition *int64 `protobuf:"varint,8,opt,name=catalog_position,json=catalogPosition,proto3,oneof" json:"catalog_position,omitempty"`
+	// The earliest end among the node's certificates and CAs. Absent without TLS.
+	CertificateExpireTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=certificate_expire_time,json=certificateExpireTime,proto3" json:"certificate_expire_time,omitempty"`
+	// The start of that certificate's validity.
+	CertificateStartTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=certificate_start_time,json=certificateStartTime,proto3" json:"certificate_start_time,omitempty"`
+}
+
+func (x *DescribeCallerResponse) Reset() {
+	*x = DescribeCallerResponse{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_quorum_v1_admin_proto_msgTypes[48]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *DescribeCallerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeCallerResponse) ProtoMessage() {}
+
+func (x *DescribeCallerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[48]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeCallerResponse.ProtoReflect.Descriptor instead.
+func (*DescribeCallerResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *DescribeCallerResponse) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *DescribeCallerResponse) GetGrants() []*AccessGrant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *DescribeCallerResponse) GetQuota() *PrincipalQuota {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
+}
+
+func (x *DescribeCallerResponse) GetTokenExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.TokenExpireTime
+	}
+	return nil
+}
+
+func (x *DescribeCallerResponse) GetNodeId() int32 {
+	if x != nil && x.NodeId != nil {
+		return *x.NodeId
+	}
+	return 0
+}
+
+func (x *DescribeCallerResponse) GetTlsMode() string {
+	if x != nil {
+		return x.TlsMode
+	}
+	return ""
+}
+
+func (x *DescribeCallerResponse) GetAccessMode() string {
+	if x != nil {
+		return x.AccessMode
+	}
+	return ""
+}
+
+func (x *DescribeCallerResponse) GetCatalogPosition() int64 {
+	if x != nil && x.CatalogPosition != nil {
+		return *x.CatalogPosition
+	}
+	return 0
+}
+
+func (x *DescribeCallerResponse) GetCertificateExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CertificateExpireTime
+	}
+	return nil
+}
+
+func (x *DescribeCallerResponse) GetCertificateStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CertificateStartTime
+	}
+	return nil
+}
+
 // One partition.
 type TopicDescription_Partition struct {
 	state         protoimpl.MessageState
@@ -3331,7 +4208,7 @@ type TopicDescription_Partition struct {
 func (x *TopicDescription_Partition) Reset() {
 	*x = TopicDescription_Partition{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[40]
+		mi := &file_quorum_v1_admin_proto_msgTypes[50]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3344,7 +4221,7 @@ func (x *TopicDescription_Partition) String() string {
 func (*TopicDescription_Partition) ProtoMessage() {}
 
 func (x *TopicDescription_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[40]
+	mi := &file_quorum_v1_admin_proto_msgTypes[50]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +4287,7 @@ type TrimTopicRequest_Topic struct {
 func (x *TrimTopicRequest_Topic) Reset() {
 	*x = TrimTopicRequest_Topic{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[43]
+		mi := &file_quorum_v1_admin_proto_msgTypes[53]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3423,7 +4300,7 @@ func (x *TrimTopicRequest_Topic) String() string {
 func (*TrimTopicRequest_Topic) ProtoMessage() {}
 
 func (x *TrimTopicRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[43]
+	mi := &file_quorum_v1_admin_proto_msgTypes[53]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3472,7 +4349,7 @@ type TrimTopicRequest_Partition struct {
 func (x *TrimTopicRequest_Partition) Reset() {
 	*x = TrimTopicRequest_Partition{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[44]
+		mi := &file_quorum_v1_admin_proto_msgTypes[54]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3485,7 +4362,7 @@ func (x *TrimTopicRequest_Partition) String() string {
 func (*TrimTopicRequest_Partition) ProtoMessage() {}
 
 func (x *TrimTopicRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[44]
+	mi := &file_quorum_v1_admin_proto_msgTypes[54]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3537,7 +4414,7 @@ type TrimTopicResponse_Topic struct {
 func (x *TrimTopicResponse_Topic) Reset() {
 	*x = TrimTopicResponse_Topic{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[45]
+		mi := &file_quorum_v1_admin_proto_msgTypes[55]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3550,7 +4427,7 @@ func (x *TrimTopicResponse_Topic) String() string {
 func (*TrimTopicResponse_Topic) ProtoMessage() {}
 
 func (x *TrimTopicResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[45]
+	mi := &file_quorum_v1_admin_proto_msgTypes[55]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +4476,7 @@ type TrimTopicResponse_Partition struct {
 func (x *TrimTopicResponse_Partition) Reset() {
 	*x = TrimTopicResponse_Partition{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[46]
+		mi := &file_quorum_v1_admin_proto_msgTypes[56]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3612,7 +4489,7 @@ func (x *TrimTopicResponse_Partition) String() string {
 func (*TrimTopicResponse_Partition) ProtoMessage() {}
 
 func (x *TrimTopicResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[46]
+	mi := &file_quorum_v1_admin_proto_msgTypes[56]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3664,7 +4541,7 @@ type DescribeQuorumRequest_Topic struct {
 func (x *DescribeQuorumRequest_Topic) Reset() {
 	*x = DescribeQuorumRequest_Topic{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[47]
+		mi := &file_quorum_v1_admin_proto_msgTypes[57]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3677,7 +4554,7 @@ func (x *DescribeQuorumRequest_Topic) String() string {
 func (*DescribeQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[47]
+	mi := &file_quorum_v1_admin_proto_msgTypes[57]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3726,7 +4603,7 @@ type DescribeQuorumResponse_Topic struct {
 func (x *DescribeQuorumResponse_Topic) Reset() {
 	*x = DescribeQuorumResponse_Topic{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[48]
+		mi := &file_quorum_v1_admin_proto_msgTypes[58]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3739,7 +4616,7 @@ func (x *DescribeQuorumResponse_Topic) String() string {
 func (*DescribeQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[48]
+	mi := &file_quorum_v1_admin_proto_msgTypes[58]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3857,7 +4734,7 @@ type DescribeQuorumResponse_Partition struct {
 func (x *DescribeQuorumResponse_Partition) Reset() {
 	*x = DescribeQuorumResponse_Partition{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[49]
+		mi := &file_quorum_v1_admin_proto_msgTypes[59]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -3870,7 +4747,7 @@ func (x *DescribeQuorumResponse_Partition) String() string {
 func (*DescribeQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[49]
+	mi := &file_quorum_v1_admin_proto_msgTypes[59]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4963,7 @@ type DescribeQuorumResponse_PlanWait struct {
 func (x *DescribeQuorumResponse_PlanWait) Reset() {
 	*x = DescribeQuorumResponse_PlanWait{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[50]
+		mi := &file_quorum_v1_admin_proto_msgTypes[60]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4099,7 +4976,7 @@ func (x *DescribeQuorumResponse_PlanWait) String() string {
 func (*DescribeQuorumResponse_PlanWait) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PlanWait) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[50]
+	mi := &file_quorum_v1_admin_proto_msgTypes[60]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4181,7 +5058,7 @@ type DescribeQuorumResponse_ReplicaState struct {
 func (x *DescribeQuorumResponse_ReplicaState) Reset() {
 	*x = DescribeQuorumResponse_ReplicaState{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[51]
+		mi := &file_quorum_v1_admin_proto_msgTypes[61]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4194,7 +5071,7 @@ func (x *DescribeQuorumResponse_ReplicaState) String() string {
 func (*DescribeQuorumResponse_ReplicaState) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_ReplicaState) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[51]
+	mi := &file_quorum_v1_admin_proto_msgTypes[61]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4329,7 +5206,7 @@ type DescribeQuorumResponse_PendingChange struct {
 func (x *DescribeQuorumResponse_PendingChange) Reset() {
 	*x = DescribeQuorumResponse_PendingChange{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[52]
+		mi := &file_quorum_v1_admin_proto_msgTypes[62]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4342,7 +5219,7 @@ func (x *DescribeQuorumResponse_PendingChange) String() string {
 func (*DescribeQuorumResponse_PendingChange) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[52]
+	mi := &file_quorum_v1_admin_proto_msgTypes[62]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4408,7 +5285,7 @@ type AlterQuorumRequest_Topic struct {
 func (x *AlterQuorumRequest_Topic) Reset() {
 	*x = AlterQuorumRequest_Topic{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[53]
+		mi := &file_quorum_v1_admin_proto_msgTypes[63]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4421,7 +5298,7 @@ func (x *AlterQuorumRequest_Topic) String() string {
 func (*AlterQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	mi := &file_quorum_v1_admin_proto_msgTypes[63]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +5347,7 @@ type AlterQuorumRequest_Partition struct {
 func (x *AlterQuorumRequest_Partition) Reset() {
 	*x = AlterQuorumRequest_Partition{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[54]
+		mi := &file_quorum_v1_admin_proto_msgTypes[64]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4483,7 +5360,7 @@ func (x *AlterQuorumRequest_Partition) String() string {
 func (*AlterQuorumRequest_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[54]
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4535,7 +5412,7 @@ type AlterQuorumResponse_Topic struct {
 func (x *AlterQuorumResponse_Topic) Reset() {
 	*x = AlterQuorumResponse_Topic{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[55]
+		mi := &file_quorum_v1_admin_proto_msgTypes[65]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4548,7 +5425,7 @@ func (x *AlterQuorumResponse_Topic) String() string {
 func (*AlterQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[55]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4593,7 +5470,7 @@ type AlterQuorumResponse_Partition struct {
 func (x *AlterQuorumResponse_Partition) Reset() {
 	*x = AlterQuorumResponse_Partition{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[56]
+		mi := &file_quorum_v1_admin_proto_msgTypes[66]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4606,7 +5483,7 @@ func (x *AlterQuorumResponse_Partition) String() string {
 func (*AlterQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[56]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4651,7 +5528,7 @@ type ElectLeaderRequest_Topic struct {
 func (x *ElectLeaderRequest_Topic) Reset() {
 	*x = ElectLeaderRequest_Topic{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[57]
+		mi := &file_quorum_v1_admin_proto_msgTypes[67]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4664,7 +5541,7 @@ func (x *ElectLeaderRequest_Topic) String() string {
 func (*ElectLeaderRequest_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[57]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4711,7 +5588,7 @@ type ElectLeaderRequest_Partition struct {
 func (x *ElectLeaderRequest_Partition) Reset() {
 	*x = ElectLeaderRequest_Partition{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[58]
+		mi := &file_quorum_v1_admin_proto_msgTypes[68]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4724,7 +5601,7 @@ func (x *ElectLeaderRequest_Partition) String() string {
 func (*ElectLeaderRequest_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[58]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4769,7 +5646,7 @@ type ElectLeaderResponse_Topic struct {
 func (x *ElectLeaderResponse_Topic) Reset() {
 	*x = ElectLeaderResponse_Topic{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[59]
+		mi := &file_quorum_v1_admin_proto_msgTypes[69]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4782,7 +5659,7 @@ func (x *ElectLeaderResponse_Topic) String() string {
 func (*ElectLeaderResponse_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[59]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4832,7 +5709,7 @@ type ElectLeaderResponse_Partition struct {
 func (x *ElectLeaderResponse_Partition) Reset() {
 	*x = ElectLeaderResponse_Partition{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[60]
+		mi := &file_quorum_v1_admin_proto_msgTypes[70]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4845,7 +5722,7 @@ func (x *ElectLeaderResponse_Partition) String() string {
 func (*ElectLeaderResponse_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[60]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4930,7 +5807,7 @@ type DescribeClusterResponse_Node struct {
 func (x *DescribeClusterResponse_Node) Reset() {
 	*x = DescribeClusterResponse_Node{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_quorum_v1_admin_proto_msgTypes[61]
+		mi := &file_quorum_v1_admin_proto_msgTypes[71]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -4943,7 +5820,7 @@ func (x *DescribeClusterResponse_Node) String() string {
 func (*DescribeClusterResponse_Node) ProtoMessage() {}
 
 func (x *DescribeClusterResponse_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[61]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5906,123 +6783,296 @@ var file_quorum_v1_admin_proto_rawDesc = []byte{
 	0x64, 0x88, 0x01, 0x01, 0x12, 0x14, 0x0a, 0x05, 0x63, 0x6f, 0x75, 0x6e, 0x74, 0x18, 0x02, 0x20,
 	0x01, 0x28, 0x0d, 0x52, 0x05, 0x63, 0x6f, 0x75, 0x6e, 0x74, 0x42, 0x14, 0x0a, 0x12, 0x5f, 0x66,
 	0x69, 0x72, 0x73, 0x74, 0x5f, 0x70, 0x72, 0x6f, 0x64, 0x75, 0x63, 0x65, 0x72, 0x5f, 0x69, 0x64,
-	0x2a, 0x6c, 0x0a, 0x0e, 0x50, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e, 0x53, 0x74, 0x61,
-	0x74, 0x65, 0x12, 0x1f, 0x0a, 0x1b, 0x50, 0x41, 0x52, 0x54, 0x49, 0x54, 0x49, 0x4f, 0x4e, 0x5f,
-	0x53, 0x54, 0x41, 0x54, 0x45, 0x5f, 0x55, 0x4e, 0x53, 0x50, 0x45, 0x43, 0x49, 0x46, 0x49, 0x45,
-	0x44, 0x10, 0x00, 0x12, 0x1c, 0x0a, 0x18, 0x50, 0x41, 0x52, 0x54, 0x49, 0x54, 0x49, 0x4f, 0x4e,
-	0x5f, 0x53, 0x54, 0x41, 0x54, 0x45, 0x5f, 0x43, 0x52, 0x45, 0x41, 0x54, 0x49, 0x4e, 0x47, 0x10,
-	0x01, 0x12, 0x1b, 0x0a, 0x17, 0x50, 0x41, 0x52, 0x54, 0x49, 0x54, 0x49, 0x4f, 0x4e, 0x5f, 0x53,
-	0x54, 0x41, 0x54, 0x45, 0x5f, 0x43, 0x52, 0x45, 0x41, 0x54, 0x45, 0x44, 0x10, 0x02, 0x2a, 0xec,
-	0x01, 0x0a, 0x0b, 0x52, 0x65, 0x70, 0x6c, 0x69, 0x63, 0x61, 0x52, 0x6f, 0x6c, 0x65, 0x12, 0x1c,
-	0x0a, 0x18, 0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x55,
-	0x4e, 0x53, 0x50, 0x45, 0x43, 0x49, 0x46, 0x49, 0x45, 0x44, 0x10, 0x00, 0x12, 0x1b, 0x0a, 0x17,
-	0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x55, 0x4e, 0x41,
-	0x54, 0x54, 0x41, 0x43, 0x48, 0x45, 0x44, 0x10, 0x01, 0x12, 0x1c, 0x0a, 0x18, 0x52, 0x45, 0x50,
-	0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x50, 0x52, 0x4f, 0x53, 0x50, 0x45,
-	0x43, 0x54, 0x49, 0x56, 0x45, 0x10, 0x02, 0x12, 0x1a, 0x0a, 0x16, 0x52, 0x45, 0x50, 0x4c, 0x49,
-	0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x43, 0x41, 0x4e, 0x44, 0x49, 0x44, 0x41, 0x54,
-	0x45, 0x10, 0x03, 0x12, 0x17, 0x0a, 0x13, 0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52,
-	0x4f, 0x4c, 0x45, 0x5f, 0x4c, 0x45, 0x41, 0x44, 0x45, 0x52, 0x10, 0x04, 0x12, 0x19, 0x0a, 0x15,
-	0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x46, 0x4f, 0x4c,
-	0x4c, 0x4f, 0x57, 0x45, 0x52, 0x10, 0x05, 0x12, 0x19, 0x0a, 0x15, 0x52, 0x45, 0x50, 0x4c, 0x49,
-	0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x52, 0x45, 0x53, 0x49, 0x47, 0x4e, 0x45, 0x44,
-	0x10, 0x06, 0x12, 0x19, 0x0a, 0x15, 0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f,
-	0x4c, 0x45, 0x5f, 0x4f, 0x42, 0x53, 0x45, 0x52, 0x56, 0x45, 0x52, 0x10, 0x07, 0x32, 0xe0, 0x0a,
-	0x0a, 0x0c, 0x41, 0x64, 0x6d, 0x69, 0x6e, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x12, 0x4c,
-	0x0a, 0x0b, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x12, 0x1d, 0x2e,
-	0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65,
-	0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1e, 0x2e, 0x71,
-	0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x54,
-	0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x4c, 0x0a, 0x0b,
-	0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x12, 0x1d, 0x2e, 0x71, 0x75,
-	0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x54, 0x6f,
-	0x70, 0x69, 0x63, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1e, 0x2e, 0x71, 0x75, 0x6f,
-	0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x54, 0x6f, 0x70,
-	0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x49, 0x0a, 0x0a, 0x41, 0x6c,
-	0x74, 0x65, 0x72, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x12, 0x1c, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75,
-	0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52,
-	0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e,
-	0x76, 0x31, 0x2e, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x73,
-	0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x46, 0x0a, 0x09, 0x54, 0x72, 0x69, 0x6d, 0x54, 0x6f, 0x70,
-	0x69, 0x63, 0x12, 0x1b, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x54,
-	0x72, 0x69, 0x6d, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a,
-	0x1c, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x54, 0x72, 0x69, 0x6d,
-	0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x49, 0x0a,
-	0x0a, 0x4c, 0x69, 0x73, 0x74, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x73, 0x12, 0x1c, 0x2e, 0x71, 0x75,
-	0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x4c, 0x69, 0x73, 0x74, 0x54, 0x6f, 0x70, 0x69,
-	0x63, 0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72,
-	0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x4c, 0x69, 0x73, 0x74, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x73,
-	0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x52, 0x0a, 0x0d, 0x44, 0x65, 0x73, 0x63,
-	0x72, 0x69, 0x62, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x12, 0x1f, 0x2e, 0x71, 0x75, 0x6f, 0x72,
-	0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x54, 0x6f,
-	0x70, 0x69, 0x63, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x20, 0x2e, 0x71, 0x75, 0x6f,
-	0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x54,
-	0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x55, 0x0a, 0x0e,
-	0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x12, 0x20,
+	0x22, 0x6c, 0x0a, 0x0b, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x47, 0x72, 0x61, 0x6e, 0x74, 0x12,
+	0x1c, 0x0a, 0x09, 0x70, 0x72, 0x69, 0x6e, 0x63, 0x69, 0x70, 0x61, 0x6c, 0x18, 0x01, 0x20, 0x01,
+	0x28, 0x09, 0x52, 0x09, 0x70, 0x72, 0x69, 0x6e, 0x63, 0x69, 0x70, 0x61, 0x6c, 0x12, 0x29, 0x0a,
+	0x04, 0x72, 0x6f, 0x6c, 0x65, 0x18, 0x02, 0x20, 0x01, 0x28, 0x0e, 0x32, 0x15, 0x2e, 0x71, 0x75,
+	0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x52, 0x6f,
+	0x6c, 0x65, 0x52, 0x04, 0x72, 0x6f, 0x6c, 0x65, 0x12, 0x14, 0x0a, 0x05, 0x74, 0x6f, 0x70, 0x69,
+	0x63, 0x18, 0x03, 0x20, 0x01, 0x28, 0x09, 0x52, 0x05, 0x74, 0x6f, 0x70, 0x69, 0x63, 0x22, 0x76,
+	0x0a, 0x0b, 0x53, 0x74, 0x61, 0x74, 0x69, 0x63, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x12, 0x12, 0x0a,
+	0x04, 0x6e, 0x61, 0x6d, 0x65, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09, 0x52, 0x04, 0x6e, 0x61, 0x6d,
+	0x65, 0x12, 0x16, 0x0a, 0x06, 0x73, 0x68, 0x61, 0x32, 0x35, 0x36, 0x18, 0x02, 0x20, 0x01, 0x28,
+	0x0c, 0x52, 0x06, 0x73, 0x68, 0x61, 0x32, 0x35, 0x36, 0x12, 0x3b, 0x0a, 0x0b, 0x65, 0x78, 0x70,
+	0x69, 0x72, 0x65, 0x5f, 0x74, 0x69, 0x6d, 0x65, 0x18, 0x03, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x1a,
+	0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66,
+	0x2e, 0x54, 0x69, 0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x0a, 0x65, 0x78, 0x70, 0x69,
+	0x72, 0x65, 0x54, 0x69, 0x6d, 0x65, 0x22, 0x85, 0x02, 0x0a, 0x0e, 0x50, 0x72, 0x69, 0x6e, 0x63,
+	0x69, 0x70, 0x61, 0x6c, 0x51, 0x75, 0x6f, 0x74, 0x61, 0x12, 0x1c, 0x0a, 0x09, 0x70, 0x72, 0x69,
+	0x6e, 0x63, 0x69, 0x70, 0x61, 0x6c, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09, 0x52, 0x09, 0x70, 0x72,
+	0x69, 0x6e, 0x63, 0x69, 0x70, 0x61, 0x6c, 0x12, 0x38, 0x0a, 0x16, 0x77, 0x72, 0x69, 0x74, 0x65,
+	0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x5f, 0x70, 0x65, 0x72, 0x5f, 0x73, 0x65, 0x63, 0x6f, 0x6e,
+	0x64, 0x18, 0x02, 0x20, 0x01, 0x28, 0x04, 0x48, 0x00, 0x52, 0x13, 0x77, 0x72, 0x69, 0x74, 0x65,
+	0x42, 0x79, 0x74, 0x65, 0x73, 0x50, 0x65, 0x72, 0x53, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x88, 0x01,
+	0x01, 0x12, 0x36, 0x0a, 0x15, 0x72, 0x65, 0x61, 0x64, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x5f,
+	0x70, 0x65, 0x72, 0x5f, 0x73, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x18, 0x03, 0x20, 0x01, 0x28, 0x04,
+	0x48, 0x01, 0x52, 0x12, 0x72, 0x65, 0x61, 0x64, 0x42, 0x79, 0x74, 0x65, 0x73, 0x50, 0x65, 0x72,
+	0x53, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x88, 0x01, 0x01, 0x12, 0x20, 0x0a, 0x09, 0x63, 0x61, 0x6c,
+	0x6c, 0x73, 0x5f, 0x6d, 0x61, 0x78, 0x18, 0x04, 0x20, 0x01, 0x28, 0x0d, 0x48, 0x02, 0x52, 0x08,
+	0x63, 0x61, 0x6c, 0x6c, 0x73, 0x4d, 0x61, 0x78, 0x88, 0x01, 0x01, 0x42, 0x19, 0x0a, 0x17, 0x5f,
+	0x77, 0x72, 0x69, 0x74, 0x65, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x5f, 0x70, 0x65, 0x72, 0x5f,
+	0x73, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x42, 0x18, 0x0a, 0x16, 0x5f, 0x72, 0x65, 0x61, 0x64, 0x5f,
+	0x62, 0x79, 0x74, 0x65, 0x73, 0x5f, 0x70, 0x65, 0x72, 0x5f, 0x73, 0x65, 0x63, 0x6f, 0x6e, 0x64,
+	0x42, 0x0c, 0x0a, 0x0a, 0x5f, 0x63, 0x61, 0x6c, 0x6c, 0x73, 0x5f, 0x6d, 0x61, 0x78, 0x22, 0x61,
+	0x0a, 0x0a, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x51, 0x75, 0x6f, 0x74, 0x61, 0x12, 0x14, 0x0a, 0x05,
+	0x74, 0x6f, 0x70, 0x69, 0x63, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09, 0x52, 0x05, 0x74, 0x6f, 0x70,
+	0x69, 0x63, 0x12, 0x2a, 0x0a, 0x0e, 0x70, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e, 0x73,
+	0x5f, 0x6d, 0x61, 0x78, 0x18, 0x02, 0x20, 0x01, 0x28, 0x0d, 0x48, 0x00, 0x52, 0x0d, 0x70, 0x61,
+	0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e, 0x73, 0x4d, 0x61, 0x78, 0x88, 0x01, 0x01, 0x42, 0x11,
+	0x0a, 0x0f, 0x5f, 0x70, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e, 0x73, 0x5f, 0x6d, 0x61,
+	0x78, 0x22, 0x85, 0x05, 0x0a, 0x12, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x41, 0x63, 0x63, 0x65, 0x73,
+	0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x12, 0x35, 0x0a, 0x0a, 0x70, 0x75, 0x74, 0x5f,
+	0x67, 0x72, 0x61, 0x6e, 0x74, 0x73, 0x18, 0x01, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x16, 0x2e, 0x71,
+	0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x47,
+	0x72, 0x61, 0x6e, 0x74, 0x52, 0x09, 0x70, 0x75, 0x74, 0x47, 0x72, 0x61, 0x6e, 0x74, 0x73, 0x12,
+	0x3b, 0x0a, 0x0d, 0x64, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x5f, 0x67, 0x72, 0x61, 0x6e, 0x74, 0x73,
+	0x18, 0x02, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x16, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e,
+	0x76, 0x31, 0x2e, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x47, 0x72, 0x61, 0x6e, 0x74, 0x52, 0x0c,
+	0x64, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x47, 0x72, 0x61, 0x6e, 0x74, 0x73, 0x12, 0x35, 0x0a, 0x0a,
+	0x70, 0x75, 0x74, 0x5f, 0x74, 0x6f, 0x6b, 0x65, 0x6e, 0x73, 0x18, 0x03, 0x20, 0x03, 0x28, 0x0b,
+	0x32, 0x16, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x53, 0x74, 0x61,
+	0x74, 0x69, 0x63, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x52, 0x09, 0x70, 0x75, 0x74, 0x54, 0x6f, 0x6b,
+	0x65, 0x6e, 0x73, 0x12, 0x23, 0x0a, 0x0d, 0x64, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x5f, 0x74, 0x6f,
+	0x6b, 0x65, 0x6e, 0x73, 0x18, 0x04, 0x20, 0x03, 0x28, 0x09, 0x52, 0x0c, 0x64, 0x65, 0x6c, 0x65,
+	0x74, 0x65, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73, 0x12, 0x38, 0x0a, 0x0a, 0x70, 0x75, 0x74, 0x5f,
+	0x71, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x18, 0x05, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x71,
+	0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x50, 0x72, 0x69, 0x6e, 0x63, 0x69, 0x70,
+	0x61, 0x6c, 0x51, 0x75, 0x6f, 0x74, 0x61, 0x52, 0x09, 0x70, 0x75, 0x74, 0x51, 0x75, 0x6f, 0x74,
+	0x61, 0x73, 0x12, 0x23, 0x0a, 0x0d, 0x64, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x5f, 0x71, 0x75, 0x6f,
+	0x74, 0x61, 0x73, 0x18, 0x06, 0x20, 0x03, 0x28, 0x09, 0x52, 0x0c, 0x64, 0x65, 0x6c, 0x65, 0x74,
+	0x65, 0x51, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x12, 0x3f, 0x0a, 0x10, 0x70, 0x75, 0x74, 0x5f, 0x74,
+	0x6f, 0x70, 0x69, 0x63, 0x5f, 0x71, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x18, 0x07, 0x20, 0x03, 0x28,
+	0x0b, 0x32, 0x15, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x54, 0x6f,
+	0x70, 0x69, 0x63, 0x51, 0x75, 0x6f, 0x74, 0x61, 0x52, 0x0e, 0x70, 0x75, 0x74, 0x54, 0x6f, 0x70,
+	0x69, 0x63, 0x51, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x12, 0x2e, 0x0a, 0x13, 0x64, 0x65, 0x6c, 0x65,
+	0x74, 0x65, 0x5f, 0x74, 0x6f, 0x70, 0x69, 0x63, 0x5f, 0x71, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x18,
+	0x08, 0x20, 0x03, 0x28, 0x09, 0x52, 0x11, 0x64, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x54, 0x6f, 0x70,
+	0x69, 0x63, 0x51, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x12, 0x23, 0x0a, 0x0d, 0x76, 0x61, 0x6c, 0x69,
+	0x64, 0x61, 0x74, 0x65, 0x5f, 0x6f, 0x6e, 0x6c, 0x79, 0x18, 0x09, 0x20, 0x01, 0x28, 0x08, 0x52,
+	0x0c, 0x76, 0x61, 0x6c, 0x69, 0x64, 0x61, 0x74, 0x65, 0x4f, 0x6e, 0x6c, 0x79, 0x12, 0x33, 0x0a,
+	0x07, 0x74, 0x69, 0x6d, 0x65, 0x6f, 0x75, 0x74, 0x18, 0x0a, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19,
+	0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66,
+	0x2e, 0x44, 0x75, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x52, 0x07, 0x74, 0x69, 0x6d, 0x65, 0x6f,
+	0x75, 0x74, 0x12, 0x1d, 0x0a, 0x0a, 0x6e, 0x6f, 0x5f, 0x66, 0x6f, 0x72, 0x77, 0x61, 0x72, 0x64,
+	0x18, 0x0b, 0x20, 0x01, 0x28, 0x08, 0x52, 0x09, 0x6e, 0x6f, 0x46, 0x6f, 0x72, 0x77, 0x61, 0x72,
+	0x64, 0x12, 0x26, 0x0a, 0x0c, 0x66, 0x6f, 0x72, 0x77, 0x61, 0x72, 0x64, 0x65, 0x64, 0x5f, 0x62,
+	0x79, 0x18, 0x0c, 0x20, 0x01, 0x28, 0x05, 0x48, 0x00, 0x52, 0x0b, 0x66, 0x6f, 0x72, 0x77, 0x61,
+	0x72, 0x64, 0x65, 0x64, 0x42, 0x79, 0x88, 0x01, 0x01, 0x12, 0x1d, 0x0a, 0x0a, 0x63, 0x6c, 0x75,
+	0x73, 0x74, 0x65, 0x72, 0x5f, 0x69, 0x64, 0x18, 0x0d, 0x20, 0x01, 0x28, 0x09, 0x52, 0x09, 0x63,
+	0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x64, 0x42, 0x0f, 0x0a, 0x0d, 0x5f, 0x66, 0x6f, 0x72,
+	0x77, 0x61, 0x72, 0x64, 0x65, 0x64, 0x5f, 0x62, 0x79, 0x22, 0x5a, 0x0a, 0x13, 0x41, 0x6c, 0x74,
+	0x65, 0x72, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65,
+	0x12, 0x2e, 0x0a, 0x10, 0x63, 0x61, 0x74, 0x61, 0x6c, 0x6f, 0x67, 0x5f, 0x70, 0x6f, 0x73, 0x69,
+	0x74, 0x69, 0x6f, 0x6e, 0x18, 0x01, 0x20, 0x01, 0x28, 0x03, 0x48, 0x00, 0x52, 0x0f, 0x63, 0x61,
+	0x74, 0x61, 0x6c, 0x6f, 0x67, 0x50, 0x6f, 0x73, 0x69, 0x74, 0x69, 0x6f, 0x6e, 0x88, 0x01, 0x01,
+	0x42, 0x13, 0x0a, 0x11, 0x5f, 0x63, 0x61, 0x74, 0x61, 0x6c, 0x6f, 0x67, 0x5f, 0x70, 0x6f, 0x73,
+	0x69, 0x74, 0x69, 0x6f, 0x6e, 0x22, 0x72, 0x0a, 0x15, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62,
+	0x65, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x12, 0x1b,
+	0x0a, 0x09, 0x70, 0x61, 0x67, 0x65, 0x5f, 0x73, 0x69, 0x7a, 0x65, 0x18, 0x01, 0x20, 0x01, 0x28,
+	0x05, 0x52, 0x08, 0x70, 0x61, 0x67, 0x65, 0x53, 0x69, 0x7a, 0x65, 0x12, 0x1d, 0x0a, 0x0a, 0x70,
+	0x61, 0x67, 0x65, 0x5f, 0x74, 0x6f, 0x6b, 0x65, 0x6e, 0x18, 0x02, 0x20, 0x01, 0x28, 0x09, 0x52,
+	0x09, 0x70, 0x61, 0x67, 0x65, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x12, 0x1d, 0x0a, 0x0a, 0x63, 0x6c,
+	0x75, 0x73, 0x74, 0x65, 0x72, 0x5f, 0x69, 0x64, 0x18, 0x03, 0x20, 0x01, 0x28, 0x09, 0x52, 0x09,
+	0x63, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x64, 0x22, 0x8d, 0x02, 0x0a, 0x16, 0x44, 0x65,
+	0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x52, 0x65, 0x73, 0x70,
+	0x6f, 0x6e, 0x73, 0x65, 0x12, 0x2e, 0x0a, 0x06, 0x67, 0x72, 0x61, 0x6e, 0x74, 0x73, 0x18, 0x01,
+	0x20, 0x03, 0x28, 0x0b, 0x32, 0x16, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31,
+	0x2e, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x47, 0x72, 0x61, 0x6e, 0x74, 0x52, 0x06, 0x67, 0x72,
+	0x61, 0x6e, 0x74, 0x73, 0x12, 0x2e, 0x0a, 0x06, 0x74, 0x6f, 0x6b, 0x65, 0x6e, 0x73, 0x18, 0x02,
+	0x20, 0x03, 0x28, 0x0b, 0x32, 0x16, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31,
+	0x2e, 0x53, 0x74, 0x61, 0x74, 0x69, 0x63, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x52, 0x06, 0x74, 0x6f,
+	0x6b, 0x65, 0x6e, 0x73, 0x12, 0x31, 0x0a, 0x06, 0x71, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x18, 0x03,
+	0x20, 0x03, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31,
+	0x2e, 0x50, 0x72, 0x69, 0x6e, 0x63, 0x69, 0x70, 0x61, 0x6c, 0x51, 0x75, 0x6f, 0x74, 0x61, 0x52,
+	0x06, 0x71, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x12, 0x38, 0x0a, 0x0c, 0x74, 0x6f, 0x70, 0x69, 0x63,
+	0x5f, 0x71, 0x75, 0x6f, 0x74, 0x61, 0x73, 0x18, 0x04, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x15, 0x2e,
+	0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x51,
+	0x75, 0x6f, 0x74, 0x61, 0x52, 0x0b, 0x74, 0x6f, 0x70, 0x69, 0x63, 0x51, 0x75, 0x6f, 0x74, 0x61,
+	0x73, 0x12, 0x26, 0x0a, 0x0f, 0x6e, 0x65, 0x78, 0x74, 0x5f, 0x70, 0x61, 0x67, 0x65, 0x5f, 0x74,
+	0x6f, 0x6b, 0x65, 0x6e, 0x18, 0x05, 0x20, 0x01, 0x28, 0x09, 0x52, 0x0d, 0x6e, 0x65, 0x78, 0x74,
+	0x50, 0x61, 0x67, 0x65, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x22, 0x17, 0x0a, 0x15, 0x44, 0x65, 0x73,
+	0x63, 0x72, 0x69, 0x62, 0x65, 0x43, 0x61, 0x6c, 0x6c, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65,
+	0x73, 0x74, 0x22, 0xb0, 0x04, 0x0a, 0x16, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x43,
+	0x61, 0x6c, 0x6c, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x1c, 0x0a,
+	0x09, 0x70, 0x72, 0x69, 0x6e, 0x63, 0x69, 0x70, 0x61, 0x6c, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09,
+	0x52, 0x09, 0x70, 0x72, 0x69, 0x6e, 0x63, 0x69, 0x70, 0x61, 0x6c, 0x12, 0x2e, 0x0a, 0x06, 0x67,
+	0x72, 0x61, 0x6e, 0x74, 0x73, 0x18, 0x02, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x16, 0x2e, 0x71, 0x75,
+	0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x47, 0x72,
+	0x61, 0x6e, 0x74, 0x52, 0x06, 0x67, 0x72, 0x61, 0x6e, 0x74, 0x73, 0x12, 0x2f, 0x0a, 0x05, 0x71,
+	0x75, 0x6f, 0x74, 0x61, 0x18, 0x03, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x71, 0x75, 0x6f,
+	0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x50, 0x72, 0x69, 0x6e, 0x63, 0x69, 0x70, 0x61, 0x6c,
+	0x51, 0x75, 0x6f, 0x74, 0x61, 0x52, 0x05, 0x71, 0x75, 0x6f, 0x74, 0x61, 0x12, 0x46, 0x0a, 0x11,
+	0x74, 0x6f, 0x6b, 0x65, 0x6e, 0x5f, 0x65, 0x78, 0x70, 0x69, 0x72, 0x65, 0x5f, 0x74, 0x69, 0x6d,
+	0x65, 0x18, 0x04, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x1a, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65,
+	0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x54, 0x69, 0x6d, 0x65, 0x73, 0x74,
+	0x61, 0x6d, 0x70, 0x52, 0x0f, 0x74, 0x6f, 0x6b, 0x65, 0x6e, 0x45, 0x78, 0x70, 0x69, 0x72, 0x65,
+	0x54, 0x69, 0x6d, 0x65, 0x12, 0x1c, 0x0a, 0x07, 0x6e, 0x6f, 0x64, 0x65, 0x5f, 0x69, 0x64, 0x18,
+	0x05, 0x20, 0x01, 0x28, 0x05, 0x48, 0x00, 0x52, 0x06, 0x6e, 0x6f, 0x64, 0x65, 0x49, 0x64, 0x88,
+	0x01, 0x01, 0x12, 0x19, 0x0a, 0x08, 0x74, 0x6c, 0x73, 0x5f, 0x6d, 0x6f, 0x64, 0x65, 0x18, 0x06,
+	0x20, 0x01, 0x28, 0x09, 0x52, 0x07, 0x74, 0x6c, 0x73, 0x4d, 0x6f, 0x64, 0x65, 0x12, 0x1f, 0x0a,
+	0x0b, 0x61, 0x63, 0x63, 0x65, 0x73, 0x73, 0x5f, 0x6d, 0x6f, 0x64, 0x65, 0x18, 0x07, 0x20, 0x01,
+	0x28, 0x09, 0x52, 0x0a, 0x61, 0x63, 0x63, 0x65, 0x73, 0x73, 0x4d, 0x6f, 0x64, 0x65, 0x12, 0x2e,
+	0x0a, 0x10, 0x63, 0x61, 0x74, 0x61, 0x6c, 0x6f, 0x67, 0x5f, 0x70, 0x6f, 0x73, 0x69, 0x74, 0x69,
+	0x6f, 0x6e, 0x18, 0x08, 0x20, 0x01, 0x28, 0x03, 0x48, 0x01, 0x52, 0x0f, 0x63, 0x61, 0x74, 0x61,
+	0x6c, 0x6f, 0x67, 0x50, 0x6f, 0x73, 0x69, 0x74, 0x69, 0x6f, 0x6e, 0x88, 0x01, 0x01, 0x12, 0x52,
+	0x0a, 0x17, 0x63, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x5f, 0x65, 0x78,
+	0x70, 0x69, 0x72, 0x65, 0x5f, 0x74, 0x69, 0x6d, 0x65, 0x18, 0x09, 0x20, 0x01, 0x28, 0x0b, 0x32,
+	0x1a, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75,
+	0x66, 0x2e, 0x54, 0x69, 0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x15, 0x63, 0x65, 0x72,
+	0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x45, 0x78, 0x70, 0x69, 0x72, 0x65, 0x54, 0x69,
+	0x6d, 0x65, 0x12, 0x50, 0x0a, 0x16, 0x63, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74,
+	0x65, 0x5f, 0x73, 0x74, 0x61, 0x72, 0x74, 0x5f, 0x74, 0x69, 0x6d, 0x65, 0x18, 0x0a, 0x20, 0x01,
+	0x28, 0x0b, 0x32, 0x1a, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74,
+	0x6f, 0x62, 0x75, 0x66, 0x2e, 0x54, 0x69, 0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x14,
+	0x63, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x53, 0x74, 0x61, 0x72, 0x74,
+	0x54, 0x69, 0x6d, 0x65, 0x42, 0x0a, 0x0a, 0x08, 0x5f, 0x6e, 0x6f, 0x64, 0x65, 0x5f, 0x69, 0x64,
+	0x42, 0x13, 0x0a, 0x11, 0x5f, 0x63, 0x61, 0x74, 0x61, 0x6c, 0x6f, 0x67, 0x5f, 0x70, 0x6f, 0x73,
+	0x69, 0x74, 0x69, 0x6f, 0x6e, 0x2a, 0x6c, 0x0a, 0x0e, 0x50, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69,
+	0x6f, 0x6e, 0x53, 0x74, 0x61, 0x74, 0x65, 0x12, 0x1f, 0x0a, 0x1b, 0x50, 0x41, 0x52, 0x54, 0x49,
+	0x54, 0x49, 0x4f, 0x4e, 0x5f, 0x53, 0x54, 0x41, 0x54, 0x45, 0x5f, 0x55, 0x4e, 0x53, 0x50, 0x45,
+	0x43, 0x49, 0x46, 0x49, 0x45, 0x44, 0x10, 0x00, 0x12, 0x1c, 0x0a, 0x18, 0x50, 0x41, 0x52, 0x54,
+	0x49, 0x54, 0x49, 0x4f, 0x4e, 0x5f, 0x53, 0x54, 0x41, 0x54, 0x45, 0x5f, 0x43, 0x52, 0x45, 0x41,
+	0x54, 0x49, 0x4e, 0x47, 0x10, 0x01, 0x12, 0x1b, 0x0a, 0x17, 0x50, 0x41, 0x52, 0x54, 0x49, 0x54,
+	0x49, 0x4f, 0x4e, 0x5f, 0x53, 0x54, 0x41, 0x54, 0x45, 0x5f, 0x43, 0x52, 0x45, 0x41, 0x54, 0x45,
+	0x44, 0x10, 0x02, 0x2a, 0xec, 0x01, 0x0a, 0x0b, 0x52, 0x65, 0x70, 0x6c, 0x69, 0x63, 0x61, 0x52,
+	0x6f, 0x6c, 0x65, 0x12, 0x1c, 0x0a, 0x18, 0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52,
+	0x4f, 0x4c, 0x45, 0x5f, 0x55, 0x4e, 0x53, 0x50, 0x45, 0x43, 0x49, 0x46, 0x49, 0x45, 0x44, 0x10,
+	0x00, 0x12, 0x1b, 0x0a, 0x17, 0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c,
+	0x45, 0x5f, 0x55, 0x4e, 0x41, 0x54, 0x54, 0x41, 0x43, 0x48, 0x45, 0x44, 0x10, 0x01, 0x12, 0x1c,
+	0x0a, 0x18, 0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x50,
+	0x52, 0x4f, 0x53, 0x50, 0x45, 0x43, 0x54, 0x49, 0x56, 0x45, 0x10, 0x02, 0x12, 0x1a, 0x0a, 0x16,
+	0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x43, 0x41, 0x4e,
+	0x44, 0x49, 0x44, 0x41, 0x54, 0x45, 0x10, 0x03, 0x12, 0x17, 0x0a, 0x13, 0x52, 0x45, 0x50, 0x4c,
+	0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x4c, 0x45, 0x41, 0x44, 0x45, 0x52, 0x10,
+	0x04, 0x12, 0x19, 0x0a, 0x15, 0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c,
+	0x45, 0x5f, 0x46, 0x4f, 0x4c, 0x4c, 0x4f, 0x57, 0x45, 0x52, 0x10, 0x05, 0x12, 0x19, 0x0a, 0x15,
+	0x52, 0x45, 0x50, 0x4c, 0x49, 0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x52, 0x45, 0x53,
+	0x49, 0x47, 0x4e, 0x45, 0x44, 0x10, 0x06, 0x12, 0x19, 0x0a, 0x15, 0x52, 0x45, 0x50, 0x4c, 0x49,
+	0x43, 0x41, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x4f, 0x42, 0x53, 0x45, 0x52, 0x56, 0x45, 0x52,
+	0x10, 0x07, 0x2a, 0xce, 0x01, 0x0a, 0x0a, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x52, 0x6f, 0x6c,
+	0x65, 0x12, 0x1b, 0x0a, 0x17, 0x41, 0x43, 0x43, 0x45, 0x53, 0x53, 0x5f, 0x52, 0x4f, 0x4c, 0x45,
+	0x5f, 0x55, 0x4e, 0x53, 0x50, 0x45, 0x43, 0x49, 0x46, 0x49, 0x45, 0x44, 0x10, 0x00, 0x12, 0x14,
+	0x0a, 0x10, 0x41, 0x43, 0x43, 0x45, 0x53, 0x53, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x52, 0x45,
+	0x41, 0x44, 0x10, 0x01, 0x12, 0x15, 0x0a, 0x11, 0x41, 0x43, 0x43, 0x45, 0x53, 0x53, 0x5f, 0x52,
+	0x4f, 0x4c, 0x45, 0x5f, 0x57, 0x52, 0x49, 0x54, 0x45, 0x10, 0x02, 0x12, 0x15, 0x0a, 0x11, 0x41,
+	0x43, 0x43, 0x45, 0x53, 0x53, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x46, 0x45, 0x4e, 0x43, 0x45,
+	0x10, 0x03, 0x12, 0x16, 0x0a, 0x12, 0x41, 0x43, 0x43, 0x45, 0x53, 0x53, 0x5f, 0x52, 0x4f, 0x4c,
+	0x45, 0x5f, 0x4d, 0x41, 0x4e, 0x41, 0x47, 0x45, 0x10, 0x04, 0x12, 0x17, 0x0a, 0x13, 0x41, 0x43,
+	0x43, 0x45, 0x53, 0x53, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x4f, 0x42, 0x53, 0x45, 0x52, 0x56,
+	0x45, 0x10, 0x05, 0x12, 0x17, 0x0a, 0x13, 0x41, 0x43, 0x43, 0x45, 0x53, 0x53, 0x5f, 0x52, 0x4f,
+	0x4c, 0x45, 0x5f, 0x4f, 0x50, 0x45, 0x52, 0x41, 0x54, 0x45, 0x10, 0x06, 0x12, 0x15, 0x0a, 0x11,
+	0x41, 0x43, 0x43, 0x45, 0x53, 0x53, 0x5f, 0x52, 0x4f, 0x4c, 0x45, 0x5f, 0x41, 0x44, 0x4d, 0x49,
+	0x4e, 0x10, 0x07, 0x32, 0xdc, 0x0c, 0x0a, 0x0c, 0x41, 0x64, 0x6d, 0x69, 0x6e, 0x53, 0x65, 0x72,
+	0x76, 0x69, 0x63, 0x65, 0x12, 0x4c, 0x0a, 0x0b, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x54, 0x6f,
+	0x70, 0x69, 0x63, 0x12, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e,
+	0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x71, 0x75, 0x65,
+	0x73, 0x74, 0x1a, 0x1e, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x43,
+	0x72, 0x65, 0x61, 0x74, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e,
+	0x73, 0x65, 0x12, 0x4c, 0x0a, 0x0b, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x54, 0x6f, 0x70, 0x69,
+	0x63, 0x12, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65,
+	0x6c, 0x65, 0x74, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74,
+	0x1a, 0x1e, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x6c,
+	0x65, 0x74, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65,
+	0x12, 0x49, 0x0a, 0x0a, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x12, 0x1c,
+	0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c, 0x74, 0x65, 0x72,
+	0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1d, 0x2e, 0x71,
+	0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x54, 0x6f,
+	0x70, 0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x46, 0x0a, 0x09, 0x54,
+	0x72, 0x69, 0x6d, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x12, 0x1b, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75,
+	0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x54, 0x72, 0x69, 0x6d, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65,
+	0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1c, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76,
+	0x31, 0x2e, 0x54, 0x72, 0x69, 0x6d, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f,
+	0x6e, 0x73, 0x65, 0x12, 0x49, 0x0a, 0x0a, 0x4c, 0x69, 0x73, 0x74, 0x54, 0x6f, 0x70, 0x69, 0x63,
+	0x73, 0x12, 0x1c, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x4c, 0x69,
+	0x73, 0x74, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a,
+	0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x4c, 0x69, 0x73, 0x74,
+	0x54, 0x6f, 0x70, 0x69, 0x63, 0x73, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x52,
+	0x0a, 0x0d, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x12,
+	0x1f, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63,
+	0x72, 0x69, 0x62, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74,
+	0x1a, 0x20, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73,
+	0x63, 0x72, 0x69, 0x62, 0x65, 0x54, 0x6f, 0x70, 0x69, 0x63, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e,
+	0x73, 0x65, 0x12, 0x55, 0x0a, 0x0e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x51, 0x75,
+	0x6f, 0x72, 0x75, 0x6d, 0x12, 0x20, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31,
+	0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x52,
+	0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x21, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e,
+	0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x51, 0x75, 0x6f, 0x72, 0x75,
+	0x6d, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x4c, 0x0a, 0x0b, 0x41, 0x6c, 0x74,
+	0x65, 0x72, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x12, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75,
+	0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d,
+	0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1e, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d,
+	0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x52,
+	0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x43, 0x0a, 0x08, 0x41, 0x64, 0x64, 0x56, 0x6f,
+	0x74, 0x65, 0x72, 0x12, 0x1a, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e,
+	0x41, 0x64, 0x64, 0x56, 0x6f, 0x74, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a,
+	0x1b, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x64, 0x64, 0x56,
+	0x6f, 0x74, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x4c, 0x0a, 0x0b,
+	0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x56, 0x6f, 0x74, 0x65, 0x72, 0x12, 0x1d, 0x2e, 0x71, 0x75,
+	0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x56, 0x6f,
+	0x74, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1e, 0x2e, 0x71, 0x75, 0x6f,
+	0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x56, 0x6f, 0x74,
+	0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x46, 0x0a, 0x09, 0x44, 0x72,
+	0x61, 0x69, 0x6e, 0x4e, 0x6f, 0x64, 0x65, 0x12, 0x1b, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d,
+	0x2e, 0x76, 0x31, 0x2e, 0x44, 0x72, 0x61, 0x69, 0x6e, 0x4e, 0x6f, 0x64, 0x65, 0x52, 0x65, 0x71,
+	0x75, 0x65, 0x73, 0x74, 0x1a, 0x1c, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31,
+	0x2e, 0x44, 0x72, 0x61, 0x69, 0x6e, 0x4e, 0x6f, 0x64, 0x65, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e,
+	0x73, 0x65, 0x12, 0x49, 0x0a, 0x0a, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x4e, 0x6f, 0x64, 0x65,
+	0x12, 0x1c, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x6d,
+	0x6f, 0x76, 0x65, 0x4e, 0x6f, 0x64, 0x65, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1d,
+	0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x6d, 0x6f, 0x76,
+	0x65, 0x4e, 0x6f, 0x64, 0x65, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x4c, 0x0a,
+	0x0b, 0x45, 0x6c, 0x65, 0x63, 0x74, 0x4c, 0x65, 0x61, 0x64, 0x65, 0x72, 0x12, 0x1d, 0x2e, 0x71,
+	0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x45, 0x6c, 0x65, 0x63, 0x74, 0x4c, 0x65,
+	0x61, 0x64, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1e, 0x2e, 0x71, 0x75,
+	0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x45, 0x6c, 0x65, 0x63, 0x74, 0x4c, 0x65, 0x61,
+	0x64, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x58, 0x0a, 0x0f, 0x44,
+	0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x12, 0x21,
 	0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72,
-	0x69, 0x62, 0x65, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74,
-	0x1a, 0x21, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73,
-	0x63, 0x72, 0x69, 0x62, 0x65, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x52, 0x65, 0x73, 0x70, 0x6f,
-	0x6e, 0x73, 0x65, 0x12, 0x4c, 0x0a, 0x0b, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x51, 0x75, 0x6f, 0x72,
-	0x75, 0x6d, 0x12, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41,
-	0x6c, 0x74, 0x65, 0x72, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73,
-	0x74, 0x1a, 0x1e, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c,
-	0x74, 0x65, 0x72, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73,
-	0x65, 0x12, 0x43, 0x0a, 0x08, 0x41, 0x64, 0x64, 0x56, 0x6f, 0x74, 0x65, 0x72, 0x12, 0x1a, 0x2e,
-	0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x64, 0x64, 0x56, 0x6f, 0x74,
-	0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1b, 0x2e, 0x71, 0x75, 0x6f, 0x72,
-	0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x64, 0x64, 0x56, 0x6f, 0x74, 0x65, 0x72, 0x52, 0x65,
-	0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x4c, 0x0a, 0x0b, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65,
-	0x56, 0x6f, 0x74, 0x65, 0x72, 0x12, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76,
-	0x31, 0x2e, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x56, 0x6f, 0x74, 0x65, 0x72, 0x52, 0x65, 0x71,
+	0x69, 0x62, 0x65, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73,
+	0x74, 0x1a, 0x22, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65,
+	0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x73,
+	0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x55, 0x0a, 0x0e, 0x55, 0x70, 0x67, 0x72, 0x61, 0x64, 0x65,
+	0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x12, 0x20, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d,
+	0x2e, 0x76, 0x31, 0x2e, 0x55, 0x70, 0x67, 0x72, 0x61, 0x64, 0x65, 0x43, 0x6c, 0x75, 0x73, 0x74,
+	0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x21, 0x2e, 0x71, 0x75, 0x6f, 0x72,
+	0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x55, 0x70, 0x67, 0x72, 0x61, 0x64, 0x65, 0x43, 0x6c, 0x75,
+	0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x52, 0x0a, 0x0d,
+	0x52, 0x65, 0x66, 0x69, 0x6c, 0x6c, 0x52, 0x65, 0x70, 0x6c, 0x69, 0x63, 0x61, 0x12, 0x1f, 0x2e,
+	0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x66, 0x69, 0x6c, 0x6c,
+	0x52, 0x65, 0x70, 0x6c, 0x69, 0x63, 0x61, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x20,
+	0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x66, 0x69, 0x6c,
+	0x6c, 0x52, 0x65, 0x70, 0x6c, 0x69, 0x63, 0x61, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65,
+	0x12, 0x64, 0x0a, 0x13, 0x41, 0x6c, 0x6c, 0x6f, 0x63, 0x61, 0x74, 0x65, 0x50, 0x72, 0x6f, 0x64,
+	0x75, 0x63, 0x65, 0x72, 0x49, 0x64, 0x73, 0x12, 0x25, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d,
+	0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c, 0x6c, 0x6f, 0x63, 0x61, 0x74, 0x65, 0x50, 0x72, 0x6f, 0x64,
+	0x75, 0x63, 0x65, 0x72, 0x49, 0x64, 0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x26,
+	0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c, 0x6c, 0x6f, 0x63,
+	0x61, 0x74, 0x65, 0x50, 0x72, 0x6f, 0x64, 0x75, 0x63, 0x65, 0x72, 0x49, 0x64, 0x73, 0x52, 0x65,
+	0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x4c, 0x0a, 0x0b, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x41,
+	0x63, 0x63, 0x65, 0x73, 0x73, 0x12, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76,
+	0x31, 0x2e, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x52, 0x65, 0x71,
 	0x75, 0x65, 0x73, 0x74, 0x1a, 0x1e, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31,
-	0x2e, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x56, 0x6f, 0x74, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70,
-	0x6f, 0x6e, 0x73, 0x65, 0x12, 0x46, 0x0a, 0x09, 0x44, 0x72, 0x61, 0x69, 0x6e, 0x4e, 0x6f, 0x64,
-	0x65, 0x12, 0x1b, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x72,
-	0x61, 0x69, 0x6e, 0x4e, 0x6f, 0x64, 0x65, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1c,
-	0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x72, 0x61, 0x69, 0x6e,
-	0x4e, 0x6f, 0x64, 0x65, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x49, 0x0a, 0x0a,
-	0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x4e, 0x6f, 0x64, 0x65, 0x12, 0x1c, 0x2e, 0x71, 0x75, 0x6f,
-	0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x4e, 0x6f, 0x64,
-	0x65, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75,
-	0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x4e, 0x6f, 0x64, 0x65, 0x52,
-	0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x4c, 0x0a, 0x0b, 0x45, 0x6c, 0x65, 0x63, 0x74,
-	0x4c, 0x65, 0x61, 0x64, 0x65, 0x72, 0x12, 0x1d, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e,
-	0x76, 0x31, 0x2e, 0x45, 0x6c, 0x65, 0x63, 0x74, 0x4c, 0x65, 0x61, 0x64, 0x65, 0x72, 0x52, 0x65,
-	0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x1e, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76,
-	0x31, 0x2e, 0x45, 0x6c, 0x65, 0x63, 0x74, 0x4c, 0x65, 0x61, 0x64, 0x65, 0x72, 0x52, 0x65, 0x73,
-	0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x58, 0x0a, 0x0f, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62,
-	0x65, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x12, 0x21, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75,
-	0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x43, 0x6c, 0x75,
-	0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x22, 0x2e, 0x71, 0x75,
-	0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65,
-	0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12,
-	0x55, 0x0a, 0x0e, 0x55, 0x70, 0x67, 0x72, 0x61, 0x64, 0x65, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65,
-	0x72, 0x12, 0x20, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x55, 0x70,
-	0x67, 0x72, 0x61, 0x64, 0x65, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75,
-	0x65, 0x73, 0x74, 0x1a, 0x21, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e,
-	0x55, 0x70, 0x67, 0x72, 0x61, 0x64, 0x65, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x52, 0x65,
-	0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x52, 0x0a, 0x0d, 0x52, 0x65, 0x66, 0x69, 0x6c, 0x6c,
-	0x52, 0x65, 0x70, 0x6c, 0x69, 0x63, 0x61, 0x12, 0x1f, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d,
-	0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x66, 0x69, 0x6c, 0x6c, 0x52, 0x65, 0x70, 0x6c, 0x69, 0x63,
-	0x61, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x20, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75,
-	0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x52, 0x65, 0x66, 0x69, 0x6c, 0x6c, 0x52, 0x65, 0x70, 0x6c, 0x69,
-	0x63, 0x61, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x64, 0x0a, 0x13, 0x41, 0x6c,
-	0x6c, 0x6f, 0x63, 0x61, 0x74, 0x65, 0x50, 0x72, 0x6f, 0x64, 0x75, 0x63, 0x65, 0x72, 0x49, 0x64,
-	0x73, 0x12, 0x25, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c,
-	0x6c, 0x6f, 0x63, 0x61, 0x74, 0x65, 0x50, 0x72, 0x6f, 0x64, 0x75, 0x63, 0x65, 0x72, 0x49, 0x64,
-	0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x26, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75,
-	0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x41, 0x6c, 0x6c, 0x6f, 0x63, 0x61, 0x74, 0x65, 0x50, 0x72, 0x6f,
-	0x64, 0x75, 0x63, 0x65, 0x72, 0x49, 0x64, 0x73, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65,
-	0x42, 0x7c, 0x0a, 0x0c, 0x69, 0x6f, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31,
-	0x42, 0x0a, 0x41, 0x64, 0x6d, 0x69, 0x6e, 0x50, 0x72, 0x6f, 0x74, 0x6f, 0x50, 0x01, 0x5a, 0x39,
-	0x67, 0x69, 0x74, 0x68, 0x75, 0x62, 0x2e, 0x63, 0x6f, 0x6d, 0x2f, 0x71, 0x75, 0x6f, 0x72, 0x75,
-	0x6d, 0x2d, 0x6c, 0x6f, 0x67, 0x2f, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2f, 0x63, 0x6c, 0x69,
-	0x65, 0x6e, 0x74, 0x2f, 0x67, 0x6f, 0x2f, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2f, 0x76, 0x31,
-	0x3b, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x76, 0x31, 0xaa, 0x02, 0x09, 0x51, 0x75, 0x6f, 0x72,
-	0x75, 0x6d, 0x2e, 0x56, 0x31, 0xca, 0x02, 0x09, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x5c, 0x56,
-	0x31, 0xea, 0x02, 0x0a, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x3a, 0x3a, 0x56, 0x31, 0x62, 0x06,
-	0x70, 0x72, 0x6f, 0x74, 0x6f, 0x33,
+	0x2e, 0x41, 0x6c, 0x74, 0x65, 0x72, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x52, 0x65, 0x73, 0x70,
+	0x6f, 0x6e, 0x73, 0x65, 0x12, 0x55, 0x0a, 0x0e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65,
+	0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x12, 0x20, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e,
+	0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x41, 0x63, 0x63, 0x65, 0x73,
+	0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a, 0x21, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75,
+	0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x41, 0x63, 0x63,
+	0x65, 0x73, 0x73, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x55, 0x0a, 0x0e, 0x44,
+	0x65, 0x73, 0x63, 0x72, 0x69, 0x62, 0x65, 0x43, 0x61, 0x6c, 0x6c, 0x65, 0x72, 0x12, 0x20, 0x2e,
+	0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69,
+	0x62, 0x65, 0x43, 0x61, 0x6c, 0x6c, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x1a,
+	0x21, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x76, 0x31, 0x2e, 0x44, 0x65, 0x73, 0x63,
+	0x72, 0x69, 0x62, 0x65, 0x43, 0x61, 0x6c, 0x6c, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e,
+	0x73, 0x65, 0x42, 0x7c, 0x0a, 0x0c, 0x69, 0x6f, 0x2e, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2e,
+	0x76, 0x31, 0x42, 0x0a, 0x41, 0x64, 0x6d, 0x69, 0x6e, 0x50, 0x72, 0x6f, 0x74, 0x6f, 0x50, 0x01,
+	0x5a, 0x39, 0x67, 0x69, 0x74, 0x68, 0x75, 0x62, 0x2e, 0x63, 0x6f, 0x6d, 0x2f, 0x71, 0x75, 0x6f,
+	0x72, 0x75, 0x6d, 0x2d, 0x6c, 0x6f, 0x67, 0x2f, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2f, 0x63,
+	0x6c, 0x69, 0x65, 0x6e, 0x74, 0x2f, 0x67, 0x6f, 0x2f, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x2f,
+	0x76, 0x31, 0x3b, 0x71, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x76, 0x31, 0xaa, 0x02, 0x09, 0x51, 0x75,
+	0x6f, 0x72, 0x75, 0x6d, 0x2e, 0x56, 0x31, 0xca, 0x02, 0x09, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d,
+	0x5c, 0x56, 0x31, 0xea, 0x02, 0x0a, 0x51, 0x75, 0x6f, 0x72, 0x75, 0x6d, 0x3a, 0x3a, 0x56, 0x31,
+	0x62, 0x06, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x33,
 }
 
 var (
@@ -6037,201 +7087,235 @@ func file_quorum_v1_admin_proto_rawDescGZIP() []byte {
 	return file_quorum_v1_admin_proto_rawDescData
 }
 
-var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_quorum_v1_admin_proto_goTypes = []interface{}{
 	(PartitionState)(0), // 0: quorum.v1.PartitionState
 	(ReplicaRole)(0),    // 1: quorum.v1.ReplicaRole
-	(DescribeQuorumResponse_PendingChange_Kind)(0), // 2: quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	(*ReplicaName)(nil),                            // 3: quorum.v1.ReplicaName
-	(*PartitionOrigin)(nil),                        // 4: quorum.v1.PartitionOrigin
-	(*TopicDescription)(nil),                       // 5: quorum.v1.TopicDescription
-	(*CreateTopicRequest)(nil),                     // 6: quorum.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),                    // 7: quorum.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),                     // 8: quorum.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),                    // 9: quorum.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),                      // 10: quorum.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),                     // 11: quorum.v1.AlterTopicResponse
-	(*TrimTopicRequest)(nil),                       // 12: quorum.v1.TrimTopicRequest
-	(*TrimTopicResponse)(nil),                      // 13: quorum.v1.TrimTopicResponse
-	(*ListTopicsRequest)(nil),                      // 14: quorum.v1.ListTopicsRequest
-	(*ListTopicsResponse)(nil),                     // 15: quorum.v1.ListTopicsResponse
-	(*DescribeTopicRequest)(nil),                   // 16: quorum.v1.DescribeTopicRequest
-	(*DescribeTopicResponse)(nil),                  // 17: quorum.v1.DescribeTopicResponse
-	(*DescribeQuorumRequest)(nil),                  // 18: quorum.v1.DescribeQuorumRequest
-	(*DescribeQuorumResponse)(nil),                 // 19: quorum.v1.DescribeQuorumResponse
-	(*AlterQuorumRequest)(nil),                     // 20: quorum.v1.AlterQuorumRequest
-	(*AlterQuorumResponse)(nil),                    // 21: quorum.v1.AlterQuorumResponse
-	(*VoterChange)(nil),                            // 22: quorum.v1.VoterChange
-	(*VoterChangeResult)(nil),                      // 23: quorum.v1.VoterChangeResult
-	(*AddVoterRequest)(nil),                        // 24: quorum.v1.AddVoterRequest
-	(*AddVoterResponse)(nil),                       // 25: quorum.v1.AddVoterResponse
-	(*RemoveVoterRequest)(nil),                     // 26: quorum.v1.RemoveVoterRequest
-	(*RemoveVoterResponse)(nil),                    // 27: quorum.v1.RemoveVoterResponse
-	(*DrainNodeRequest)(nil),                       // 28: quorum.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),                      // 29: quorum.v1.DrainNodeResponse
-	(*RemoveNodeRequest)(nil),                      // 30: quorum.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),                     // 31: quorum.v1.RemoveNodeResponse
-	(*ElectLeaderRequest)(nil),                     // 32: quorum.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),                    // 33: quorum.v1.ElectLeaderResponse
-	(*DescribeClusterRequest)(nil),                 // 34: quorum.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil),                // 35: quorum.v1.DescribeClusterResponse
-	(*UpgradeClusterRequest)(nil),                  // 36: quorum.v1.UpgradeClusterRequest
-	(*UpgradeClusterResponse)(nil),                 // 37: quorum.v1.UpgradeClusterResponse
-	(*RefillReplicaRequest)(nil),                   // 38: quorum.v1.RefillReplicaRequest
-	(*RefillReplicaResponse)(nil),                  // 39: quorum.v1.RefillReplicaResponse
-	(*AllocateProducerIdsRequest)(nil),             // 40: quorum.v1.AllocateProducerIdsRequest
-	(*AllocateProducerIdsResponse)(nil),            // 41: quorum.v1.AllocateProducerIdsResponse
-	nil,                                            // 42: quorum.v1.TopicDescription.ConfigEntry
-	(*TopicDescription_Partition)(nil),             // 43: quorum.v1.TopicDescription.Partition
-	nil,                                            // 44: quorum.v1.CreateTopicRequest.ConfigEntry
-	nil,                                            // 45: quorum.v1.AlterTopicRequest.ConfigEntry
-	(*TrimTopicRequest_Topic)(nil),                 // 46: quorum.v1.TrimTopicRequest.Topic
-	(*TrimTopicRequest_Partition)(nil),             // 47: quorum.v1.TrimTopicRequest.Partition
-	(*TrimTopicResponse_Topic)(nil),                // 48: quorum.v1.TrimTopicResponse.Topic
-	(*TrimTopicResponse_Partition)(nil),            // 49: quorum.v1.TrimTopicResponse.Partition
-	(*DescribeQuorumRequest_Topic)(nil),            // 50: quorum.v1.DescribeQuorumRequest.Topic
-	(*DescribeQuorumResponse_Topic)(nil),           // 51: quorum.v1.DescribeQuorumResponse.Topic
-	(*DescribeQuorumResponse_Partition)(nil),       // 52: quorum.v1.DescribeQuorumResponse.Partition
-	(*DescribeQuorumResponse_PlanWait)(nil),        // 53: quorum.v1.DescribeQuorumResponse.PlanWait
-	(*DescribeQuorumResponse_ReplicaState)(nil),    // 54: quorum.v1.DescribeQuorumResponse.ReplicaState
-	(*DescribeQuorumResponse_PendingChange)(nil),   // 55: quorum.v1.DescribeQuorumResponse.PendingChange
-	(*AlterQuorumRequest_Topic)(nil),               // 56: quorum.v1.AlterQuorumRequest.Topic
-	(*AlterQuorumRequest_Partition)(nil),           // 57: quorum.v1.AlterQuorumRequest.Partition
-	(*AlterQuorumResponse_Topic)(nil),              // 58: quorum.v1.AlterQuorumResponse.Topic
-	(*AlterQuorumResponse_Partition)(nil),          // 59: quorum.v1.AlterQuorumResponse.Partition
-	(*ElectLeaderRequest_Topic)(nil),               // 60: quorum.v1.ElectLeaderRequest.Topic
-	(*ElectLeaderRequest_Partition)(nil),           // 61: quorum.v1.ElectLeaderRequest.Partition
-	(*ElectLeaderResponse_Topic)(nil),              // 62: quorum.v1.ElectLeaderResponse.Topic
-	(*ElectLeaderResponse_Partition)(nil),          // 63: quorum.v1.ElectLeaderResponse.Partition
-	(*DescribeClusterResponse_Node)(nil),           // 64: quorum.v1.DescribeClusterResponse.Node
-	(*durationpb.Duration)(nil),                    // 65: google.protobuf.Duration
-	(*NodeEndpoints)(nil),                          // 66: quorum.v1.NodeEndpoints
-	(*status.Status)(nil),                          // 67: google.rpc.Status
-	(*ImageId)(nil),                                // 68: quorum.v1.ImageId
-	(*timestamppb.Timestamp)(nil),                  // 69: google.protobuf.Timestamp
-	(*SnapshotId)(nil),                             // 70: quorum.v1.SnapshotId
-	(Soundness)(0),                                 // 71: quorum.v1.Soundness
-	(*errdetails.ErrorInfo)(nil),                   // 72: google.rpc.ErrorInfo
-	(*Endpoint)(nil),                               // 73: quorum.v1.Endpoint
+	(AccessRole)(0),     // 2: quorum.v1.AccessRole
+	(DescribeQuorumResponse_PendingChange_Kind)(0), // 3: quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	(*ReplicaName)(nil),                            // 4: quorum.v1.ReplicaName
+	(*PartitionOrigin)(nil),                        // 5: quorum.v1.PartitionOrigin
+	(*TopicDescription)(nil),                       // 6: quorum.v1.TopicDescription
+	(*CreateTopicRequest)(nil),                     // 7: quorum.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),                    // 8: quorum.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),                     // 9: quorum.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),                    // 10: quorum.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),                      // 11: quorum.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),                     // 12: quorum.v1.AlterTopicResponse
+	(*TrimTopicRequest)(nil),                       // 13: quorum.v1.TrimTopicRequest
+	(*TrimTopicResponse)(nil),                      // 14: quorum.v1.TrimTopicResponse
+	(*ListTopicsRequest)(nil),                      // 15: quorum.v1.ListTopicsRequest
+	(*ListTopicsResponse)(nil),                     // 16: quorum.v1.ListTopicsResponse
+	(*DescribeTopicRequest)(nil),                   // 17: quorum.v1.DescribeTopicRequest
+	(*DescribeTopicResponse)(nil),                  // 18: quorum.v1.DescribeTopicResponse
+	(*DescribeQuorumRequest)(nil),                  // 19: quorum.v1.DescribeQuorumRequest
+	(*DescribeQuorumResponse)(nil),                 // 20: quorum.v1.DescribeQuorumResponse
+	(*AlterQuorumRequest)(nil),                     // 21: quorum.v1.AlterQuorumRequest
+	(*AlterQuorumResponse)(nil),                    // 22: quorum.v1.AlterQuorumResponse
+	(*VoterChange)(nil),                            // 23: quorum.v1.VoterChange
+	(*VoterChangeResult)(nil),                      // 24: quorum.v1.VoterChangeResult
+	(*AddVoterRequest)(nil),                        // 25: quorum.v1.AddVoterRequest
+	(*AddVoterResponse)(nil),                       // 26: quorum.v1.AddVoterResponse
+	(*RemoveVoterRequest)(nil),                     // 27: quorum.v1.RemoveVoterRequest
+	(*RemoveVoterResponse)(nil),                    // 28: quorum.v1.RemoveVoterResponse
+	(*DrainNodeRequest)(nil),                       // 29: quorum.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),                      // 30: quorum.v1.DrainNodeResponse
+	(*RemoveNodeRequest)(nil),                      // 31: quorum.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),                     // 32: quorum.v1.RemoveNodeResponse
+	(*ElectLeaderRequest)(nil),                     // 33: quorum.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),                    // 34: quorum.v1.ElectLeaderResponse
+	(*DescribeClusterRequest)(nil),                 // 35: quorum.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil),                // 36: quorum.v1.DescribeClusterResponse
+	(*UpgradeClusterRequest)(nil),                  // 37: quorum.v1.UpgradeClusterRequest
+	(*UpgradeClusterResponse)(nil),                 // 38: quorum.v1.UpgradeClusterResponse
+	(*RefillReplicaRequest)(nil),                   // 39: quorum.v1.RefillReplicaRequest
+	(*RefillReplicaResponse)(nil),                  // 40: quorum.v1.RefillReplicaResponse
+	(*AllocateProducerIdsRequest)(nil),             // 41: quorum.v1.AllocateProducerIdsRequest
+	(*AllocateProducerIdsResponse)(nil),            // 42: quorum.v1.AllocateProducerIdsResponse
+	(*AccessGrant)(nil),                            // 43: quorum.v1.AccessGrant
+	(*StaticToken)(nil),                            // 44: quorum.v1.StaticToken
+	(*PrincipalQuota)(nil),                         // 45: quorum.v1.PrincipalQuota
+	(*TopicQuota)(nil),                             // 46: quorum.v1.TopicQuota
+	(*AlterAccessRequest)(nil),                     // 47: quorum.v1.AlterAccessRequest
+	(*AlterAccessResponse)(nil),                    // 48: quorum.v1.AlterAccessResponse
+	(*DescribeAccessRequest)(nil),                  // 49: quorum.v1.DescribeAccessRequest
+	(*DescribeAccessResponse)(nil),                 // 50: quorum.v1.DescribeAccessResponse
+	(*DescribeCallerRequest)(nil),                  // 51: quorum.v1.DescribeCallerRequest
+	(*DescribeCallerResponse)(nil),                 // 52: quorum.v1.DescribeCallerResponse
+	nil,                                            // 53: quorum.v1.TopicDescription.ConfigEntry
+	(*TopicDescription_Partition)(nil),             // 54: quorum.v1.TopicDescription.Partition
+	nil,                                            // 55: quorum.v1.CreateTopicRequest.ConfigEntry
+	nil,                                            // 56: quorum.v1.AlterTopicRequest.ConfigEntry
+	(*TrimTopicRequest_Topic)(nil),                 // 57: quorum.v1.TrimTopicRequest.Topic
+	(*TrimTopicRequest_Partition)(nil),             // 58: quorum.v1.TrimTopicRequest.Partition
+	(*TrimTopicResponse_Topic)(nil),                // 59: quorum.v1.TrimTopicResponse.Topic
+	(*TrimTopicResponse_Partition)(nil),            // 60: quorum.v1.TrimTopicResponse.Partition
+	(*DescribeQuorumRequest_Topic)(nil),            // 61: quorum.v1.DescribeQuorumRequest.Topic
+	(*DescribeQuorumResponse_Topic)(nil),           // 62: quorum.v1.DescribeQuorumResponse.Topic
+	(*DescribeQuorumResponse_Partition)(nil),       // 63: quorum.v1.DescribeQuorumResponse.Partition
+	(*DescribeQuorumResponse_PlanWait)(nil),        // 64: quorum.v1.DescribeQuorumResponse.PlanWait
+	(*DescribeQuorumResponse_ReplicaState)(nil),    // 65: quorum.v1.DescribeQuorumResponse.ReplicaState
+	(*DescribeQuorumResponse_PendingChange)(nil),   // 66: quorum.v1.DescribeQuorumResponse.PendingChange
+	(*AlterQuorumRequest_Topic)(nil),               // 67: quorum.v1.AlterQuorumRequest.Topic
+	(*AlterQuorumRequest_Partition)(nil),           // 68: quorum.v1.AlterQuorumRequest.Partition
+	(*AlterQuorumResponse_Topic)(nil),              // 69: quorum.v1.AlterQuorumResponse.Topic
+	(*AlterQuorumResponse_Partition)(nil),          // 70: quorum.v1.AlterQuorumResponse.Partition
+	(*ElectLeaderRequest_Topic)(nil),               // 71: quorum.v1.ElectLeaderRequest.Topic
+	(*ElectLeaderRequest_Partition)(nil),           // 72: quorum.v1.ElectLeaderRequest.Partition
+	(*ElectLeaderResponse_Topic)(nil),              // 73: quorum.v1.ElectLeaderResponse.Topic
+	(*ElectLeaderResponse_Partition)(nil),          // 74: quorum.v1.ElectLeaderResponse.Partition
+	(*DescribeClusterResponse_Node)(nil),           // 75: quorum.v1.DescribeClusterResponse.Node
+	(*durationpb.Duration)(nil),                    // 76: google.protobuf.Duration
+	(*NodeEndpoints)(nil),                          // 77: quorum.v1.NodeEndpoints
+	(*timestamppb.Timestamp)(nil),                  // 78: google.protobuf.Timestamp
+	(*status.Status)(nil),                          // 79: google.rpc.Status
+	(*ImageId)(nil),                                // 80: quorum.v1.ImageId
+	(*SnapshotId)(nil),                             // 81: quorum.v1.SnapshotId
+	(Soundness)(0),                                 // 82: quorum.v1.Soundness
+	(*errdetails.ErrorInfo)(nil),                   // 83: google.rpc.ErrorInfo
+	(*Endpoint)(nil),                               // 84: quorum.v1.Endpoint
 }
 var file_quorum_v1_admin_proto_depIdxs = []int32{
-	43, // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
-	42, // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
-	4,  // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
-	65, // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
-	44, // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
-	4,  // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
-	5,  // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	65, // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
-	45, // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
-	65, // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
-	5,  // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	46, // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
-	65, // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
-	48, // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
-	5,  // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
-	5,  // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	50, // 16: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
-	51, // 17: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
-	66, // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
-	56, // 19: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
-	65, // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
-	58, // 21: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
-	3,  // 22: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
-	3,  // 23: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
-	3,  // 24: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	65, // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
-	22, // 26: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
-	3,  // 27: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
-	23, // 28: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	3,  // 29: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	65, // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
-	22, // 31: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
-	3,  // 32: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
-	23, // 33: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	65, // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
-	65, // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
-	60, // 36: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
-	65, // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
-	62, // 38: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
-	64, // 39: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
-	65, // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
-	65, // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
-	65, // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 43: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
-	3,  // 44: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
-	47, // 45: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
-	49, // 46: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
-	67, // 47: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
-	67, // 48: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
-	52, // 49: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
-	67, // 50: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	54, // 51: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	54, // 52: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	3,  // 53: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
-	55, // 54: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
-	3,  // 55: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	68, // 56: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
-	53, // 57: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
-	1,  // 58: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
-	69, // 59: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
-	69, // 60: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
-	65, // 61: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
-	65, // 62: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
-	70, // 63: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
-	71, // 64: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
-	2,  // 65: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	3,  // 66: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
-	65, // 67: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
-	72, // 68: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
-	57, // 69: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
-	3,  // 70: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	59, // 71: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
-	67, // 72: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	61, // 73: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
-	63, // 74: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
-	67, // 75: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
-	73, // 76: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
-	6,  // 77: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
-	8,  // 78: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
-	10, // 79: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
-	12, // 80: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
-	14, // 81: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
-	16, // 82: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
-	18, // 83: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
-	20, // 84: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
-	24, // 85: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
-	26, // 86: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
-	28, // 87: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
-	30, // 88: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
-	32, // 89: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
-	34, // 90: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
-	36, // 91: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
-	38, // 92: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
-	40, // 93: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
-	7,  // 94: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
-	9,  // 95: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
-	11, // 96: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
-	13, // 97: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
-	15, // 98: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
-	17, // 99: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
-	19, // 100: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
-	21, // 101: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
-	25, // 102: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
-	27, // 103: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
-	29, // 104: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
-	31, // 105: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
-	33, // 106: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
-	35, // 107: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
-	37, // 108: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
-	39, // 109: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
-	41, // 110: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
-	94, // [94:111] is the sub-list for method output_type
-	77, // [77:94] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	54,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
+	53,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
+	5,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
+	76,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
+	55,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
+	5,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
+	6,   // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	76,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
+	56,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
+	76,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
+	6,   // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	57,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
+	76,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
+	59,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
+	6,   // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
+	6,   // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	61,  // 16: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
+	62,  // 17: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
+	77,  // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
+	67,  // 19: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
+	76,  // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
+	69,  // 21: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
+	4,   // 22: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
+	4,   // 23: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
+	4,   // 24: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
+	76,  // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
+	23,  // 26: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
+	4,   // 27: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
+	24,  // 28: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
+	4,   // 29: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
+	76,  // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
+	23,  // 31: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
+	4,   // 32: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
+	24,  // 33: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
+	76,  // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
+	76,  // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
+	71,  // 36: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
+	76,  // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
+	73,  // 38: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
+	75,  // 39: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
+	76,  // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
+	76,  // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
+	76,  // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
+	2,   // 43: quorum.v1.AccessGrant.role:type_name -> quorum.v1.AccessRole
+	78,  // 44: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
+	43,  // 45: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
+	43,  // 46: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
+	44,  // 47: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
+	45,  // 48: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
+	46,  // 49: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
+	76,  // 50: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
+	43,  // 51: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
+	44,  // 52: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
+	45,  // 53: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
+	46,  // 54: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
+	43,  // 55: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
+	45,  // 56: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
+	78,  // 57: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
+	78,  // 58: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	78,  // 59: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
+	0,   // 60: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
+	4,   // 61: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
+	58,  // 62: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
+	60,  // 63: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
+	79,  // 64: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
+	79,  // 65: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
+	63,  // 66: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
+	79,  // 67: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	65,  // 68: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	65,  // 69: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	4,   // 70: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
+	66,  // 71: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
+	4,   // 72: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	80,  // 73: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
+	64,  // 74: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
+	1,   // 75: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
+	78,  // 76: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
+	78,  // 77: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
+	76,  // 78: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
+	76,  // 79: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
+	81,  // 80: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
+	82,  // 81: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
+	3,   // 82: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	4,   // 83: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
+	76,  // 84: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
+	83,  // 85: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
+	68,  // 86: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
+	4,   // 87: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	70,  // 88: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
+	79,  // 89: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	72,  // 90: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
+	74,  // 91: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
+	79,  // 92: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
+	84,  // 93: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
+	7,   // 94: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
+	9,   // 95: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
+	11,  // 96: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
+	13,  // 97: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
+	15,  // 98: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
+	17,  // 99: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
+	19,  // 100: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
+	21,  // 101: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
+	25,  // 102: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
+	27,  // 103: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
+	29,  // 104: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
+	31,  // 105: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
+	33,  // 106: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
+	35,  // 107: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
+	37,  // 108: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
+	39,  // 109: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
+	41,  // 110: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
+	47,  // 111: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
+	49,  // 112: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
+	51,  // 113: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
+	8,   // 114: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
+	10,  // 115: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
+	12,  // 116: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
+	14,  // 117: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
+	16,  // 118: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
+	18,  // 119: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
+	20,  // 120: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
+	22,  // 121: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
+	26,  // 122: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
+	28,  // 123: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
+	30,  // 124: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
+	32,  // 125: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
+	34,  // 126: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
+	36,  // 127: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
+	38,  // 128: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
+	40,  // 129: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
+	42,  // 130: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
+	48,  // 131: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
+	50,  // 132: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
+	52,  // 133: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
+	114, // [114:134] is the sub-list for method output_type
+	94,  // [94:114] is the sub-list for method input_type
+	94,  // [94:94] is the sub-list for extension type_name
+	94,  // [94:94] is the sub-list for extension extendee
+	0,   // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_admin_proto_init() }
@@ -6710,8 +7794,44 @@ func file_quorum_v1_admin_proto_init() {
 				return nil
 			}
 		}
+		file_quorum_v1_admin_proto_msgTypes[39].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*AccessGrant); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
 		file_quorum_v1_admin_proto_msgTypes[40].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TopicDescription_Partition); i {
+			switch v := v.(*StaticToken); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[41].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*PrincipalQuota); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[42].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*TopicQuota); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6723,7 +7843,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[43].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TrimTopicRequest_Topic); i {
+			switch v := v.(*AlterAccessRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6735,7 +7855,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[44].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TrimTopicRequest_Partition); i {
+			switch v := v.(*AlterAccessResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6747,7 +7867,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[45].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TrimTopicResponse_Topic); i {
+			switch v := v.(*DescribeAccessRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6759,7 +7879,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[46].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TrimTopicResponse_Partition); i {
+			switch v := v.(*DescribeAccessResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6771,7 +7891,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[47].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DescribeQuorumRequest_Topic); i {
+			switch v := v.(*DescribeCallerRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6783,19 +7903,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[48].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DescribeQuorumResponse_Topic); i {
-			case 0:
-				return &v.state
-			case 1:
-				return &v.sizeCache
-			case 2:
-				return &v.unknownFields
-			default:
-				return nil
-			}
-		}
-		file_quorum_v1_admin_proto_msgTypes[49].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DescribeQuorumResponse_Partition); i {
+			switch v := v.(*DescribeCallerResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6807,31 +7915,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[50].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DescribeQuorumResponse_PlanWait); i {
-			case 0:
-				return &v.state
-			case 1:
-				return &v.sizeCache
-			case 2:
-				return &v.unknownFields
-			default:
-				return nil
-			}
-		}
-		file_quorum_v1_admin_proto_msgTypes[51].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DescribeQuorumResponse_ReplicaState); i {
-			case 0:
-				return &v.state
-			case 1:
-				return &v.sizeCache
-			case 2:
-				return &v.unknownFields
-			default:
-				return nil
-			}
-		}
-		file_quorum_v1_admin_proto_msgTypes[52].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DescribeQuorumResponse_PendingChange); i {
+			switch v := v.(*TopicDescription_Partition); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6843,7 +7927,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[53].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AlterQuorumRequest_Topic); i {
+			switch v := v.(*TrimTopicRequest_Topic); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6855,7 +7939,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[54].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AlterQuorumRequest_Partition); i {
+			switch v := v.(*TrimTopicRequest_Partition); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6867,7 +7951,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[55].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AlterQuorumResponse_Topic); i {
+			switch v := v.(*TrimTopicResponse_Topic); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6879,7 +7963,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[56].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AlterQuorumResponse_Partition); i {
+			switch v := v.(*TrimTopicResponse_Partition); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6891,7 +7975,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[57].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ElectLeaderRequest_Topic); i {
+			switch v := v.(*DescribeQuorumRequest_Topic); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6903,7 +7987,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[58].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ElectLeaderRequest_Partition); i {
+			switch v := v.(*DescribeQuorumResponse_Topic); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6915,7 +7999,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[59].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ElectLeaderResponse_Topic); i {
+			switch v := v.(*DescribeQuorumResponse_Partition); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6927,7 +8011,7 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[60].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ElectLeaderResponse_Partition); i {
+			switch v := v.(*DescribeQuorumResponse_PlanWait); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -6939,6 +8023,126 @@ func file_quorum_v1_admin_proto_init() {
 			}
 		}
 		file_quorum_v1_admin_proto_msgTypes[61].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*DescribeQuorumResponse_ReplicaState); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[62].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*DescribeQuorumResponse_PendingChange); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[63].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*AlterQuorumRequest_Topic); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[64].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*AlterQuorumRequest_Partition); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[65].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*AlterQuorumResponse_Topic); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[66].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*AlterQuorumResponse_Partition); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[67].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*ElectLeaderRequest_Topic); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[68].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*ElectLeaderRequest_Partition); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[69].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*ElectLeaderResponse_Topic); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[70].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*ElectLeaderResponse_Partition); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_quorum_v1_admin_proto_msgTypes[71].Exporter = func(v interface{}, i int) interface{} {
 			switch v := v.(*DescribeClusterResponse_Node); i {
 			case 0:
 				return &v.state
@@ -6975,26 +8179,31 @@ func file_quorum_v1_admin_proto_init() {
 	file_quorum_v1_admin_proto_msgTypes[35].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[37].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[38].OneofWrappers = []interface{}{}
-	file_quorum_v1_admin_proto_msgTypes[40].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[41].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[42].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[43].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[44].OneofWrappers = []interface{}{}
-	file_quorum_v1_admin_proto_msgTypes[46].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[48].OneofWrappers = []interface{}{}
-	file_quorum_v1_admin_proto_msgTypes[49].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[50].OneofWrappers = []interface{}{}
-	file_quorum_v1_admin_proto_msgTypes[51].OneofWrappers = []interface{}{}
-	file_quorum_v1_admin_proto_msgTypes[52].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[54].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[56].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[58].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[59].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[60].OneofWrappers = []interface{}{}
 	file_quorum_v1_admin_proto_msgTypes[61].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[62].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[64].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[66].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[68].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[70].OneofWrappers = []interface{}{}
+	file_quorum_v1_admin_proto_msgTypes[71].OneofWrappers = []interface{}{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: file_quorum_v1_admin_proto_rawDesc,
-			NumEnums:      3,
-			NumMessages:   62,
+			NumEnums:      4,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -40,6 +40,9 @@ const (
 	AdminService_UpgradeCluster_FullMethodName      = "/quorum.v1.AdminService/UpgradeCluster"
 	AdminService_RefillReplica_FullMethodName       = "/quorum.v1.AdminService/RefillReplica"
 	AdminService_AllocateProducerIds_FullMethodName = "/quorum.v1.AdminService/AllocateProducerIds"
+	AdminService_AlterAccess_FullMethodName         = "/quorum.v1.AdminService/AlterAccess"
+	AdminService_DescribeAccess_FullMethodName      = "/quorum.v1.AdminService/DescribeAccess"
+	AdminService_DescribeCaller_FullMethodName      = "/quorum.v1.AdminService/DescribeCaller"
 )
 
 // AdminServiceClient is the client API for AdminService service.
@@ -122,6 +125,16 @@ type AdminServiceClient interface {
 	// block are never used. Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, NOT_LEADER,
 	// LEADER_NOT_AVAILABLE, THROTTLED, REQUEST_TIMED_OUT, SHUTTING_DOWN.
 	AllocateProducerIds(ctx context.Context, in *AllocateProducerIdsRequest, opts ...grpc.CallOption) (*AllocateProducerIdsResponse, error)
+	// Puts and deletes grants, static tokens and quotas, all or none. The answer comes once the change
+	// is committed in the catalog, as for CreateTopic. Repeating the call is harmless. It needs TLS on
+	// every hop. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+	AlterAccess(ctx context.Context, in *AlterAccessRequest, opts ...grpc.CallOption) (*AlterAccessResponse, error)
+	// Lists grants, static tokens and quotas, page by page (AIP-158). The node that receives the call
+	// answers from its own copy of the catalog.
+	DescribeAccess(ctx context.Context, in *DescribeAccessRequest, opts ...grpc.CallOption) (*DescribeAccessResponse, error)
+	// Says who the caller is to the node that receives the call, and what the caller may do. It needs
+	// no grant.
+	DescribeCaller(ctx context.Context, in *DescribeCallerRequest, opts ...grpc.CallOption) (*DescribeCallerResponse, error)
 }
 
 type adminServiceClient struct {
@@ -285,6 +298,33 @@ func (c *adminServiceClient) AllocateProducerIds(ctx context.Context, in *Alloca
 	return out, nil
 }
 
+func (c *adminServiceClient) AlterAccess(ctx context.Context, in *AlterAccessRequest, opts ...grpc.CallOption) (*AlterAccessResponse, error) {
+	out := new(AlterAccessResponse)
+	err := c.cc.Invoke(ctx, AdminService_AlterAccess_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) DescribeAccess(ctx context.Context, in *DescribeAccessRequest, opts ...grpc.CallOption) (*DescribeAccessResponse, error) {
+	out := new(DescribeAccessResponse)
+	err := c.cc.Invoke(ctx, AdminService_DescribeAccess_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) DescribeCaller(ctx context.Context, in *DescribeCallerRequest, opts ...grpc.CallOption) (*DescribeCallerResponse, error) {
+	out := new(DescribeCallerResponse)
+	err := c.cc.Invoke(ctx, AdminService_DescribeCaller_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AdminServiceServer is the server API for AdminService service.
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility
@@ -365,6 +405,16 @@ type AdminServiceServer interface {
 	// block are never used. Errors: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, NOT_LEADER,
 	// LEADER_NOT_AVAILABLE, THROTTLED, REQUEST_TIMED_OUT, SHUTTING_DOWN.
 	AllocateProducerIds(context.Context, *AllocateProducerIdsRequest) (*AllocateProducerIdsResponse, error)
+	// Puts and deletes grants, static tokens and quotas, all or none. The answer comes once the change
+	// is committed in the catalog, as for CreateTopic. Repeating the call is harmless. It needs TLS on
+	// every hop. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+	AlterAccess(context.Context, *AlterAccessRequest) (*AlterAccessResponse, error)
+	// Lists grants, static tokens and quotas, page by page (AIP-158). The node that receives the call
+	// answers from its own copy of the catalog.
+	DescribeAccess(context.Context, *DescribeAccessRequest) (*DescribeAccessResponse, error)
+	// Says who the caller is to the node that receives the call, and what the caller may do. It needs
+	// no grant.
+	DescribeCaller(context.Context, *DescribeCallerRequest) (*DescribeCallerResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }
 
@@ -422,6 +472,15 @@ func (UnimplementedAdminServiceServer) RefillReplica(context.Context, *RefillRep
 }
 func (UnimplementedAdminServiceServer) AllocateProducerIds(context.Context, *AllocateProducerIdsRequest) (*AllocateProducerIdsResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method AllocateProducerIds not implemented")
+}
+func (UnimplementedAdminServiceServer) AlterAccess(context.Context, *AlterAccessRequest) (*AlterAccessResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method AlterAccess not implemented")
+}
+func (UnimplementedAdminServiceServer) DescribeAccess(context.Context, *DescribeAccessRequest) (*DescribeAccessResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method DescribeAccess not implemented")
+}
+func (UnimplementedAdminServiceServer) DescribeCaller(context.Context, *DescribeCallerRequest) (*DescribeCallerResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method DescribeCaller not implemented")
 }
 func (UnimplementedAdminServiceServer) mustEmbedUnimplementedAdminServiceServer() {}
 
@@ -742,6 +801,60 @@ func _AdminService_AllocateProducerIds_Handler(srv interface{}, ctx context.Cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_AlterAccess_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AlterAccessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).AlterAccess(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_AlterAccess_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).AlterAccess(ctx, req.(*AlterAccessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_DescribeAccess_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeAccessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).DescribeAccess(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_DescribeAccess_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).DescribeAccess(ctx, req.(*DescribeAccessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_DescribeCaller_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeCallerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).DescribeCaller(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_DescribeCaller_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).DescribeCaller(ctx, req.(*DescribeCallerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AdminService_ServiceDesc is the grpc.ServiceDesc for AdminService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -816,6 +929,18 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "AllocateProducerIds",
 			Handler:    _AdminService_AllocateProducerIds_Handler,
+		},
+		{
+			MethodName: "AlterAccess",
+			Handler:    _AdminService_AlterAccess_Handler,
+		},
+		{
+			MethodName: "DescribeAccess",
+			Handler:    _AdminService_DescribeAccess_Handler,
+		},
+		{
+			MethodName: "DescribeCaller",
+			Handler:    _AdminService_DescribeCaller_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
