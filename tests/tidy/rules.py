@@ -14,7 +14,7 @@ FILE_BYTES_MAX = 256 * 1024
 # What each part of service/transport may see beside itself.
 _COMMON = [
     "service/base/", "service/raft/", "service/shard/api/", "service/controller/api/",
-    "service/transport/runtime/", "service/transport/common/", "quorum/v1/",
+    "service/access/", "service/transport/runtime/", "service/transport/common/", "quorum/v1/",
 ]
 _TRANSPORT = _COMMON + ["service/transport/entrance/"]
 _ROUTING = _TRANSPORT + ["service/transport/routing/"]
@@ -23,6 +23,7 @@ _ROUTING = _TRANSPORT + ["service/transport/routing/"]
 # "Layers").
 LAYERS = {
     "service/base/": ["service/base/"],
+    "service/access/": ["service/base/", "service/access/"],
     "service/raft/": ["service/base/", "service/raft/"],
     "storage/api/": ["service/base/", "storage/api/"],
     "storage/layout/": ["service/base/", "storage/api/", "storage/layout/", "quorum/storage/"],
@@ -41,6 +42,7 @@ LAYERS = {
     "service/shard/": ["service/base/", "service/raft/", "storage/api/", "service/shard/"],
     "service/controller/": [
         "service/base/", "service/raft/", "service/shard/api/", "service/controller/", "quorum/",
+        "service/access/",
     ],
     "service/transport/runtime/": ["service/base/", "service/transport/runtime/"],
     "service/transport/common/": _COMMON,
@@ -51,7 +53,7 @@ LAYERS = {
     "service/transport/peers/": _TRANSPORT + ["service/transport/peers/"],
     "service/transport/listener/": _TRANSPORT + ["service/transport/listener/"],
     "service/server/": ["service/", "storage/", "quorum/"],
-    "client/": ["service/base/", "client/", "quorum/v1/"],
+    "client/": ["service/base/", "service/access/", "client/", "quorum/v1/"],
 }
 
 # Inside a layer, a folder may use only the folders before it. The layer's own folder comes last.
@@ -80,7 +82,7 @@ LIBRARIES = {
     ],
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],
     re.compile(r"^(prometheus/|microhttpd)"): ["service/server/"],
-    re.compile(r"^(CLI/|nlohmann/)"): ["service/server/", "client/"],
+    re.compile(r"^(CLI/|nlohmann/)"): ["service/access/", "service/server/", "client/"],
     re.compile(r"^gflags/"): ["service/server/", "client/"],
 }
 

@@ -1,0 +1,41 @@
+// Bucket: one rate of one principal on one node. It holds the bytes of one second, and begins full.
+// A call is let in while the bucket is not in debt and is charged afterwards, so no call is too
+// large for a quota.
+//
+//   if (const Duration wait = bucket.Wait(rate, now); wait > Duration::zero()) return
+//   Throttled(wait); bucket.Charge(CostOfCall(size), rate, now);
+//
+// Each method takes the rate, in bytes per second and at least 1, so that a changed quota holds at
+// once.
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "service/base/time.h"
+
+namespace quorum::access {
+
+// A small call costs the node more than its bytes.
+inline constexpr uint64_t CostOfCall(uint64_t bytes) { return std::max<uint64_t>(bytes, 1024); }
+
+class Bucket {
+ public:
+  // The time until the debt is paid, at most a day. Zero: the call may come in.
+  Duration Wait(uint64_t rate, MonoTime now) const;
+  void Charge(uint64_t bytes, uint64_t rate, MonoTime now);
+  // A full bucket equals a new one, so its owner may forget it.
+  bool IsFull(uint64_t rate, MonoTime now) const { return MissingAt(rate, now) == 0; }
+
+ private:
+  double MissingAt(uint64_t rate, MonoTime now) const;
+
+  // The bytes that were missing from a full bucket at the last charge.
+  double missing_ = 0;
+  MonoTime charged_at_;
+};
+
+}  // namespace quorum::access

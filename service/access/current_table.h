@@ -1,0 +1,37 @@
+// CurrentTable: the place where a node's copy of the catalog leaves its newest Table, and where the
+// transport takes it from (CatalogView::Access). Another pointer means another table.
+//
+//   const std::shared_ptr<const Table> table = current.Get();
+//   if (table == nullptr) return LeaderNotAvailable();
+//
+// Thread: any.
+
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/mutex.h"
+
+namespace quorum::access {
+
+class Table;
+
+class CurrentTable {
+ public:
+  // Null while the node has not caught up with the catalog, because a replay passes through grants
+  // that were revoked long ago. A thread takes a lock only for its first call after a change.
+  std::shared_ptr<const Table> Get() const;
+
+  void Set(std::shared_ptr<const Table> table);
+
+ private:
+  // 0 before the first Set. No other CurrentTable of the process ever has the same number.
+  std::atomic<uint64_t> version_{0};
+  mutable Mutex mutex_;
+  std::shared_ptr<const Table> table_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorum::access

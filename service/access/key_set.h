@@ -1,0 +1,48 @@
+// KeySet: the public keys of a JWKS file (RFC 7517), by their `kid`. The kind of a key decides its
+// algorithm, so a token cannot choose `none` or HS256 (RFC 8725, section 3.1).
+//
+// Thread: a plain value; its const methods may run on several threads at once.
+
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+
+// OpenSSL's EVP_PKEY.
+struct evp_pkey_st;
+
+namespace quorum::access {
+
+inline constexpr size_t kKeySetBytesMax = 1 << 20;
+
+struct VerifyingKey {
+  // "RS256" or "ES256".
+  std::string algorithm;
+  std::shared_ptr<evp_pkey_st> key;
+
+  // `signature` has the form of RFC 7518, section 3.
+  bool HasSigned(absl::string_view text, absl::string_view signature) const;
+};
+
+class KeySet {
+ public:
+  // Takes RSA keys from 2,048 bits and P-256 keys, and skips all others. INVALID_ARGUMENT if the
+  // text is no key set, has a `kid` twice, or has keys of which none is usable. `{"keys":[]}` is
+  // valid. The message of an error continues a sentence about the file: "is no JSON".
+  static absl::StatusOr<KeySet> Parse(absl::string_view text);
+
+  // Null if there is no such key. A key without a `kid` has the empty one.
+  const VerifyingKey* Find(const std::string& kid) const;
+  size_t size() const { return keys_.size(); }
+
+ private:
+  std::map<std::string, VerifyingKey> keys_;
+};
+
+}  // namespace quorum::access

@@ -1,0 +1,52 @@
+// PatternMap: values by pattern, found by the names that the patterns match. A lookup costs one
+// probe for the exact name and one for each *length* of a pattern with `*`, so it does not grow
+// with the number of patterns.
+//
+// The map keeps views of its patterns, so their texts must outlive it.
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <set>
+#include <string_view>
+#include <unordered_map>
+
+#include "absl/strings/string_view.h"
+
+namespace quorum::access {
+
+template <typename Value>
+class PatternMap {
+ public:
+  Value& operator[](absl::string_view pattern) {
+    std::string_view key(pattern.data(), pattern.size());
+    if (key.empty() || key.back() != '*') return exact_[key];
+    key.remove_suffix(1);
+    lengths_.insert(key.size());
+    return by_beginning_[key];
+  }
+
+  // Offers `test` the value of each pattern that matches, and returns the first that passes, or
+  // null. The exact name comes first, and then the patterns from the longest to the shortest.
+  template <typename Test>
+  const Value* FindIf(absl::string_view name, Test test) const {
+    const std::string_view key(name.data(), name.size());
+    const auto exact = exact_.find(key);
+    if (exact != exact_.end() && test(exact->second)) return &exact->second;
+    for (auto length = lengths_.lower_bound(key.size()); length != lengths_.end(); ++length) {
+      const auto found = by_beginning_.find(key.substr(0, *length));
+      if (found != by_beginning_.end() && test(found->second)) return &found->second;
+    }
+    return nullptr;
+  }
+
+ private:
+  std::unordered_map<std::string_view, Value> exact_;
+  std::unordered_map<std::string_view, Value> by_beginning_;
+  std::set<size_t, std::greater<>> lengths_;
+};
+
+}  // namespace quorum::access

@@ -1,0 +1,117 @@
+#include "service/access/table.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+
+namespace quorum::access {
+namespace {
+
+constexpr uint8_t BitOf(Role role) { return static_cast<uint8_t>(1U << static_cast<int>(role)); }
+
+uint8_t BitsIncludedIn(Role held) {
+  uint8_t bits = 0;
+  for (const Role role : kRoles) {
+    if (Includes(held, role)) bits |= BitOf(role);
+  }
+  return bits;
+}
+
+// `anyone` is the shortest pattern, which matches every principal.
+absl::string_view IndexedPattern(const std::string& pattern) {
+  return pattern == kAnyone ? absl::string_view("*") : absl::string_view(pattern);
+}
+
+absl::StatusOr<Identity> HolderOfToken(const Token* token, int64_t now_ms) {
+  if (token == nullptr) {
+    return absl::UnauthenticatedError(
+        "the static token is unknown: it was deleted, or it belongs to another cluster");
+  }
+  if (token->IsExpired(now_ms)) {
+    return absl::UnauthenticatedError(
+        absl::StrCat("the static token ", token->name, " has expired: ask for a new one"));
+  }
+  return Identity{absl::StrCat(kTokenKind, token->name), token->expires_ms};
+}
+
+}  // namespace
+
+Table::Table(Entries entries) : entries_(std::move(entries)) {
+  for (const Grant& grant : entries_.grants) {
+    Holder& holder = holders_[IndexedPattern(grant.principal)];
+    const Roles roles = BitsIncludedIn(grant.role);
+    (IsTopicRole(grant.role) ? holder.topics[grant.topic] : holder.cluster) |= roles;
+    holder.anywhere |= roles;
+    holder.grants.push_back(&grant);
+  }
+  for (const auto& [pattern, quota] : entries_.quotas) quotas_[IndexedPattern(pattern)] = &quota;
+  for (const auto& [name, token] : entries_.tokens) tokens_.emplace(token.digest, &token);
+}
+
+bool Table::HasAnyGrant(absl::string_view principal) const {
+  return principal == kNode ||
+         holders_.FindIf(principal, [](const Holder&) { return true; }) != nullptr;
+}
+
+bool Table::HasAnywhere(absl::string_view principal, Role role) const {
+  const auto has_role = [role](const Holder& holder) {
+    return (holder.anywhere & BitOf(role)) != 0;
+  };
+  return principal == kNode || holders_.FindIf(principal, has_role) != nullptr;
+}
+
+bool Table::HasOneOf(absl::string_view principal, Roles wanted, absl::string_view topic) const {
+  const bool internal = absl::StartsWith(topic, "__");
+  const auto suffices = [wanted](Roles held) { return (held & wanted) != 0; };
+  const auto allows = [&](const Holder& holder) {
+    return suffices(holder.cluster) || (!internal && suffices(holder.anywhere) &&
+                                        holder.topics.FindIf(topic, suffices) != nullptr);
+  };
+  return principal == kNode || holders_.FindIf(principal, allows) != nullptr;
+}
+
+bool Table::Allows(absl::string_view principal, Role role, absl::string_view topic) const {
+  return HasOneOf(principal, BitOf(role), topic);
+}
+
+bool Table::Shows(absl::string_view principal, absl::string_view topic) const {
+  // Each role of topics includes `read` or `write`.
+  constexpr Roles kShowing = BitOf(Role::kRead) | BitOf(Role::kWrite) | BitOf(Role::kObserve);
+  return HasOneOf(principal, kShowing, topic);
+}
+
+std::vector<Grant> Table::GrantsOf(absl::string_view principal) const {
+  std::vector<Grant> grants;
+  if (principal == kNode) return grants;
+  holders_.FindIf(principal, [&grants](const Holder& holder) {
+    for (const Grant* grant : holder.grants) grants.push_back(*grant);
+    return false;
+  });
+  std::sort(grants.begin(), grants.end());
+  return grants;
+}
+
+const Quota* Table::QuotaOf(absl::string_view principal) const {
+  if (principal == kNode) return nullptr;
+  const Quota* const* found = quotas_.FindIf(principal, [](const Quota*) { return true; });
+  return found == nullptr ? nullptr : *found;
+}
+
+absl::StatusOr<Identity> Table::IdentifyToken(const Digest& digest, int64_t now_ms) const {
+  const auto found = tokens_.find(digest);
+  return HolderOfToken(found == tokens_.end() ? nullptr : found->second, now_ms);
+}
+
+absl::StatusOr<Identity> Table::IdentifyForwarded(absl::string_view principal,
+                                                  int64_t now_ms) const {
+  absl::string_view name = principal;
+  if (!absl::ConsumePrefix(&name, kTokenKind)) return Identity{std::string(principal), {}};
+  const auto found = entries_.tokens.find(std::string(name));
+  return HolderOfToken(found == entries_.tokens.end() ? nullptr : &found->second, now_ms);
+}
+
+}  // namespace quorum::access
