@@ -40,10 +40,16 @@ def wait_until(what, condition, seconds=WAIT_SECONDS, pause=0.02):
         time.sleep(pause)
 
 
+_ports_given = set()
+
+
 def free_port():
     """Finds a free port, below those that the kernel uses for outgoing connections."""
     while True:
         port = random.randrange(11000, 30000)
+        if port in _ports_given:
+            continue
+        _ports_given.add(port)
         with socket.socket() as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
@@ -66,10 +72,10 @@ class LocalCluster:
             self.addresses[node] = f"127.0.0.1:{free_port()}"
             directories[node] = str(uuid.uuid4())
         voters = ",".join(
-            f"{node}@{address}:{directories[node]}" for node, address in self.addresses.items()
+            f"{node}@{self.peer_address(node)}:{directories[node]}" for node in self.addresses
         )
         for node in self.addresses:
-            words = self._words("format", node)
+            words = self._words("format", node) + self.format_flags()
             words += [f"--directory-id={directories[node]}", f"--initial-voters={voters}"]
             subprocess.run(words, check=True, stdout=subprocess.DEVNULL)
 
@@ -84,6 +90,17 @@ class LocalCluster:
     def _words(self, verb, node):
         return [self.quorumd, verb, f"--data-dir={self.folder}/data{node}",
                 f"--cluster-id={CLUSTER_ID}", f"--node-id={node}"]
+
+    def peer_address(self, node):
+        """The address at which other nodes call the node."""
+        return self.addresses[node]
+
+    def format_flags(self):
+        return []
+
+    def serve_flags(self, node):
+        return [f"--listen-address={self.addresses[node]}",
+                "--bootstrap=" + ",".join(map(self.peer_address, self.addresses))]
 
     @property
     def target(self):
@@ -104,9 +121,7 @@ class LocalCluster:
             self.await_ready(node)
 
     def start_node(self, node):
-        words = self._words("serve", node) + QUICK
-        words += [f"--listen-address={self.addresses[node]}"]
-        words += ["--bootstrap=" + ",".join(self.addresses.values())]
+        words = self._words("serve", node) + QUICK + self.serve_flags(node)
         with open(self.log(node), "ab") as log:
             self.processes[node] = subprocess.Popen(words, stdout=log, stderr=log)
 

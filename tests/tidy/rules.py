@@ -22,6 +22,7 @@ _ROUTING = _TRANSPORT + ["service/transport/routing/"]
 # Layer -> prefixes of the includes of ours that it may see (docs/internals/architecture.md,
 # "Layers").
 LAYERS = {
+    "service/base/grpc_version/": ["service/base/"],
     "service/base/": ["service/base/"],
     "service/access/": ["service/base/", "service/access/"],
     "service/raft/": ["service/base/", "service/raft/"],
@@ -75,7 +76,9 @@ _OURS = re.compile(r"^(service|storage|client|tests|quorum|proto)/")
 
 # Library -> layers that may include it. tests/ may include all of them.
 LIBRARIES = {
-    re.compile(r"^(grpcpp|grpc|grpc\+\+)/"): ["service/transport/", "service/server/", "client/"],
+    re.compile(r"^(grpcpp|grpc|grpc\+\+)/"): [
+        "service/base/grpc_version/", "service/transport/", "service/server/", "client/",
+    ],
     re.compile(r"^google/(protobuf|rpc)/|\.pb\.h$"): [
         "storage/layout/", "storage/rocksdb/", "storage/memory/", "service/controller/",
         "service/transport/", "service/server/", "client/",

@@ -15,6 +15,7 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/raft/config.h"
+#include "service/transport/common/security_config.h"
 #include "storage/directory/format.h"
 #include "storage/layout/dump.h"
 
@@ -31,6 +32,8 @@ struct ServeConfig {
   std::string advertised_address;
   // False: only nodes are told that address, and clients keep the one that they have called.
   bool advertise_to_clients = true;
+  // Absent without --tls-dir. With it, the two addresses above are those of the client port.
+  std::optional<transport::SecurityConfig> security;
   // Addresses of nodes that may know the cluster. A node that joins needs a live one.
   std::vector<std::string> bootstrap;
   // HOST:PORT of the HTTP pages; empty for none.

@@ -1,10 +1,12 @@
 #include "service/transport/runtime/core_call.h"
 
 #include <grpc/slice.h>
+#include <grpc/support/alloc.h>
 
 #include <array>
 #include <cstddef>
 
+#include "absl/strings/str_replace.h"
 #include "service/base/check.h"
 #include "service/transport/runtime/messages.h"
 
@@ -88,6 +90,22 @@ std::optional<absl::string_view> CoreCall::Header(absl::string_view key) const {
     if (ViewOf(headers_.metadata[i].key) == key) return ViewOf(headers_.metadata[i].value);
   }
   return std::nullopt;
+}
+
+size_t CoreCall::HeaderCount(absl::string_view key) const {
+  size_t count = 0;
+  for (size_t i = 0; i < headers_.count; ++i) count += ViewOf(headers_.metadata[i].key) == key;
+  return count;
+}
+
+// gRPC gives a URI, such as ipv6:%5B::1%5D:7101.
+std::string CoreCall::RemoteAddress() const {
+  char* const uri = grpc_call_get_peer(call_);
+  const absl::string_view view = uri;
+  std::string address =
+      absl::StrReplaceAll(view.substr(view.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
+  gpr_free(uri);
+  return address;
 }
 
 void CoreCall::AddTrailer(const char* key, const std::string& value) {

@@ -10,6 +10,7 @@
 #include <grpc/grpc.h>
 
 #include <atomic>
+#include <cstddef>
 #include <memory>
 #include <optional>
 #include <string>
@@ -41,6 +42,9 @@ class CoreCall final : public ServerCall {
 
   gpr_timespec deadline() const override { return details_.deadline; }
   std::optional<absl::string_view> Header(absl::string_view key) const override;
+  size_t HeaderCount(absl::string_view key) const override;
+  const CallOrigin& origin() const override { return origin_; }
+  std::string RemoteAddress() const override;
   bool IsCancelled() const override { return cancelled_; }
   bool IsStopping() const override { return stopping_; }
   void AddTrailer(const char* key, const std::string& value) override;
@@ -73,6 +77,7 @@ class CoreCall final : public ServerCall {
   grpc_call* call_ = nullptr;
   grpc_call_details details_;
   grpc_metadata_array headers_;
+  CallOrigin origin_;
   Reactor* reactor_ = nullptr;
   std::vector<std::shared_ptr<void>> kept_;
   // The operations that have not ended. The status counts from the start.

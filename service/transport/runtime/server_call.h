@@ -17,15 +17,36 @@
 #include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/status.h>
 
+#include <cstddef>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/strings/string_view.h"
+#include "service/base/tls/names.h"
 
 namespace quorum::transport {
 
+class Caller;
 class Reactor;
+
+enum class Port {
+  // The one port of a node without --tls-dir.
+  kShared,
+  kClient,
+  kPeer,
+};
+
+// The facts that the connection of a call proves.
+struct CallOrigin {
+  Port port = Port::kShared;
+  bool tls = false;
+  // The names of the caller's certificate, which the port has verified against its CAs.
+  std::optional<tls::Names> certificate;
+  // Present only on the peer port, and only if the certificate has a name of --peer-names.
+  std::optional<tls::NodeRight> node;
+};
 
 class ServerCall {
  public:
@@ -34,6 +55,15 @@ class ServerCall {
   virtual gpr_timespec deadline() const = 0;
   // The first value of a header of the request. It lives as long as the call.
   virtual std::optional<absl::string_view> Header(absl::string_view key) const = 0;
+  // How often the request has this header.
+  virtual size_t HeaderCount(absl::string_view key) const = 0;
+  // Lives as long as the call.
+  virtual const CallOrigin& origin() const = 0;
+  // The other end of the connection as HOST:PORT, for logs.
+  virtual std::string RemoteAddress() const = 0;
+  // The caller as the entrance has judged it, before the handler runs. Null on a shared port.
+  const std::shared_ptr<Caller>& caller() const { return caller_; }
+  void set_caller(std::shared_ptr<Caller> caller) { caller_ = std::move(caller); }
   // The caller has gone, or the deadline has passed.
   virtual bool IsCancelled() const = 0;
   // The server has begun to shut down.
@@ -60,6 +90,9 @@ class ServerCall {
   virtual void Close(grpc::ByteBuffer* last, const grpc::Status& status) = 0;
   // Makes all operations end at once. It does not replace Finish or Close.
   virtual void Cancel() = 0;
+
+ private:
+  std::shared_ptr<Caller> caller_;
 };
 
 class Reactor {

@@ -128,6 +128,9 @@ class WatchStream : public ServerCall {
  public:
   gpr_timespec deadline() const override { return gpr_inf_future(GPR_CLOCK_MONOTONIC); }
   std::optional<absl::string_view> Header(absl::string_view) const override { return {}; }
+  size_t HeaderCount(absl::string_view) const override { return 0; }
+  const CallOrigin& origin() const override { return from; }
+  std::string RemoteAddress() const override { return ""; }
   bool IsCancelled() const override { return false; }
   bool IsStopping() const override { return false; }
   void AddTrailer(const char*, const std::string&) override {}
@@ -145,6 +148,7 @@ class WatchStream : public ServerCall {
 
   // The caller cancels after the watcher has decided to write, and before gRPC gets the write.
   bool cancel_before_write = false;
+  CallOrigin from;
   std::string calls;
   Reactor* watcher = nullptr;
 };

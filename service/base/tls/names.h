@@ -1,0 +1,35 @@
+// The names of a certificate, and the nodes for which they let it speak.
+//
+// Thread: plain values.
+
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "service/base/ids.h"
+
+namespace quorum::tls {
+
+// The bytes as the certificate has them: a name may hold NUL and other control characters.
+struct Names {
+  // Empty if the subject has none.
+  std::string common_name;
+  std::vector<std::string> uris;
+  std::vector<std::string> dns_names;
+  // As text, such as 127.0.0.1 or ::1.
+  std::vector<std::string> ip_addresses;
+};
+
+struct NodeRight {
+  bool Fits(NodeId node) const {
+    return every_node || std::find(nodes.begin(), nodes.end(), node) != nodes.end();
+  }
+
+  // The certificate has a name that all nodes share.
+  bool every_node = false;
+  std::vector<NodeId> nodes;
+};
+
+}  // namespace quorum::tls

@@ -1,0 +1,83 @@
+#include "service/server/node/security_file.h"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
+#include "service/base/text/shown.h"
+#include "service/base/tls/tls_files.h"
+#include "service/server/process/exit.h"
+#include "storage/directory/data_directory.h"
+
+namespace quorum::server {
+namespace {
+
+constexpr char kTlsLine[] = "tls";
+constexpr char kAdminKey[] = "admin=";
+constexpr char kAdminTokenKey[] = "admin-token-sha256=";
+constexpr size_t kSha256Digits = 64;
+
+bool TakeSecurityLine(absl::string_view line, SecurityFile* file) {
+  if (line == kTlsLine) {
+    file->has_run_with_tls = true;
+    return true;
+  }
+  if (absl::ConsumePrefix(&line, kAdminKey)) {
+    file->admins.emplace_back(line);
+    return !line.empty() && std::all_of(line.begin(), line.end(), absl::ascii_isprint);
+  }
+  if (!absl::ConsumePrefix(&line, kAdminTokenKey) || line.size() != kSha256Digits ||
+      !std::all_of(line.begin(), line.end(), absl::ascii_isxdigit)) {
+    return false;
+  }
+  file->admin_token_sha256.clear();
+  for (; !line.empty(); line.remove_prefix(2)) {
+    int byte = 0;
+    if (!absl::SimpleHexAtoi(line.substr(0, 2), &byte)) return false;
+    file->admin_token_sha256 += static_cast<char>(byte);
+  }
+  return true;
+}
+
+FatalError BadSecurityFile(absl::string_view fault) {
+  return ConfigError(kBadConfig,
+                     absl::StrCat(fault,
+                                  ". The file says whether this node needs TLS. Check the flags, "
+                                  "then delete the file."));
+}
+
+}  // namespace
+
+std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, SecurityFile* file) {
+  *file = SecurityFile();
+  const std::string path = absl::StrCat(data_dir, "/", kSecurityFileName);
+  if (!storage::FileExists(path)) return std::nullopt;
+  const absl::StatusOr<std::string> content = tls::ReadCredentialFile(path);
+  if (!content.ok()) return BadSecurityFile(content.status().message());
+  for (const absl::string_view line : absl::StrSplit(*content, '\n', absl::SkipEmpty())) {
+    if (line.front() == '#' || TakeSecurityLine(line, file)) continue;
+    return BadSecurityFile(absl::StrCat(text::Escaped(path), " is damaged"));
+  }
+  return std::nullopt;
+}
+
+std::optional<FatalError> SaveSecurityFile(const std::string& data_dir, const SecurityFile& file) {
+  std::string content = "# Written by quorumd. With the line \"tls\", serve needs --tls-dir.\n";
+  if (file.has_run_with_tls) absl::StrAppend(&content, kTlsLine, "\n");
+  for (const std::string& admin : file.admins) absl::StrAppend(&content, kAdminKey, admin, "\n");
+  if (!file.admin_token_sha256.empty()) {
+    absl::StrAppend(&content, kAdminTokenKey, absl::BytesToHexString(file.admin_token_sha256),
+                    "\n");
+  }
+  return storage::ReplaceFile(data_dir, kSecurityFileName, content);
+}
+
+}  // namespace quorum::server

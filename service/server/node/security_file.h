@@ -1,0 +1,36 @@
+// The file `security` of a data directory. It is text, with one `KEY=VALUE` or `KEY` in a line:
+//
+//   tls                    the directory has been served with TLS
+//   admin=PRINCIPAL        a first administrator (format --admin); may be repeated
+//   admin-token-sha256=HEX the hash of the first administrator's token
+//
+// Thread: any; the functions block.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/base/fatal_error.h"
+
+namespace quorum::server {
+
+inline constexpr char kSecurityFileName[] = "security";
+
+struct SecurityFile {
+  bool has_run_with_tls = false;
+  // Printable ASCII.
+  std::vector<std::string> admins;
+  // 32 bytes, or empty.
+  std::string admin_token_sha256;
+};
+
+// A file that is missing gives the defaults. A file that cannot be read or understood is
+// BAD_CONFIG, so that damage never opens a node.
+std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, SecurityFile* file);
+
+// Replaces the file in one step, and syncs it.
+std::optional<FatalError> SaveSecurityFile(const std::string& data_dir, const SecurityFile& file);
+
+}  // namespace quorum::server

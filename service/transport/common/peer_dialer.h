@@ -1,0 +1,28 @@
+// Every connection from this node to another one is made here, so that none can miss TLS.
+//
+// Thread: any.
+
+#pragma once
+
+#include <grpcpp/security/credentials.h>
+
+#include <memory>
+
+#include "service/base/ids.h"
+#include "service/base/tls/peer_names.h"
+#include "service/base/tls/tls_files.h"
+
+namespace quorum::transport {
+
+// From now on, new channels of this process use TLS with these checked files. Channels that exist
+// keep their files.
+void DialPeersWithTls(tls::TlsFiles files, tls::PeerNames names);
+
+// True after DialPeersWithTls.
+bool DialsPeersWithTls();
+
+// With TLS, the server must have a name that fits `callee`, in place of the host name. Node 0
+// stands for any node.
+std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(NodeId callee);
+
+}  // namespace quorum::transport
