@@ -8,9 +8,9 @@ inputs:
     exclude_paths:
       - proto/google
 plugins:
-  - local: [go, run, google.golang.org/protobuf/cmd/protoc-gen-go@v1.34.1]
+  - local: [go, run, google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12]
     out: client/go
     opt: module=github.com/quorum-log/quorum/client/go
-  - local: [go, run, google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.3.0]
+  - local: [go, run, google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2]
     out: client/go
     opt: module=github.com/quorum-log/quorum/client/go

@@ -51,12 +51,9 @@ go_findings() {
 
 check_go() {
   local staticcheck file code=0
+  use_current_go || return 1
   staticcheck="$(.ci/dev/install_staticcheck.sh)" || return 1
   for file in "$@"; do
-    # Go before 1.21 can neither read the module of the peers, nor get a newer Go for it.
-    if [[ "${file}" == tests/bench/peers/* && "$(go env GOVERSION)" =~ ^go1\.(19|20) ]]; then
-      continue
-    fi
     go_findings "${file}" go vet || code=1
     go_findings "${file}" "${staticcheck}" || code=1
   done

@@ -45,13 +45,19 @@ grpcurl_packages() {
 # Prints the packages of the checkers of new files (checkers.bash).
 checker_packages() {
   echo clang-tidy python3-pip
-  command -v go >/dev/null || echo golang-go
 }
 # Prints the packages of the compilers that this machine does not have from elsewhere.
 polyglot_packages() {
-  command -v go >/dev/null || echo golang-go
   command -v javac >/dev/null || echo default-jdk-headless
   command -v mvn >/dev/null || echo maven
+}
+
+# Puts a Go that can build client/go first into PATH.
+use_current_go() {
+  local folder
+  folder="$("${QUORUM_ROOT}/.ci/dev/install_go.sh")" || return 1
+  export PATH="${folder}:${PATH}"
+  unset GOROOT
 }
 
 die() {

@@ -1,18 +1,13 @@
 #!/bin/bash
-# Prints the path of staticcheck. If it is missing, builds it first. A version of staticcheck reads
-# the packages of only a few versions of Go, so each Go has a fixed version of its own.
+# Prints the path of staticcheck. If it is missing, builds it first. It reads only the packages of
+# the Go that has built it, so each Go has a copy of its own.
 set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
+use_current_go
 go_version="$(go env GOVERSION | cut -d. -f1,2)"
-case "${go_version}" in
-  go1.19 | go1.20 | go1.21) version=v0.4.7 ;;
-  go1.22) version=v0.5.1 ;;
-  go1.23 | go1.24) version=v0.6.1 ;;
-  go1.25) version=v0.7.0 ;;
-  *) version=v0.8.2 ;;
-esac
+version=v0.8.2
 folder="${QUORUM_TOOLS}/staticcheck-${version}-${go_version}"
 
 if [[ ! -x "${folder}/staticcheck" ]]; then

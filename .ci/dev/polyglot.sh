@@ -23,6 +23,7 @@ ensure_packages "${BUILD_PACKAGES[@]}" "${TEST_PACKAGES[@]}" "${POLYGLOT_PACKAGE
   $(npm_packages) $(grpcurl_packages) $(polyglot_packages)
 tools="$(.ci/dev/install_npm_tools.sh)"
 grpcurl="$(.ci/dev/install_grpcurl.sh)"
+use_current_go
 if [[ -z "${bin}" ]]; then
   bin="${QUORUM_ROOT}/bazel-bin"
   bazel build --ui_event_filters=-info //service/server:quorumd >&2 ||

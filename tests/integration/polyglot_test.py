@@ -320,7 +320,7 @@ class BenchmarkLoopsTest(unittest.TestCase):
             subprocess.run(["java", "-cp", classes, "LoopTest"], check=True)
 
     def test_go(self):
-        # Outside of its module, because that needs a newer Go than Debian's.
+        # Outside of its module, so that the libraries of the peers are not fetched.
         subprocess.run(["go", "test"], cwd=f"{ROOT}/tests/bench/peers/go/loop", check=True,
                        env=dict(os.environ, GO111MODULE="off"))
 
