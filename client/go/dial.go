@@ -6,6 +6,7 @@ package quorum
 
 import (
 	_ "embed"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -28,14 +29,25 @@ var ServiceConfig string
 // Dial returns a connection to all nodes. Their addresses are given as "HOST:PORT,HOST:PORT". gRPC
 // for Go has no target with several addresses, so Dial adds one. An entry "dns:///NAME:PORT"
 // stands for all addresses of the name, which is looked up every second after a connection has
-// failed. Options of the caller replace those of Dial.
+// failed.
+//
+// The options are [WithTLS], [WithTLSDir], [WithTLSServerName], [WithTokenFile], [WithDirect] and
+// those of gRPC, which replace those of Dial. Dial fails if it cannot use one of the files.
 func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
+	list, err := parseNodes(nodes)
+	if err != nil {
+		return nil, err
+	}
+	return dial(list, options)
+}
+
+func parseNodes(nodes string) (nodeList, error) {
 	list := nodeList{lookUp: net.DefaultResolver.LookupHost}
 	for _, node := range strings.Split(nodes, ",") {
 		address := strings.TrimPrefix(node, "dns:///")
 		// gRPC reports no error for such an address. It would try to connect endlessly.
 		if _, port, err := net.SplitHostPort(address); err != nil || port == "" {
-			return nil, fmt.Errorf("quorum: %q is not the address of a node; write HOST:PORT", node)
+			return list, fmt.Errorf("quorum: %q is not the address of a node; write HOST:PORT", node)
 		}
 		if address == node {
 			list.single = append(list.single, address)
@@ -43,18 +55,57 @@ func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 			list.names = append(list.names, address)
 		}
 	}
+	return list, nil
+}
+
+func dial(list nodeList, options []grpc.DialOption) (*grpc.ClientConn, error) {
+	s := settingsOf(options)
+	own, err := securityOptions(s)
+	if err != nil {
+		return nil, err
+	}
+	if s.direct {
+		own = append(own, grpc.WithDisableHealthCheck())
+	}
+	list.nameHosts = s.usesTLS()
 	// By default, gRPC tries an address that was dead for long only every two minutes.
 	reconnect := grpc.ConnectParams{Backoff: backoff.DefaultConfig}
 	reconnect.Backoff.MaxDelay = time.Second
 	reconnect.MinConnectTimeout = 20 * time.Second
-	return grpc.NewClient("quorum:///nodes", append([]grpc.DialOption{
+	own = append(own,
 		grpc.WithResolvers(list),
 		grpc.WithConnectParams(reconnect),
 		grpc.WithDefaultServiceConfig(ServiceConfig),
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		// If a node hangs, calls to it fail after 15 seconds, so that they can go to another node.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
 			Time: 10 * time.Second, Timeout: 5 * time.Second,
 		}),
-	}, options...)...)
+	)
+	return grpc.NewClient("quorum:///nodes", append(own, options...)...)
+}
+
+func securityOptions(s settings) ([]grpc.DialOption, error) {
+	if !s.usesTLS() {
+		if s.tokenFile != "" || s.serverName != "" {
+			return nil, errors.New("quorum: a token or a server name needs WithTLS or WithTLSDir")
+		}
+		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, nil
+	}
+	transport, err := newReloadingTLS(s)
+	if err != nil {
+		return nil, err
+	}
+	options := []grpc.DialOption{grpc.WithTransportCredentials(transport)}
+	if s.tokenFile == "" {
+		return options, nil
+	}
+	token, err := newTokenFile(s.tokenFile)
+	if err != nil {
+		return nil, err
+	}
+	return append(options,
+		grpc.WithPerRPCCredentials(token),
+		grpc.WithChainUnaryInterceptor(token.interceptCall),
+		grpc.WithChainStreamInterceptor(token.interceptStream),
+	), nil
 }

@@ -6,13 +6,16 @@ import (
 	"time"
 
 	quorumv1 "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // Follow calls visit with each committed record from an offset on, in order, without a gap or a
-// repeat. It continues when a node fails or falls behind, and waits at the end of the log. It
-// returns nil when visit returns false, and otherwise the error that ended it. It fails if the log
-// no longer has the next record, and with TOPIC_REPLACED if the topic is restored or created again.
-// It fails with RECORDS_LOST if a recovery from a lost majority gives up visited records.
+// repeat. It continues when a node fails or falls behind or a token expires, and waits at the end
+// of the log. It returns nil when visit returns false, and otherwise the error that ended it. It
+// fails if the log no longer has the next record, and with TOPIC_REPLACED if the topic is restored
+// or created again. It fails with RECORDS_LOST if a recovery from a lost majority gives up visited
+// records.
 //
 // To read all records that exist now, append a record first, and stop when visit gets it. Do not
 // wait for the last offset of the log: it may belong to a record of the protocol, and Follow does
@@ -23,6 +26,7 @@ func Follow(
 ) error {
 	at := position{offset: offset, visited: offset}
 	for {
+		at.heard = false
 		more, err := tail(ctx, stub, topic, partition, &at, visit)
 		if !more {
 			return nil
@@ -30,7 +34,7 @@ func Follow(
 		if Reason(err) == "RECORDS_LOST" && at.visited < at.offset {
 			// The lost records may all be the system's own, such as those of elections.
 			at.offset, at.lastEpoch = at.visited, at.visitedEpoch
-		} else if !Passing(err) || ctx.Err() != nil {
+		} else if !(Passing(err) || at.heard && isUnauthenticated(err)) || ctx.Err() != nil {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -45,7 +49,12 @@ type position struct {
 	// The offset behind the last visited record, and the epoch of that record.
 	visited      int64
 	visitedEpoch *int64
+	// Whether the newest stream has brought a message.
+	heard bool
 }
+
+// A stream ends so if its token is revoked. The token file may have the successor already.
+func isUnauthenticated(err error) bool { return status.Code(err) == codes.Unauthenticated }
 
 // tail reads one stream until it breaks or visit returns false. It moves *at to the start of
 // the next stream.
@@ -67,6 +76,7 @@ func tail(
 		if err != nil {
 			return true, err
 		}
+		at.heard = true
 		progress := message.GetProgress()
 		if progress != nil && at.topicID == nil {
 			at.topicID = progress.TopicId

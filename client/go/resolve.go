@@ -24,6 +24,9 @@ type nodeList struct {
 	// Each of these is a name for any number of nodes.
 	names  []string
 	lookUp func(ctx context.Context, host string) ([]string, error)
+	// Whether each address carries the name that its node's certificate must have. Credentials of
+	// the caller have their own name, which that would replace.
+	nameHosts bool
 }
 
 func (nodeList) Scheme() string { return "quorum" }
@@ -63,8 +66,15 @@ func (list nodeList) resolve(ctx context.Context, known map[string][]string) res
 	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
 	var state resolver.State
+	add := func(node, given string) {
+		address := resolver.Address{Addr: node}
+		if list.nameHosts {
+			address.ServerName = given
+		}
+		state.Addresses = append(state.Addresses, address)
+	}
 	for _, node := range list.single {
-		state.Addresses = append(state.Addresses, resolver.Address{Addr: node})
+		add(node, node)
 	}
 	for _, name := range list.names {
 		host, port, _ := net.SplitHostPort(name)
@@ -74,8 +84,7 @@ func (list nodeList) resolve(ctx context.Context, known map[string][]string) res
 			known[name] = []string{host}
 		}
 		for _, address := range known[name] {
-			node := net.JoinHostPort(address, port)
-			state.Addresses = append(state.Addresses, resolver.Address{Addr: node})
+			add(net.JoinHostPort(address, port), name)
 		}
 	}
 	return state

@@ -24,13 +24,16 @@ func Passing(err error) bool {
 
 // Reason returns the reason why a node refused a call, such as "PRODUCER_FENCED". docs/api.md has a
 // table of the reasons. It returns "" for errors that do not come from a node.
-func Reason(err error) string {
+func Reason(err error) string { return errorInfo(err).GetReason() }
+
+// errorInfo returns nil for errors that do not come from a node.
+func errorInfo(err error) *errdetails.ErrorInfo {
 	for _, detail := range status.Convert(err).Details() {
 		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.Domain == "quorum.v1" {
-			return info.Reason
+			return info
 		}
 	}
-	return ""
+	return nil
 }
 
 // Retry sends a request until it is answered, fails for good, or ctx ends. The request must be one
