@@ -182,6 +182,11 @@ void NodeController::RemoveNode(RemovalRequest request, ControllerDone done) {
   impl_->Post(request, request.deadline, std::move(done));
 }
 
+void NodeController::AlterAccess(AccessAlteration alteration, ControllerDone done) {
+  const MonoTime deadline = alteration.deadline;
+  impl_->Post(std::move(alteration), deadline, std::move(done));
+}
+
 void NodeController::TakeReport(NodeReport report) {
   // If the mailbox is full, nothing is lost, because the sender repeats its report.
   (void)impl_->loop.mailbox.Post(

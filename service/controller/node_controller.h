@@ -81,6 +81,7 @@ class NodeController : public ControllerApi {
   void AlterQuorum(QuorumAlteration alteration, ControllerDone done) override;
   void DrainNode(DrainRequest request, ControllerDone done) override;
   void RemoveNode(RemovalRequest request, ControllerDone done) override;
+  void AlterAccess(AccessAlteration alteration, ControllerDone done) override;
   void TakeReport(NodeReport report) override;
 
   // Names nodes that may know the leader of `__metadata`. They are asked for the catalog while this

@@ -16,6 +16,8 @@
 #include <variant>
 #include <vector>
 
+#include "service/access/current_table.h"
+#include "service/access/entries.h"
 #include "service/base/cleanup_policy.h"
 #include "service/base/generation.h"
 #include "service/base/ids.h"
@@ -140,6 +142,10 @@ class CatalogView {
   virtual uint32_t FormatLevel() const = 0;
   // 0 if the cluster has none (service/base/founding_number.h), or this copy has not read it yet.
   virtual uint32_t FoundingNumber() const = 0;
+
+  // The grants, tokens and quotas. There is no table while CaughtUp is false. A table shows at
+  // least the records below Position.
+  virtual const access::CurrentTable& Access() const = 0;
 };
 
 // --- Changes, which only the controller makes
@@ -191,6 +197,18 @@ enum class ControllerError {
   kNodeUnfit,
   // RemoveNode: the node is alive and was called lost, or it still has replicas.
   kNodeInUse,
+  // AlterAccess: the caller's static token is gone, or the caller is no administrator.
+  kUnauthenticated,
+  kAccessDenied,
+  // CreateTopic: `quota` in the result says which quota of partitions it would pass.
+  kQuotaExceeded,
+};
+
+struct ExceededQuota {
+  std::string pattern;
+  uint32_t limit = 0;
+  // The partitions of the pattern with the new topic.
+  uint64_t size = 0;
 };
 
 // The plan of a partition after AlterQuorum.
@@ -236,6 +254,10 @@ struct ControllerResult {
   std::optional<size_t> refused_entry = std::nullopt;
   // DrainNode, RemoveNode: the partitions in which the node is assigned or may still vote.
   uint32_t replicas_left = 0;
+  // kAccessDenied.
+  std::string principal = {};
+  // kQuotaExceeded.
+  ExceededQuota quota = {};
 };
 
 using ControllerDone = std::function<void(ControllerResult)>;
@@ -412,6 +434,15 @@ struct RemovalRequest {
   MonoTime deadline = kNever;
 };
 
+// Changes grants, static tokens and quotas: all of them, or none. A repeated call succeeds.
+struct AccessAlteration {
+  access::Change change;
+  // The caller. It must be `node`, or have the role `admin` in the controller's own catalog.
+  std::string principal;
+  bool validate_only = false;
+  MonoTime deadline = kNever;
+};
+
 // The committed voters of `partition` equal its plan of this version.
 struct FinishedPlan {
   PartitionId partition;
@@ -463,6 +494,8 @@ class ControllerApi {
   virtual void AlterQuorum(QuorumAlteration alteration, ControllerDone done) = 0;
   virtual void DrainNode(DrainRequest request, ControllerDone done) = 0;
   virtual void RemoveNode(RemovalRequest request, ControllerDone done) = 0;
+  // Needs Feature::kAccess.
+  virtual void AlterAccess(AccessAlteration alteration, ControllerDone done) = 0;
 
   // Any node takes a report. It ignores one that does not fit its catalog or its role.
   virtual void TakeReport(NodeReport report) = 0;

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "service/access/entries.h"
 #include "service/base/format_level.h"
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
@@ -61,6 +62,9 @@ struct ControllerConfig {
   Duration fold_quiet = std::chrono::seconds(1);
   // An image of the catalog is read in pieces of this size. At least 1.
   size_t image_piece_bytes = 1 << 20;
+  // The grants and the token of `quorumd format --admin`. The first controller that has some writes
+  // them, once in the life of the cluster.
+  access::Change first_admins;
 
   // --- Plans (docs/internals/voters.md). A duration of zero switches its automatism off.
   // The failure domain of this node; at most kRackMax bytes.

@@ -1,5 +1,5 @@
-// Decides the first change of a new catalog (judgement.h): its format level and its founding
-// number.
+// Decides the first change of a new catalog (judgement.h): its format level, its founding number,
+// and the first administrators. These follow later if the first controller was formatted without.
 //
 // `quorumd format` writes the level into the directory of each founder, but only as a wish. The
 // directory has that level when the catalog has committed it. So a founder that is formatted late,
@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <vector>
 
 #include "service/base/format_level.h"
 #include "service/base/founding_number.h"
@@ -30,14 +31,11 @@ uint32_t DrawFoundingNumber(const Facts& facts) {
          static_cast<uint32_t>(prng.Below(kFoundingNumberEnd - kFoundingNumberMin));
 }
 
-}  // namespace
-
-bool AwaitsBirth(const Facts& facts) {
-  return facts.catalog.CountLiveRecords() == 0 && LevelAtBirth(facts) > 0 && !MustSkipIds(facts);
+bool IsUnborn(const Facts& facts) {
+  return facts.catalog.CountLiveRecords() == 0 && LevelAtBirth(facts) > 0;
 }
 
-Judgement Judge(const Facts& facts, const ClusterBirth&) {
-  if (!AwaitsBirth(facts)) return Judgement();
+Judgement GiveBirth(const Facts& facts) {
   const uint32_t level = LevelAtBirth(facts);
   if (!LevelAllows(level, Feature::kFoundingNumber)) return RaiseLevel(facts, level, NextIds());
   const FoundingMark mark{DrawFoundingNumber(facts)};
@@ -45,6 +43,26 @@ Judgement Judge(const Facts& facts, const ClusterBirth&) {
   const TopicId first_topic(static_cast<uint64_t>(base) + NextIds().topic.value());
   Judgement judgement = RaiseLevel(facts, level, NextIds{first_topic, base});
   judgement.records.push_back(EncodeCatalogRecord(mark));
+  return judgement;
+}
+
+bool TakesFirstAdmins(const Facts& facts) {
+  const uint32_t level = IsUnborn(facts) ? LevelAtBirth(facts) : facts.catalog.format_level();
+  return LevelAllows(level, Feature::kAccess) && OwesFirstAdmins(facts);
+}
+
+}  // namespace
+
+bool AwaitsBirth(const Facts& facts) {
+  return (IsUnborn(facts) || TakesFirstAdmins(facts)) && !MustSkipIds(facts);
+}
+
+Judgement Judge(const Facts& facts, const ClusterBirth&) {
+  if (!AwaitsBirth(facts)) return Judgement();
+  Judgement judgement = IsUnborn(facts) ? GiveBirth(facts) : Judgement();
+  if (!TakesFirstAdmins(facts)) return judgement;
+  const std::vector<RecordFields> admins = EncodeFirstAdmins(facts);
+  judgement.records.insert(judgement.records.end(), admins.begin(), admins.end());
   return judgement;
 }
 

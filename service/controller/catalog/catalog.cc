@@ -8,6 +8,8 @@
 #include <string>
 #include <variant>
 
+#include "service/base/overloaded.h"
+
 namespace quorum::controller {
 namespace {
 
@@ -143,6 +145,30 @@ bool Catalog::ApplyRecord(Offset, const FoundTopic& found) {
   return true;
 }
 
+bool Catalog::ApplyRecord(Offset, const AccessRecord& record) {
+  const auto set = [&record](auto& entries, const std::string& name, const auto& entry) {
+    entries.erase(name);
+    if (!record.removed) entries.emplace(name, entry);
+  };
+  std::visit(
+      Overloaded{
+          [&](const access::Grant& grant) {
+            access_.grants.erase(grant);
+            if (!record.removed) access_.grants.insert(grant);
+          },
+          [&](const access::Token& token) { set(access_.tokens, token.name, token); },
+          [&](const access::Quota& quota) { set(access_.quotas, quota.principal, quota); },
+          [&](const access::TopicQuota& quota) { set(access_.topic_quotas, quota.topic, quota); },
+      },
+      record.entry);
+  return true;
+}
+
+bool Catalog::ApplyRecord(Offset, const AccessFounded&) {
+  access_founded_ = true;
+  return true;
+}
+
 bool Catalog::IsDeleted(TopicId id) const {
   return id != kMetadataPartition.topic && id < next_.topic && topics_.count(id) == 0 &&
          !MayBeLost(id);
@@ -166,7 +192,7 @@ size_t Catalog::CountLiveRecords() const {
          topics_.size() + partitions_.size() + drains_.size() +
          (metadata_plan_.has_value() ? 1 : 0) + early_.size() + kept_deletions_.size() +
          (has_next_ ? 1 : 0) + (node_id_floor_.has_value() ? 1 : 0) + (format_level_ > 0 ? 1 : 0) +
-         (founding_number_ > 0 ? 1 : 0);
+         (founding_number_ > 0 ? 1 : 0) + access_.size() + (access_founded_ ? 1 : 0);
 }
 
 Offset Catalog::NextPlanVersion() const { return PositionOf(position_); }

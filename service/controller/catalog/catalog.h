@@ -25,6 +25,7 @@
 #include <variant>
 #include <vector>
 
+#include "service/access/entries.h"
 #include "service/base/cleanup_policy.h"
 #include "service/base/format_level.h"
 #include "service/base/ids.h"
@@ -186,10 +187,21 @@ struct FoundTopic {
   TopicId id;
 };
 
+// A grant, a static token or a quota. Only with Feature::kAccess.
+struct AccessRecord {
+  std::variant<access::Grant, access::Token, access::Quota, access::TopicQuota> entry;
+  // True for a tombstone. Its entry needs only the fields of the key.
+  bool removed = false;
+};
+
+// From this record on, no founder writes its first administrators. It is never deleted.
+struct AccessFounded {};
+
 // One committed record of the catalog, decoded (catalog_records.h).
 using CatalogRecord =
     std::variant<Broker, Directory, NodeIdFloor, Topic, PartitionPlan, TopicDeletion, NextIds,
-                 ClusterLevel, NodeDrain, NodeRemoval, CatalogRecovery, FoundTopic, FoundingMark>;
+                 ClusterLevel, NodeDrain, NodeRemoval, CatalogRecovery, FoundTopic, FoundingMark,
+                 AccessRecord, AccessFounded>;
 
 class Catalog {
  public:
@@ -209,6 +221,8 @@ class Catalog {
   bool Allows(Feature feature) const { return LevelAllows(format_level_, feature); }
   // 0 if the cluster was founded below format level 2.
   uint32_t founding_number() const { return founding_number_; }
+  const access::Entries& access() const { return access_; }
+  bool access_founded() const { return access_founded_; }
   // True if some topic deletes records by their age or size.
   bool has_retention() const { return !retaining_.empty(); }
   // True if the topic has existed and is gone. A topic that is newer than this catalog is absent
@@ -276,6 +290,8 @@ class Catalog {
   void NoteMove(const PartitionPlan& plan);
   bool ApplyRecord(Offset offset, const CatalogRecovery& recovery);
   bool ApplyRecord(Offset offset, const FoundTopic& found);
+  bool ApplyRecord(Offset offset, const AccessRecord& record);
+  bool ApplyRecord(Offset offset, const AccessFounded& founded);
 
   Offset position_;
   NextIds next_;
@@ -295,6 +311,8 @@ class Catalog {
   std::map<int64_t, CatalogRecovery> recoveries_;
   std::set<TopicId> found_;
   std::set<PartitionId> recovered_;
+  access::Entries access_;
+  bool access_founded_ = false;
   uint32_t format_level_ = 0;
   uint32_t founding_number_ = 0;
   bool has_next_ = false;

@@ -14,6 +14,7 @@
 #include "service/base/founding_number.h"
 #include "service/base/generation.h"
 #include "service/base/overloaded.h"
+#include "service/controller/catalog/access_records.h"
 
 namespace quorum::controller {
 namespace {
@@ -178,6 +179,15 @@ std::string Fill(const CatalogRecovery& recovery, wire::CatalogRecord* record) {
 std::string Fill(const FoundTopic& found, wire::CatalogRecord* record) {
   record->mutable_found_topic()->set_topic_id(found.id.value());
   return absl::StrCat("found-topic/", found.id.value());
+}
+
+std::string Fill(const AccessRecord& access, wire::CatalogRecord* record) {
+  return FillAccessRecord(access, record);
+}
+
+std::string Fill(const AccessFounded&, wire::CatalogRecord* record) {
+  record->mutable_access_founded();
+  return "access-founded";
 }
 
 absl::StatusOr<ReplicaKey> ReadKey(int32_t node, const std::string& directory) {
@@ -370,7 +380,9 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
     case wire::CatalogRecord::kToken:
     case wire::CatalogRecord::kQuota:
     case wire::CatalogRecord::kTopicQuota:
+      return ReadAccessRecord(message);
     case wire::CatalogRecord::kAccessFounded:
+      return CatalogRecord(AccessFounded());
     case wire::CatalogRecord::RECORD_NOT_SET:
       break;
   }
@@ -378,6 +390,7 @@ absl::StatusOr<CatalogRecord> Read(const wire::CatalogRecord& message) {
 }
 
 std::optional<CatalogRecord> ReadTombstone(absl::string_view key) {
+  if (std::optional<AccessRecord> removed = ReadAccessTombstone(key)) return *std::move(removed);
   int32_t node = 0;
   if (absl::ConsumePrefix(&key, kBrokerPrefix) && absl::SimpleAtoi(key, &node)) {
     return NodeRemoval{NodeId(node)};

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "service/access/table.h"
+
 namespace quorum::controller {
 namespace {
 
@@ -69,7 +71,12 @@ void CatalogViews::Update(const Catalog& catalog, const std::set<TopicId>& chang
 }
 
 void CatalogViews::SetCaughtUp(bool caught_up) {
-  if (!caught_up_.exchange(caught_up) && caught_up) Wake();
+  if (caught_up_.exchange(caught_up) == caught_up) return;
+  caught_up ? Wake() : access_.Set(nullptr);
+}
+
+void CatalogViews::SetAccess(const access::Entries& entries) {
+  access_.Set(std::make_shared<const access::Table>(entries));
 }
 
 void CatalogViews::Copy(const Catalog& catalog, const std::set<TopicId>& changed) {

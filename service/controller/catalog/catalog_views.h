@@ -17,6 +17,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "service/access/current_table.h"
+#include "service/access/entries.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/controller/api/catalog_api.h"
@@ -38,7 +40,9 @@ class CatalogViews : public CatalogView {
   // See NodeView::hold.
   void SetHolds(std::map<NodeId, std::string> holds);
   void SetMetadataPolicy(const CleanupPolicy& policy);
+  // False also takes the table of the access away. Before true, the caller gives one.
   void SetCaughtUp(bool caught_up);
+  void SetAccess(const access::Entries& entries);
 
   std::shared_ptr<const TopicView> FindTopic(const std::string& name) const override;
   std::shared_ptr<const TopicView> FindTopic(TopicId id) const override;
@@ -49,6 +53,7 @@ class CatalogViews : public CatalogView {
   bool CaughtUp() const override { return caught_up_.load(); }
   uint32_t FormatLevel() const override { return format_level_.load(); }
   uint32_t FoundingNumber() const override { return founding_number_.load(); }
+  const access::CurrentTable& Access() const override { return access_; }
   Offset Position() const override;
   void Await(CatalogGoal goal, std::weak_ptr<const std::function<void()>> done) const override;
 
@@ -76,6 +81,7 @@ class CatalogViews : public CatalogView {
   std::atomic<bool> caught_up_{false};
   std::atomic<uint32_t> format_level_{0};
   std::atomic<uint32_t> founding_number_{0};
+  access::CurrentTable access_;
   mutable Mutex mutex_;
   std::map<TopicId, std::shared_ptr<const TopicView>> topics_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, TopicId> names_ ABSL_GUARDED_BY(mutex_);

@@ -26,7 +26,8 @@ namespace quorum::controller {
 // Replaces deletion records of level 0 by tombstones, so that a fold can remove them.
 struct DeletionSweep {};
 
-// The first change of a new catalog (birth.cc).
+// The first change of a new catalog, or the part of it that an earlier controller did not know
+// (birth.cc).
 struct ClusterBirth {};
 
 // The next step that a recovered catalog needs (recovery_changes.cc).
@@ -39,7 +40,7 @@ struct Settlement {};
 using ChangeRequest =
     std::variant<TopicCreation, TopicRemoval, NodeRequest, ProducerIdAllocation, TopicAlteration,
                  ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration, DrainRequest,
-                 RemovalRequest, Rearrangement, Settlement, ClusterBirth>;
+                 RemovalRequest, Rearrangement, Settlement, ClusterBirth, AccessAlteration>;
 
 // The nodes that the controller has heard.
 struct HeardNodes {
@@ -108,6 +109,14 @@ Judgement Judge(const Facts& facts, const TopicCreation& creation);
 Judgement Judge(const Facts& facts, const TopicAlteration& alteration);
 Judgement Judge(const Facts& facts, const TopicRemoval& removal);
 Judgement Judge(const Facts& facts, const DeletionSweep& sweep);
+
+// --- access_changes.cc ---
+Judgement Judge(const Facts& facts, const AccessAlteration& alteration);
+// True if this node has first administrators that the catalog still takes, and their records.
+bool OwesFirstAdmins(const Facts& facts);
+std::vector<RecordFields> EncodeFirstAdmins(const Facts& facts);
+// The refusal of a topic that would pass a quota of partitions; absent for any other.
+std::optional<Judgement> RefuseAboveQuota(const Facts& facts, const TopicCreation& creation);
 
 // --- directories.cc ---
 // The refusal of a retired directory; absent for any other.

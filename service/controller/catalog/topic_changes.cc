@@ -173,6 +173,7 @@ Judgement Judge(const Facts& facts, const TopicCreation& creation) {
   if (!plain) {
     if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
   }
+  if (auto refusal = RefuseAboveQuota(facts, creation)) return *std::move(refusal);
   return PlaceTopic(facts, creation, *policy);
 }
 

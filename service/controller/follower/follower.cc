@@ -62,6 +62,7 @@ absl::Status CatalogFollower::ApplyRecords(const RecordBatch& batch, std::set<To
     (void)catalog_.Apply(record.offset, **decoded);
     changed->insert(TopicOf(**decoded));
     listener_.OnRecord(**decoded);
+    if (std::holds_alternative<AccessRecord>(**decoded)) access_changed_ = true;
     const auto* plan = std::get_if<PartitionPlan>(&**decoded);
     if (plan != nullptr && plan->id == kMetadataPartition) ShowMetadataReplicas();
     if (const auto* directory = std::get_if<Directory>(&**decoded)) {
@@ -91,10 +92,19 @@ bool CatalogFollower::ApplyBatch(const RecordBatch& batch, std::set<TopicId>* ch
 
 // Shows a changed catalog to the rest of this node. Topic 0 stands for records without a topic.
 void CatalogFollower::Publish(const std::set<TopicId>& changed) {
+  // The table goes first, because a caller takes the new position for its promise.
+  if (std::exchange(access_changed_, false) && loop_.views.CaughtUp()) {
+    loop_.views.SetAccess(catalog_.access());
+  }
   loop_.views.Update(catalog_, changed);
   listener_.OnChanged();
   if (changed.count(TopicId(0)) == 0) return;
   for (const NodeView& node : loop_.views.Nodes()) loop_.seams.link.OnNode(node);
+}
+
+void CatalogFollower::ShowCaughtUp(bool caught_up) {
+  if (caught_up && !loop_.views.CaughtUp()) loop_.views.SetAccess(catalog_.access());
+  loop_.views.SetCaughtUp(caught_up);
 }
 
 void CatalogFollower::TakeHint(const shard::ReadResult& result) {
@@ -241,7 +251,7 @@ bool CatalogFollower::FitsGeneration(Epoch epoch) {
   if (catalog_.position() == Offset(0)) return true;
   if (leads_) StopLeading();
   caught_up_ = false;
-  loop_.views.SetCaughtUp(false);
+  ShowCaughtUp(false);
   seen_high_watermark_.reset();
   source_.set_cursor(OffsetAndEpoch());
   listener_.OnRewound();
@@ -288,7 +298,7 @@ void CatalogFollower::BeginLoad(const ImageId& image, const std::optional<Replic
     return;
   }
   caught_up_ = false;
-  loop_.views.SetCaughtUp(false);
+  ShowCaughtUp(false);
   if (leads_) StopLeading();
   // The first read after the load must not wait for news.
   seen_high_watermark_.reset();

@@ -64,6 +64,8 @@ class CatalogFollower {
   // Tells the controller that this node is alive, if that is due. Returns the time of the next
   // report, or kNever.
   MonoTime ReportAlive();
+  // Sets CatalogView::CaughtUp. The grants are shown only while it is true.
+  void ShowCaughtUp(bool caught_up);
   // See NodeController::Introduce.
   void Introduce(const std::vector<ReplicaKey>& nodes) { source_.set_introduced(nodes); }
   // Only after a failure, when no read tells the leader any more.
@@ -126,6 +128,8 @@ class CatalogFollower {
   // The time of the next report. Absent while the node reads its own replica.
   std::optional<MonoTime> report_at_;
   bool caught_up_ = false;
+  // The table of the views lacks a record of the access.
+  bool access_changed_ = false;
   bool failed_ = false;
   bool leads_ = false;
   Epoch lead_epoch_;

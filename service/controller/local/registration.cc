@@ -39,7 +39,7 @@ bool SelfRegistration::HasReadCatalog() {
 // because a leader that was replaced without knowing it names an old one.
 void SelfRegistration::NoteCaughtUp() {
   was_registered_ = was_registered_ || follower_.IsRegistered();
-  loop_.views.SetCaughtUp(was_registered_ && follower_.caught_up());
+  follower_.ShowCaughtUp(was_registered_ && follower_.caught_up());
 }
 
 // A controller stores no higher level than its own. So a node that has registered with an older

@@ -45,6 +45,27 @@ CallError TopicExists(const controller::ControllerResult& result, const std::str
   return error;
 }
 
+CallError NoAdministrator(const controller::ControllerResult& result) {
+  return CallError(v1::ERROR_REASON_ACCESS_DENIED, result.message)
+      .With("principal", result.principal)
+      .With("role", "admin")
+      .Refused();
+}
+
+CallError QuotaExceeded(const controller::ControllerResult& result) {
+  return CallError(v1::ERROR_REASON_QUOTA_EXCEEDED, result.message)
+      .With("quota", result.quota.pattern)
+      .With("limit", result.quota.limit)
+      .With("size", absl::StrCat(result.quota.size));
+}
+
+CallError UnknownRefusal(const controller::ControllerResult& result) {
+  return CallError(v1::ERROR_REASON_INTERNAL,
+                   WordsOf(result,
+                           "the controller did not make the change, for a reason that this node "
+                           "does not know: report it with the server's log"));
+}
+
 }  // namespace
 
 CallError ErrorOf(const controller::ControllerResult& result, const std::string& topic) {
@@ -100,6 +121,12 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
       return CallError(v1::ERROR_REASON_NODE_UNFIT, result.message);
     case ControllerError::kNodeInUse:
       return CallError(v1::ERROR_REASON_NODE_IN_USE, result.message);
+    case ControllerError::kUnauthenticated:
+      return CallError(v1::ERROR_REASON_UNAUTHENTICATED, result.message).Refused();
+    case ControllerError::kAccessDenied:
+      return NoAdministrator(result);
+    case ControllerError::kQuotaExceeded:
+      return QuotaExceeded(result);
     case ControllerError::kNone:
     case ControllerError::kUnsupportedLevel:
     case ControllerError::kFencedIncarnation:
@@ -107,10 +134,7 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
     case ControllerError::kInconsistentLaneCount:
       break;
   }
-  return CallError(v1::ERROR_REASON_INTERNAL,
-                   WordsOf(result,
-                           "the controller did not make the change, for a reason that this node "
-                           "does not know: report it with the server's log"));
+  return UnknownRefusal(result);
 }
 
 CallError OlderController(NodeId node) {

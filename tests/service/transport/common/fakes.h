@@ -99,7 +99,9 @@ class FakeCatalog : public controller::CatalogView {
   bool CaughtUp() const override { return unread_.load() == 0; }
   uint32_t FormatLevel() const override { return format_level; }
   uint32_t FoundingNumber() const override { return 0; }
+  const access::CurrentTable& Access() const override { return access; }
 
+  access::CurrentTable access;
   std::vector<controller::NodeView> nodes;
   std::atomic<uint32_t> format_level{1};
   // The name of a topic that ReadSlowly does not hide.
@@ -129,6 +131,7 @@ class FakeController : public controller::ControllerApi {
   std::vector<controller::QuorumAlteration> plans;
   std::vector<controller::DrainRequest> drains;
   std::vector<controller::RemovalRequest> node_removals;
+  std::vector<controller::AccessAlteration> access_changes;
   std::vector<controller::NodeReport> reports;
 
   void CreateTopic(controller::TopicCreation creation, controller::ControllerDone done) override {
@@ -164,6 +167,11 @@ class FakeController : public controller::ControllerApi {
   }
   void RemoveNode(controller::RemovalRequest request, controller::ControllerDone done) override {
     node_removals.push_back(request);
+    done(result);
+  }
+  void AlterAccess(controller::AccessAlteration alteration,
+                   controller::ControllerDone done) override {
+    access_changes.push_back(std::move(alteration));
     done(result);
   }
   void TakeReport(controller::NodeReport report) override { reports.push_back(std::move(report)); }
