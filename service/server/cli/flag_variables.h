@@ -12,6 +12,8 @@ DECLARE_string(cluster_id);
 DECLARE_int64(node_id);
 DECLARE_string(directory_id);
 DECLARE_string(initial_voters);
+DECLARE_string(admin);
+DECLARE_string(admin_token_file);
 DECLARE_bool(join);
 DECLARE_bool(unprintable_cluster_id);
 DECLARE_int64(lanes);

@@ -103,6 +103,12 @@ DEFINE_string(initial_voters, "",
               "[stable] format: founds a new cluster with these voters, ID@HOST:PORT:DIRECTORY "
               "separated by commas. Use it only for the first start of a cluster. A node with a "
               "new disk in a running cluster must use --join.");
+DEFINE_string(admin, "",
+              "[stable] format: the first administrators of a new cluster, separated by commas, "
+              "such as cn:admin. Give the same to all founders. Not with --join.");
+DEFINE_string(admin_token_file, "",
+              "[stable] format: a file with the output of `quorumctl token new`. Its holder is the "
+              "first administrator token:admin. A founder keeps only the hash. Not with --join.");
 DEFINE_bool(join, false, "[stable] format: the node joins a running cluster, with an empty log.");
 DEFINE_bool(unprintable_cluster_id, false,
             "[advanced] format --join: takes a cluster id that is not printable, to join a "

@@ -8,6 +8,7 @@
 
 #include "service/base/fatal_error.h"
 #include "service/base/text/shown.h"
+#include "service/server/cli/admin_flags.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
@@ -50,6 +51,7 @@ std::optional<FatalError> Dump(const DumpConfig& config) {
 std::optional<FatalError> FormatDirectory(FormatConfig config, storage::FormatResult* result) {
   storage::FormatRequest& request = config.request;
   if (request.directory.IsZero()) request.directory = DrawDirectoryId();
+  if (auto error = StoreFirstAdmins(config)) return error;
   return storage::Format(config.data_dir, request, storage::RocksEngine(), result);
 }
 

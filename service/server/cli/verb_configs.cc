@@ -13,6 +13,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/text/shown.h"
+#include "service/server/cli/admin_flags.h"
 #include "service/server/cli/dev.h"
 #include "service/server/cli/flag_values.h"
 #include "service/server/cli/flag_variables.h"
@@ -212,7 +213,8 @@ std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
 std::optional<FatalError> LoadDevConfig(ServeConfig* config) {
   if (auto error = CheckLogFlags()) return error;
   if (auto error =
-          RefuseFlags({"cluster_id", "node_id", "bootstrap", "join", "initial_voters", "founder"},
+          RefuseFlags({"cluster_id", "node_id", "bootstrap", "join", "initial_voters", "founder",
+                       "admin", "admin_token_file"},
                       "is not for dev, which is a cluster of its own. Use format and serve.")) {
     return error;
   }
@@ -239,6 +241,7 @@ std::optional<FatalError> LoadFormatConfig(FormatConfig* config) {
         "joins one, or --founder, which finds out what is right.");
   }
   config->data_dir = FLAGS_data_dir;
+  if (auto error = LoadAdminFlags(config)) return error;
   storage::FormatRequest& request = config->request;
   request.cluster_id = FLAGS_cluster_id;
   request.node = NodeId(static_cast<int32_t>(FLAGS_node_id));

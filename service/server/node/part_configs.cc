@@ -3,6 +3,7 @@
 #include <cstddef>
 
 #include "service/controller/api/catalog_api.h"
+#include "service/server/node/first_admins.h"
 #include "service/server/process/address.h"
 #include "service/server/process/version.h"
 
@@ -13,6 +14,7 @@ controller::ControllerConfig ControllerConfigOf(const ServeConfig& config,
   controller::ControllerConfig made;
   made.cluster_id = node.cluster_id;
   made.self = node.key();
+  made.first_admins = ReadFirstAdmins(config.data_dir);
   made.incarnation = node.incarnation;
   made.lane_count = node.lanes;
   // A listener without a name serves all purposes.

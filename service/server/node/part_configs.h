@@ -1,6 +1,6 @@
 // Translates the configuration of a node into the settings of its parts.
 //
-// Thread: pure functions.
+// Thread: any. ControllerConfigOf reads the first administrators from the data directory.
 
 #pragma once
 

@@ -15,6 +15,7 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/raft/config.h"
+#include "service/server/node/security_file.h"
 #include "service/transport/common/security_config.h"
 #include "storage/directory/format.h"
 #include "storage/layout/dump.h"
@@ -98,6 +99,8 @@ struct ServeConfig {
 struct FormatConfig {
   std::string data_dir;
   storage::FormatRequest request;
+  // The first administrators, which only a founder stores.
+  SecurityFile security = {};
 };
 
 enum class DumpSubject { kNode, kQuorumState, kLog };
