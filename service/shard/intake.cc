@@ -62,12 +62,14 @@ PeerAnswers::Candidacy CandidacyOf(const Envelope&, const EndEntry&) { return st
 }  // namespace
 
 void Router::OnItem(MailboxItem item) {
-  std::visit(Overloaded{
-                 [&](PeerItem& peer) { OnPeerRequest(std::move(peer)); },
-                 [&](ShardCall& call) { OnCall(std::move(call)); },
-                 [&](Completion& completion) { completion(steps_); },
-             },
-             item);
+  std::visit(
+      Overloaded{
+          [&](PeerItem& peer) { OnPeerRequest(std::move(peer)); },
+          [&](ShardCall& call) { OnCall(std::move(call)); },
+          [&](PostedAppend& posted) { appends_.OnCall(std::move(posted.call), posted.at, steps_); },
+          [&](Completion& completion) { completion(steps_); },
+      },
+      item);
   RunSteps();
 }
 
@@ -190,7 +192,7 @@ void Router::OnLooseFetch(const Envelope& envelope, const FetchBatch& batch, Pee
 void Router::OnCall(ShardCall call) {
   std::visit(
       Overloaded{
-          [&](AppendCall& c) { appends_.OnCall(std::move(c), steps_); },
+          [&](AppendCall& c) { appends_.OnCall(std::move(c), context_.now, steps_); },
           [&](BindProducerCall& c) { appends_.OnCall(std::move(c), steps_); },
           [&](ReadCall& c) { OnRead(std::move(c)); },
           [&](DescribeCall& c) { OnDescribe(std::move(c)); },

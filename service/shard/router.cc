@@ -39,7 +39,8 @@ AppendResult Unsettled(AppendResult::Outcome outcome, const raft::ResponseHeader
 
 }  // namespace
 
-Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<MailboxItem>* mailbox)
+Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<MailboxItem>* mailbox,
+               ShardMeter* meter)
     : context_{config, seams, *mailbox, tokens_},
       prng_(config.seed),
       writer_(context_),
@@ -66,7 +67,9 @@ Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<Mailb
       refills_(context_, replicas_, writer_, &agenda_),
       scrubber_(context_, replicas_, &shelf_),
       plans_(context_, leader_sessions_, shelf_, &agenda_),
-      witnesses_(context_) {}
+      witnesses_(context_) {
+  context_.meter = meter;
+}
 
 void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInput& input) {
   timers_.Wake(hosted);

@@ -76,7 +76,8 @@ namespace quorum::shard {
 
 class Router {
  public:
-  Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<MailboxItem>* mailbox);
+  Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<MailboxItem>* mailbox,
+         ShardMeter* meter);
 
   // Each round calls BeginRound, OnItem for each item of the mailbox, FireTimers, and FinishRound.
   MonoTime BeginRound() { return context_.now = context_.seams.clock.Now(); }

@@ -35,17 +35,20 @@ Caller CallerOf(const ShardCall& call) {
 }  // namespace
 
 struct Shard::Impl {
-  Impl(const ShardConfig& config, const ShardSeams& seams, const std::function<void()>& wake)
-      : mailbox(config.mailbox_max, wake),
+  Impl(const ShardConfig& config, const ShardSeams& seams, const std::function<void()>& wake,
+       ShardMeter* meter)
+      : clock(seams.clock),
+        mailbox(config.mailbox_max, wake),
         clients(config.mailbox_max, wake),
         round_items_max(config.round_items_max),
         sleep_max(config.raft.fetch_timeout * 3 / 2),
-        router(config, seams, &mailbox) {}
+        router(config, seams, &mailbox, meter) {}
 
   bool PostFrom(Caller caller, MailboxItem item) {
     return (caller == Caller::kClient ? clients : mailbox).Post(std::move(item));
   }
 
+  const Clock& clock;
   // `clients` holds the work of clients, and `mailbox` the work of other nodes and of this node's
   // own parts. Each round takes items from both. So clients, however many, delay the others by at
   // most one round.
@@ -59,8 +62,9 @@ struct Shard::Impl {
   std::vector<MailboxItem> items;
 };
 
-Shard::Shard(const ShardConfig& config, const ShardSeams& seams, std::function<void()> wake)
-    : impl_(std::make_unique<Impl>(config, seams, wake)) {}
+Shard::Shard(const ShardConfig& config, const ShardSeams& seams, std::function<void()> wake,
+             ShardMeter* meter)
+    : impl_(std::make_unique<Impl>(config, seams, wake, meter)) {}
 
 Shard::~Shard() = default;
 
@@ -96,6 +100,9 @@ bool Shard::Post(LaneRequest request, PeerReply reply) {
 
 bool Shard::Post(ShardCall call) {
   const Caller caller = CallerOf(call);
+  if (auto* append = std::get_if<AppendCall>(&call)) {
+    return impl_->PostFrom(caller, PostedAppend{std::move(*append), impl_->clock.Now()});
+  }
   return impl_->PostFrom(caller, std::move(call));
 }
 

@@ -37,10 +37,14 @@
 
 namespace quorum::shard {
 
+class ShardMeter;
+
 class Shard : public ShardApi {
  public:
   // `wake` tells a sleeping shard that work has come in. It runs on the thread that posts the work.
-  Shard(const ShardConfig& config, const ShardSeams& seams, std::function<void()> wake);
+  // `meter` outlives the shard.
+  Shard(const ShardConfig& config, const ShardSeams& seams, std::function<void()> wake,
+        ShardMeter* meter = nullptr);
   ~Shard() override;
   Shard(const Shard&) = delete;
   Shard& operator=(const Shard&) = delete;

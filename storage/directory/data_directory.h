@@ -81,6 +81,15 @@ struct DiskUse {
   uint64_t reserve = 0;
 };
 
+// How far the background work of the storage engine is behind its writes.
+struct EngineBacklog {
+  // How long writes have waited for flushes and compactions since the start.
+  double stall_seconds = 0;
+  // The engine's estimate of what its compactions must still rewrite.
+  uint64_t pending_compaction_bytes = 0;
+  uint64_t running_compactions = 0;
+};
+
 // The total size of the files in and below `folder` whose names end with `suffix`. Files that
 // cannot be examined count as empty.
 uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix);

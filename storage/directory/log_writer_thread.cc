@@ -48,9 +48,11 @@ void LogWriterThread::Submit(WriteSet set, std::function<void()> on_durable) {
 LogWriterThread::Counts LogWriterThread::counts() const {
   Counts counts;
   counts.write_sets = write_sets_.load();
-  counts.syncs = syncs_.load();
   counts.bytes = bytes_.load();
-  counts.floor_syncs = floor_syncs_.load();
+  counts.sync_times = sync_times_.counts();
+  counts.syncs = counts.sync_times.total();
+  counts.floor_sync_times = floor_sync_times_.counts();
+  counts.floor_syncs = counts.floor_sync_times.total();
   return counts;
 }
 
@@ -114,7 +116,8 @@ void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* writ
   // The group has one number, because it survives a crash as a whole or not at all.
   EncodeSyncedNumber(synced_number_ + 1, write);
 
-  watchdog_->Begin(options_.clock->Now());
+  const MonoTime began = options_.clock->Now();
+  watchdog_->Begin(began);
   const absl::Status status = write->Commit();
   if (!status.ok()) {
     options_.fatal(
@@ -122,16 +125,17 @@ void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* writ
     LOG(FATAL) << "The fatal handler returned after a failed write.";
   }
   watchdog_->End();
+  const MonoTime ended = options_.clock->Now();
   // The floor may follow only now, after the sync. (The planted bug FloorRisesBeforeSync raises it
   // earlier; it is in the simulated disk, storage/memory.)
-  if (!FloorIsBehind()) behind_since_ = options_.clock->Now();
+  if (!FloorIsBehind()) behind_since_ = ended;
   ++synced_number_;
   // This comes before the completions, because the messages that they release name the newest
   // synced write.
   starts_->RaiseOwnWrite(synced_number_);
   write_sets_ += group.size();
   bytes_ += write->size();
-  ++syncs_;
+  sync_times_.Add(ended - began);
 
   if (exact_floor) RaiseFloor();
   Complete(group);
@@ -177,13 +181,14 @@ void LogWriterThread::TellDeleted(const WriteSet& set) const {
 
 void LogWriterThread::RaiseFloor() {
   if (!FloorIsBehind()) return;
-  watchdog_->Begin(options_.clock->Now());
+  const MonoTime began = options_.clock->Now();
+  watchdog_->Begin(began);
   if (const std::optional<FatalError> error = floor_->Raise(synced_number_)) {
     options_.fatal(*error);
     LOG(FATAL) << "The fatal handler returned after a failed raise of the acked floor.";
   }
   watchdog_->End();
-  ++floor_syncs_;
+  floor_sync_times_.Add(options_.clock->Now() - began);
 }
 
 Duration LogWriterThread::FloorDueIn(MonoTime now) const {

@@ -36,6 +36,7 @@
 #include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
 #include "service/base/known_starts.h"
+#include "service/base/meters/histogram.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "storage/api/log_writer.h"
@@ -87,6 +88,9 @@ class LogWriterThread : public LogWriter {
     uint64_t bytes = 0;
     // Syncs of the floor's file.
     uint64_t floor_syncs = 0;
+    // The times of these writes and syncs.
+    Histogram::Counts sync_times;
+    Histogram::Counts floor_sync_times;
   };
 
   // `database` outlives the writer. `synced_number` is the number of the newest write in it. Each
@@ -132,9 +136,9 @@ class LogWriterThread : public LogWriter {
   SyncWatchdog* const watchdog_;
 
   std::atomic<uint64_t> write_sets_{0};
-  std::atomic<uint64_t> syncs_{0};
   std::atomic<uint64_t> bytes_{0};
-  std::atomic<uint64_t> floor_syncs_{0};
+  Histogram sync_times_;
+  Histogram floor_sync_times_;
 
   Mutex mutex_;
   CondVar changed_;

@@ -1,8 +1,10 @@
 #include "storage/rocksdb/rocks_store.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "service/base/check.h"
 #include "storage/directory/image_threads.h"
 #include "storage/layout/starts_codec.h"
@@ -157,6 +159,23 @@ DiskUse RocksStore::MeasureUse() const {
   use.images = SizeOfFiles(directory_ + "/images", "");
   use.reserve = reserve_->held();
   return use;
+}
+
+EngineBacklog RocksStore::MeasureBacklog() const {
+  using Properties = rocksdb::DB::Properties;
+  rocksdb::DB* const db = database_->db();
+  EngineBacklog backlog;
+  CHECK(db->GetAggregatedIntProperty(Properties::kEstimatePendingCompactionBytes,
+                                     &backlog.pending_compaction_bytes));
+  backlog.running_compactions = database_->LogProperty(Properties::kNumRunningCompactions);
+  std::map<std::string, std::string> stats;
+  uint64_t stall_micros = 0;
+  CHECK(db->GetMapProperty(Properties::kDBStats, &stats));
+  if (!absl::SimpleAtoi(stats["db.user_write_stall_micros"], &stall_micros)) {
+    QUORUM_BUG("RocksDB does not tell the time of its write stalls");
+  }
+  backlog.stall_seconds = static_cast<double>(stall_micros) / 1e6;
+  return backlog;
 }
 
 }  // namespace quorum::storage

@@ -94,6 +94,8 @@ class RocksStore {
 
   // Lists folders on the disk, so it may block. Any thread may call it.
   DiskUse MeasureUse() const;
+  // Takes the lock of the database, so it may block too.
+  EngineBacklog MeasureBacklog() const;
   // As Database::LostFiles. Reads the sizes of files on the disk.
   std::vector<std::string> LostFiles() const { return database_->LostFiles(); }
 

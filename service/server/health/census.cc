@@ -58,6 +58,7 @@ void Census::Add(const Census& other) {
   voters.insert(other.voters.begin(), other.voters.end());
   leaders.insert(other.leaders.begin(), other.leaders.end());
   leaderless += other.leaderless;
+  unled += other.unled;
   replacing += other.replacing;
 }
 
@@ -126,6 +127,7 @@ void CensusTaker::SetGauges(const Census& census) {
   ShardStats& stats = parts_.stats;
   for (size_t i = 0; i < census.roles.size(); ++i) stats.roles[i] = census.roles[i];
   stats.quarantined = census.quarantined;
+  stats.unled = census.unled;
   stats.catching_up = census.catching_up;
   stats.loading = census.loading;
   stats.refilling = census.refilling;
@@ -179,6 +181,7 @@ void CensusTaker::CountVoters(PartitionId id, const raft::Replica& replica, Walk
     return;
   }
   for (const Voter& voter : replica.voters().Latest()) census.voters.insert(voter.key.id);
+  if (!replica.HearsLeader()) ++census.unled;
   // Until a leader has committed in its epoch, it has not heard from all voters.
   if (replica.is_ready_leader()) {
     CountLed(id, replica, walk);

@@ -113,6 +113,21 @@ bool IsMember(const controller::CatalogView& catalog, const ReplicaKey& key) {
                      [&key](const controller::NodeView& node) { return node.key == key; });
 }
 
+NodeMeters::Names NamesIn(const controller::CatalogView& catalog) {
+  NodeMeters::Names names;
+  names.topic = [&catalog](TopicId id) {
+    const auto topic = catalog.FindTopic(id);
+    return topic == nullptr ? std::nullopt : std::make_optional(topic->name);
+  };
+  names.node = [nodes = catalog.Nodes()](NodeId id) -> std::optional<std::string> {
+    for (const controller::NodeView& node : nodes) {
+      if (node.key.id == id) return absl::StrCat(id.value());
+    }
+    return std::nullopt;
+  };
+  return names;
+}
+
 HealthWatch::HealthWatch(Self self, const Parts& parts)
     : self_(std::move(self)),
       parts_(parts),
@@ -224,6 +239,9 @@ HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& cens
     poll_.Ask(others, partners, oldest);
   }
   Heard heard = poll_.Collect(others);
+  std::map<NodeId, bool> reachable;
+  for (const auto& [node, at] : heard.reached) reachable[node] = at.has_value();
+  reachable_.Set(std::move(reachable));
   const transport::MarginReport own{census.margin, census.as_of, heard.reached};
   parts_.board.Set(own);
   heard.reports[self_.key.id] = own;

@@ -21,6 +21,7 @@
 #include "service/server/health/health_pace.h"
 #include "service/server/health/http_pages.h"
 #include "service/server/health/node_health.h"
+#include "service/server/health/node_meters.h"
 #include "service/server/health/shard_pool.h"
 #include "service/server/process/wait_notice.h"
 #include "service/shard/api/client_calls.h"
@@ -36,6 +37,9 @@ std::string TopicName(const controller::CatalogView& catalog, TopicId id);
 
 // True if the catalog lists this directory as the present one of its node.
 bool IsMember(const controller::CatalogView& catalog, const ReplicaKey& key);
+
+// The names of the topics and nodes that the catalog lists. It outlives the result.
+NodeMeters::Names NamesIn(const controller::CatalogView& catalog);
 
 class HealthWatch {
  public:
@@ -73,6 +77,9 @@ class HealthWatch {
   // The sum over all partitions whose leaders have reported.
   transport::VoterMargin margin() const { return cluster_margin_.Get(); }
 
+  // For each other node, whether it has answered the last question of this one.
+  std::map<NodeId, bool> reachable() const { return reachable_.Get(); }
+
   // Asks no other node afterwards.
   void Shutdown() { poll_.Shutdown(); }
 
@@ -109,6 +116,7 @@ class HealthWatch {
   // The cuts that all shards know; absent if the shards differ.
   std::optional<shard::Cuts> told_cuts_ = shard::Cuts();
   Board<transport::VoterMargin> cluster_margin_;
+  Board<std::map<NodeId, bool>> reachable_;
   Board<std::vector<std::string>> lost_files_;
   // When each replica was first seen quarantined; kNever once it is logged. Bounded by the replicas
   // of this node.

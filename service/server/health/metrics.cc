@@ -7,14 +7,17 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <fstream>
+#include <limits>
 #include <optional>
 #include <sstream>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
+#include "service/base/meters/histogram.h"
 #include "service/base/text/shown.h"
 #include "service/server/process/version.h"
 
@@ -26,11 +29,14 @@ using prometheus::MetricFamily;
 using prometheus::MetricType;
 using Labels = std::vector<ClientMetric::Label>;
 
+double SecondsOf(Duration time) { return std::chrono::duration<double>(time).count(); }
+
 class Page {
  public:
   // Starts a metric family. Row adds rows to the newest one.
   void Counter(const char* name, const char* help) { Open(name, help, MetricType::Counter); }
   void Gauge(const char* name, const char* help) { Open(name, help, MetricType::Gauge); }
+  void Durations(const char* name, const char* help) { Open(name, help, MetricType::Histogram); }
 
   template <typename Number>
   void Row(Number value, Labels labels = {}) {
@@ -38,6 +44,19 @@ class Page {
     metric.label = std::move(labels);
     metric.counter.value = static_cast<double>(value);
     metric.gauge.value = static_cast<double>(value);
+    families_.back().metric.push_back(std::move(metric));
+  }
+
+  void Row(const Histogram::Counts& counts, Labels labels) {
+    ClientMetric metric;
+    metric.label = std::move(labels);
+    metric.histogram.sample_sum = counts.seconds;
+    for (size_t i = 0; i < counts.buckets.size(); ++i) {
+      ClientMetric::Bucket& bucket = metric.histogram.bucket.emplace_back();
+      bucket.cumulative_count = metric.histogram.sample_count += counts.buckets[i];
+      bucket.upper_bound = i < Histogram::kBounds ? SecondsOf(Histogram::Bound(i))
+                                                  : std::numeric_limits<double>::infinity();
+    }
     families_.back().metric.push_back(std::move(metric));
   }
 
@@ -138,6 +157,49 @@ void AddAppends(const NodeStats& stats, Page* page) {
   for (size_t i = 0; i < kAppendRefusals.size(); ++i) {
     page->Row(Sum(stats, &ShardStats::append_refusals, i),
               {{"reason", shard::Name(kAppendRefusals[i])}});
+  }
+}
+
+void AddLatencies(const NodeStats& stats, Page* page) {
+  constexpr const char* kStages[shard::kAppendStages] = {"queue", "own_sync", "majority", "whole"};
+  page->Durations("quorum_append_duration_seconds", "Appends at leaders of this node, by stage.");
+  for (size_t i = 0; i < shard::kAppendStages; ++i) {
+    page->Row(stats.meters.stages[i], {{"stage", kStages[i]}});
+  }
+  page->Durations("quorum_sync_duration_seconds", "Writes with their sync, by file.");
+  page->Row(stats.writer.sync_times, {{"file", "log"}});
+  page->Row(stats.writer.floor_sync_times, {{"file", "acked_floor"}});
+  page->Gauge("quorum_sync_outstanding_seconds", "How long the present sync has taken so far.");
+  page->Row(SecondsOf(stats.sync_outstanding));
+  page->Durations("quorum_fetch_duration_seconds",
+                  "From sending records to a follower until it has acknowledged their sync.");
+  for (const auto& [peer, counts] : stats.meters.fetches) page->Row(counts, {{"peer", peer}});
+  page->Durations("quorum_call_duration_seconds",
+                  "Calls and streams that have ended, by method and gRPC code.");
+  for (const transport::MethodReading& row : stats.calls) {
+    for (const auto& [code, counts] : row.by_code) {
+      page->Row(counts, {{"method", row.method}, {"code", code}});
+    }
+  }
+}
+
+void AddTraffic(const NodeStats& stats, Page* page) {
+  page->Gauge("quorum_open_calls", "Calls and streams that are open, by method.");
+  uint64_t tails = 0;
+  for (const transport::MethodReading& row : stats.calls) {
+    page->Row(row.open, {{"method", row.method}});
+    if (row.method == "quorum.v1.LogService/Tail") tails = row.open;
+  }
+  page->Gauge("quorum_open_tails", "Open Tail streams, also those that another node relays.");
+  page->Row(tails);
+  page->Counter("quorum_topic_appended_records_total",
+                "Records appended by leaders of this node, by topic.");
+  for (const auto& row : stats.meters.topics) page->Row(row.records, {{"topic", row.name}});
+  page->Counter("quorum_topic_appended_bytes_total", "Bytes of these records, by topic.");
+  for (const auto& row : stats.meters.topics) page->Row(row.bytes, {{"topic", row.name}});
+  page->Gauge("quorum_peer_reachable", "1 if the peer has answered this node's last question.");
+  for (const auto& [peer, reached] : stats.reachable) {
+    page->Row(reached ? 1.0 : 0.0, {{"peer", absl::StrCat(peer.value())}});
   }
 }
 
@@ -244,6 +306,14 @@ void AddDisk(const NodeStats& stats, Page* page) {
   page->Row(DiskRoomNumber(stats.disk_room));
   page->Counter("quorum_disk_stalls_total", "Syncs that took longer than the fetch timeout.");
   page->Row(stats.disk_stalls);
+  page->Counter("quorum_rocksdb_stall_seconds_total",
+                "How long writes have waited for flushes and compactions.");
+  page->Row(stats.backlog.stall_seconds);
+  page->Gauge("quorum_rocksdb_pending_compaction_bytes",
+              "RocksDB's estimate of the bytes that compactions must still rewrite.");
+  page->Row(stats.backlog.pending_compaction_bytes);
+  page->Gauge("quorum_rocksdb_running_compactions", "Compactions that run now.");
+  page->Row(stats.backlog.running_compactions);
 }
 
 void AddState(const NodeStats& stats, Page* page) {
@@ -255,6 +325,9 @@ void AddState(const NodeStats& stats, Page* page) {
   }
   page->Gauge("quorum_quarantined_replicas", "Replicas that neither vote nor serve.");
   page->Row(Sum(stats, &ShardStats::quarantined));
+  page->Gauge("quorum_leaderless_partitions",
+              "Partitions whose voter on this node neither leads nor gets answers from a leader.");
+  page->Row(Sum(stats, &ShardStats::unled));
   page->Gauge("quorum_partitions_short_of_voters",
               "Partitions of the cluster with fewer live voters than voters or assigned replicas.");
   page->Row(stats.margin.short_of_voters);
@@ -384,6 +457,8 @@ std::string MetricsPage(const NodeStats& stats) {
   AddDistrust(stats, &page);
   AddErrors(stats, &page);
   AddAppends(stats, &page);
+  AddLatencies(stats, &page);
+  AddTraffic(stats, &page);
   AddDisk(stats, &page);
   AddStarts(stats, &page);
   AddState(stats, &page);

@@ -7,14 +7,18 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/server/health/node_meters.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
 #include "service/shard/api/disk_room.h"
 #include "service/transport/peers/voter_margin.h"
+#include "service/transport/runtime/call_meter.h"
 #include "storage/directory/data_directory.h"
 #include "storage/directory/log_writer_thread.h"
 
@@ -28,6 +32,12 @@ struct NodeStats {
   double started_at = 0;
   std::vector<const ShardStats*> shards;
   storage::LogWriterThread::Counts writer;
+  MeterReadings meters;
+  std::vector<transport::MethodReading> calls;
+  // See HealthWatch::reachable.
+  std::map<NodeId, bool> reachable;
+  // How long the present sync has taken so far.
+  Duration sync_outstanding = Duration::zero();
   // How often the disk did not answer in time.
   uint64_t disk_stalls = 0;
   storage::DiskSpace disk_space;
@@ -36,6 +46,7 @@ struct NodeStats {
   uint64_t disk_low_water_mark = 0;
   // Some seconds old.
   storage::DiskUse disk_use;
+  storage::EngineBacklog backlog;
   // The committed level in this node's copy of the catalog.
   uint32_t format_level = 0;
   // See CatalogView::FoundingNumber.

@@ -17,14 +17,16 @@
 namespace quorum::server {
 
 struct ShardPool::Runner {
-  Runner(const shard::ShardConfig& config, const Parts& parts, PeerPulse* pulse, PeerLines* lines)
+  Runner(const shard::ShardConfig& config, const Parts& parts, PeerPulse* pulse, PeerLines* lines,
+         shard::ShardMeter* meter)
       : clock(parts.clock),
         observer(&stats, &parts.clock, parts.outputs),
         loop(&parts.clock, [this] { return Round(); }),
-        shard(config,
-              shard::ShardSeams{parts.clock, parts.writer, parts.reader, parts.transport, observer,
-                                parts.starts, *pulse, *lines, parts.images},
-              [this] { loop.Wake(); }),
+        shard(
+            config,
+            shard::ShardSeams{parts.clock, parts.writer, parts.reader, parts.transport, observer,
+                              parts.starts, *pulse, *lines, parts.images},
+            [this] { loop.Wake(); }, meter),
         taker(CensusTaker::Parts{shard, observer, stats}, config.self, parts.facts_max) {}
 
   MonoTime Round() {
@@ -67,7 +69,8 @@ ShardPool::ShardPool(const shard::ShardConfig& config, size_t count, const Parts
   part.snapshots = ShareOf(config.snapshots, count);
   for (size_t i = 0; i < count; ++i) {
     part.seed = seeds.Fork(absl::StrCat("shard ", i)).Next();
-    runners_.push_back(std::make_unique<Runner>(part, parts_, &pulse_, &lines_));
+    runners_.push_back(
+        std::make_unique<Runner>(part, parts_, &pulse_, &lines_, meters_.AddShard()));
   }
 }
 

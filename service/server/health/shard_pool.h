@@ -25,6 +25,7 @@
 #include "service/base/peer_pulse.h"
 #include "service/base/time.h"
 #include "service/server/health/census.h"
+#include "service/server/health/node_meters.h"
 #include "service/server/health/node_observer.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
@@ -54,7 +55,7 @@ class ShardPool : public shard::ShardDirectory {
     shard::PeerTransport& transport;
     KnownStarts& starts;
     NodeObserver::Outputs outputs;
-    // With more replicas, facts() is empty. 0: always.
+    // With more replicas, facts() is empty. 0: always. Also the number of topics with a meter.
     size_t facts_max = 0;
   };
 
@@ -83,6 +84,7 @@ class ShardPool : public shard::ShardDirectory {
   bool PostAll(const std::function<shard::ShardCall()>& make);
 
   std::vector<const ShardStats*> stats() const;
+  NodeMeters& meters() { return meters_; }
   // The number of replicas that are open in all shards.
   size_t replica_count() const;
   // The sum over all shards. It may be some seconds old, and says so.
@@ -103,6 +105,7 @@ class ShardPool : public shard::ShardDirectory {
   const uint32_t lane_count_;
   PeerPulse pulse_;
   PeerLines lines_;
+  NodeMeters meters_{parts_.facts_max};
   std::vector<std::unique_ptr<Runner>> runners_;
 };
 

@@ -38,6 +38,12 @@ transport::ClientLimits LimitsOf(const ServeConfig& config) {
   return limits;
 }
 
+std::vector<std::string> MethodPaths() {
+  std::vector<std::string> paths;
+  for (const transport::Method& method : transport::AllMethods()) paths.emplace_back(method.path);
+  return paths;
+}
+
 }  // namespace
 
 // The order of the members matters: the services outlive the gRPC server, and the objects that they
@@ -68,6 +74,7 @@ struct Front::Impl {
   transport::LogService log_service;
   transport::AdminService admin_service;
   transport::HealthService health_service;
+  transport::CallMeter calls{client_parts.clock, MethodPaths()};
   transport::ReflectionV1 reflection_v1;
   transport::ReflectionV1Alpha reflection_v1alpha;
   std::unique_ptr<transport::GrpcServer> server;
@@ -79,6 +86,7 @@ std::optional<FatalError> Front::Start(const ServeConfig& config, const Parts& p
   transport::GrpcServerOptions options;
   options.address = config.listen_address;
   options.errors = &impl->errors;
+  options.calls = &impl->calls;
   options.memory_max = transport::GrpcMemoryMax(config.memory_max, MemoryLimit());
   options.grow_windows = config.grow_windows;
   auto server = transport::GrpcServer::Start(
@@ -102,6 +110,8 @@ void Front::SetHealth(const std::string& name, bool serving) {
 }
 
 const transport::ErrorCounts& Front::errors() const { return impl_->errors; }
+
+const transport::CallMeter& Front::calls() const { return impl_->calls; }
 
 const transport::MemoryBudget& Front::memory() const { return impl_->client_parts.memory; }
 

@@ -21,6 +21,7 @@
 #include "service/transport/listener/error_counts.h"
 #include "service/transport/peers/margin_report.h"
 #include "service/transport/routing/memory_budget.h"
+#include "service/transport/runtime/call_meter.h"
 #include "storage/api/recovery.h"
 
 namespace quorum::server {
@@ -53,6 +54,7 @@ class Front {
 
   // The number of calls that were answered with an error.
   const transport::ErrorCounts& errors() const;
+  const transport::CallMeter& calls() const;
   // The memory that calls of clients hold.
   const transport::MemoryBudget& memory() const;
 

@@ -155,6 +155,7 @@ struct Server::Node {
   std::unique_ptr<DiskSpaceMonitor> disk_space;
   transport::VoterMarginBoard margins{clock};
   Board<storage::DiskUse> disk_use;
+  Board<storage::EngineBacklog> backlog;
   NodeHealth health;
   std::unique_ptr<HealthWatch> health_watch;
 
@@ -386,6 +387,7 @@ MonoTime Server::Node::KeepFiles() {
   if (clock.Now() >= look_at_files_at) {
     health_watch->NoteLostFiles(store->LostFiles());
     disk_use.Set(store->MeasureUse());
+    backlog.Set(store->MeasureBacklog());
     look_at_files_at = clock.Now() + kFilesPeriod;
   }
   return clock.Now() + kHousekeepingPeriod;
@@ -472,6 +474,10 @@ NodeStats Server::Node::Stats() const {
   stats.started_at = static_cast<double>(started_wall_ms) / 1000;
   stats.shards = shards->stats();
   stats.writer = store->writer()->counts();
+  stats.meters = shards->meters().Read(NamesIn(controller->view()));
+  stats.reachable = health_watch->reachable();
+  stats.sync_outstanding = syncs.Outstanding(clock.Now());
+  stats.backlog = backlog.Get();
   stats.disk_stalls = watchdog->stalls();
   stats.disk_space = disk_space->space();
   stats.disk_room = disk_space->room();
@@ -483,6 +489,7 @@ NodeStats Server::Node::Stats() const {
   stats.ready = health.ready();
   if (front != nullptr) {
     stats.errors = front->errors().Counts();
+    stats.calls = front->calls().Read();
     const transport::MemoryBudget& memory = front->memory();
     for (size_t i = 0; i < transport::kMemoryUses; ++i) {
       const auto use = static_cast<transport::MemoryUse>(i);

@@ -73,7 +73,10 @@ StepWanted AppendStep(PartitionId partition, raft::Token token, BatchDraft draft
 
 }  // namespace
 
-void Appends::OnCall(AppendCall call, Steps& steps) {
+void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
+  if (context_.meter != nullptr) {
+    context_.meter->OnStage(AppendStage::kQueue, context_.now - posted_at, 1);
+  }
   raft::RaftError error = raft::RaftError::kNone;
   const size_t bytes = call.draft.records.size();
   if (!Admit(call.partition, bytes, call.deadline, &error)) {
@@ -81,7 +84,8 @@ void Appends::OnCall(AppendCall call, Steps& steps) {
     return;
   }
   const HostedReplica& hosted = *replicas_.Find(call.partition);
-  const raft::Token token = Await(call.partition, bytes, call.deadline, std::move(call.done));
+  const raft::Token token =
+      Await(call.partition, bytes, call.deadline, posted_at, std::move(call.done));
   if (Leads(hosted.replica) && IsRestoring(hosted)) {
     // A new leader may not know yet that the restore is committed.
     const bool certain = hosted.points().Newest()->adopted.image.IsAwaited();
@@ -118,7 +122,7 @@ void Appends::OnCall(BindProducerCall call, Steps& steps) {
   const ProducerBinding binding = hosted.log.derived.producers().NextBinding(
       call.name, hosted.replica.log().end(), GenerationOf(hosted.replica.election().epoch));
   const raft::Token token =
-      Await(call.partition, call.name.size(), call.deadline,
+      Await(call.partition, call.name.size(), call.deadline, std::nullopt,
             [binding, done = std::move(call.done)](const AppendResult& appended) {
               done(BoundResult(binding, appended));
             });
@@ -155,12 +159,15 @@ bool Appends::IsFull(size_t bytes) const {
 }
 
 raft::Token Appends::Await(PartitionId partition, size_t bytes, MonoTime deadline,
+                           std::optional<MonoTime> posted_at,
                            std::function<void(AppendResult)> done) {
   const raft::Token token = context_.tokens.Next();
   Waiting& waiting = waiting_[token];
   waiting.partition = partition;
   waiting.bytes = bytes;
   waiting.done = std::move(done);
+  waiting.posted_at = posted_at;
+  waiting.taken_at = context_.now;
   unanswered_bytes_ += bytes;
   deadlines_.Move(token, &waiting.deadline, deadline);
   return token;
@@ -187,7 +194,18 @@ void Appends::Answer(raft::Token token, AppendResult result) {
   if (result.duplicate || result.refusal != AppendRefusal::kNone) {
     context_.seams.observer.OnAppendJudged(result.refusal);
   }
+  Measure(waiting, result);
   waiting.done(std::move(result));
+}
+
+// Refusals are left out, because their speed would hide slow appends. An append that has timed out
+// has no commit, but counts as a whole.
+void Appends::Measure(const Waiting& waiting, const AppendResult& result) const {
+  if (context_.meter == nullptr || !waiting.posted_at.has_value()) return;
+  if (result.outcome == AppendResult::Outcome::kRefused) return;
+  context_.meter->OnStage(AppendStage::kWhole, context_.now - *waiting.posted_at, 1);
+  if (result.outcome != AppendResult::Outcome::kCommitted || result.duplicate) return;
+  context_.meter->OnStage(AppendStage::kMajority, context_.now - waiting.taken_at, 1);
 }
 
 // Why the batch is not appended. Absent if the core decides: it judges leadership and the epoch

@@ -49,7 +49,8 @@ class Appends {
         sessions_(*sessions),
         writer_(*writer) {}
 
-  void OnCall(AppendCall call, Steps& steps);
+  // `posted_at` is the time at which the call was handed to the shard.
+  void OnCall(AppendCall call, MonoTime posted_at, Steps& steps);
   void OnCall(BindProducerCall call, Steps& steps);
 
   // Takes the outcome of an append from the replica. The caller gets it when the election state of
@@ -87,6 +88,9 @@ class Appends {
     std::function<void(AppendResult)> done;
     // The append was refused already, and waits only until its reason is certain.
     bool refused = false;
+    // Absent for a call that is no Append, which the meter is not told of.
+    std::optional<MonoTime> posted_at;
+    MonoTime taken_at;
   };
 
   // The judgement about a batch that is in the log already, or that must not be appended.
@@ -106,9 +110,10 @@ class Appends {
   bool Admit(PartitionId partition, size_t bytes, MonoTime deadline, raft::RaftError* error) const;
   bool IsFull(size_t bytes) const;
   raft::Token Await(PartitionId partition, size_t bytes, MonoTime deadline,
-                    std::function<void(AppendResult)> done);
+                    std::optional<MonoTime> posted_at, std::function<void(AppendResult)> done);
   // Answers the caller of the token, if it still waits.
   void Answer(raft::Token token, AppendResult result);
+  void Measure(const Waiting& waiting, const AppendResult& result) const;
 
   std::optional<Judged> Judge(const HostedReplica& hosted, const AppendCall& call) const;
   ProducerVerdict JudgeProducer(const HostedReplica& hosted, const BatchDraft& draft) const;

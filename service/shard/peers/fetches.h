@@ -161,12 +161,20 @@ class Fetches {
     MonoTime deadline;
   };
 
+  // Records that were sent, and whose acknowledgement the meter waits for.
+  struct TimedRecords {
+    PartitionId partition;
+    Epoch epoch;
+    Offset end;
+    MonoTime sent_at;
+  };
   // The newest session of each follower, so that a delayed request cannot replace it by an older
   // one. A follower that has been silent for minutes is forgotten, and its session with it.
   struct NewestSession {
     PeerIdentity follower;
     uint64_t session_id = 0;
     MonoTime heard_at;
+    std::optional<TimedRecords> timed = std::nullopt;
   };
 
   // Why an entry cannot reach its replica; kNone if it can.
@@ -182,6 +190,8 @@ class Fetches {
   void Cancel(PartitionId partition, raft::Token token, Steps& steps);
   LeaderSession::ReadCache CacheReader(const LeaderSession& session) const;
   void Send(LeaderSession::Released released) const;
+  void BeginTiming(const SessionKey& key, const FetchAnswer& answer);
+  void EndTiming(const SessionKey& key, const FetchBatch& request);
 
   void AnswerLoose(uint64_t fetch, FetchAnswerEntry entry);
   void ServeOffers(uint64_t fetch);

@@ -73,11 +73,46 @@ void Fetches::Begin(SessionRequest* request) {
   const bool idle = batch.entries.empty() && !context_.shutting_down;
   const Duration wait_max = idle ? IdleFetchWait(config) : config.fetch_max_wait;
   const Duration wait = std::min(batch.max_wait, wait_max);
+  const SessionKey key{follower.key, request->envelope.lane};
+  EndTiming(key, batch);
   std::optional<LeaderSession::Released> released = request->session->Execute(
       batch, std::move(request->reply), context_.now,
       RoundUp(context_.now + wait, config.timer_grid), CacheReader(*request->session));
-  if (released.has_value()) Send(*std::move(released));
+  if (released.has_value()) {
+    BeginTiming(key, released->answer);
+    Send(*std::move(released));
+  }
   request->named = CountNames(batch);
+}
+
+// The time of a Fetch says little, because it waits here until there are records. So the meter gets
+// the time from an answer with records to their acknowledgement, for one partition at a time.
+void Fetches::BeginTiming(const SessionKey& key, const FetchAnswer& answer) {
+  if (context_.meter == nullptr) return;
+  std::optional<TimedRecords>& timed = newest_sessions_.at(key).timed;
+  if (timed.has_value()) return;
+  for (const FetchAnswerEntry& entry : answer.entries) {
+    if (entry.batches.empty()) continue;
+    timed = TimedRecords{entry.partition, entry.header.epoch, entry.batches.back().next_offset(),
+                         context_.now};
+    return;
+  }
+}
+
+void Fetches::EndTiming(const SessionKey& key, const FetchBatch& request) {
+  if (context_.meter == nullptr) return;
+  std::optional<TimedRecords>& timed = newest_sessions_.at(key).timed;
+  if (!timed.has_value()) return;
+  for (const FetchEntry& entry : request.entries) {
+    if (entry.partition != timed->partition) continue;
+    if (!entry.withdraw && entry.current_leader_epoch == timed->epoch) {
+      // The request may have crossed the answer.
+      if (entry.fetch_offset < timed->end) return;
+      context_.meter->OnFetched(key.follower.id, context_.now - timed->sent_at, context_.now);
+    }
+    timed.reset();
+    return;
+  }
 }
 
 bool Fetches::ExecuteEntry(const SessionRequest& request, const FetchEntry& entry, Steps& steps) {
@@ -245,7 +280,9 @@ void Fetches::FlushSessions() {
       ReadFromDisk(waiting, uncached.token, std::move(uncached.ready),
                    std::min(share, uncached.max_bytes));
     }
-    if (released.has_value()) Send(*std::move(released));
+    if (!released.has_value()) continue;
+    BeginTiming(key, released->answer);
+    Send(*std::move(released));
   }
 }
 

@@ -25,9 +25,12 @@ void LogKeeper::Append(HostedReplica& hosted, const raft::AppendClientBatch& eff
   if (effect.starts_epoch) {
     writer_.Add(storage::PutLeaderEpoch{hosted.id, effect.epoch, effect.base_offset});
   }
-  if (!draft->control) {
-    context_.seams.observer.OnAppend(draft->record_count, draft->records.size());
-  }
+  if (draft->control) return;
+  context_.seams.observer.OnAppend(draft->record_count, draft->records.size());
+  if (context_.meter == nullptr) return;
+  context_.meter->OnAppended(hosted.id.topic, draft->record_count, draft->records.size(),
+                             context_.now);
+  writer_.MeasureAppend();
 }
 
 void LogKeeper::Append(HostedReplica& hosted, const raft::AppendControlBatch& effect) {

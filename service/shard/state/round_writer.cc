@@ -58,6 +58,10 @@ absl::btree_set<PartitionId> RoundWriter::OnDurable(uint64_t number) {
     Round& write = in_flight_.front();
     // One slow write counts at once. Each faster one lowers the value by an eighth.
     sync_time_ = std::max(context_.now - write.submitted_at, sync_time_ - sync_time_ / 8);
+    if (write.measured > 0) {
+      context_.meter->OnStage(AppendStage::kOwnSync, context_.now - write.submitted_at,
+                              write.measured);
+    }
     if (touched.empty()) touched.swap(write.logs);
     touched.insert(write.logs.begin(), write.logs.end());
     touched.insert(write.elections.begin(), write.elections.end());

@@ -50,6 +50,8 @@ class RoundWriter {
   // leader.
   void CountAppended(size_t bytes);
   void CountFetched(size_t bytes);
+  // The writes of this round hold one more append whose sync the meter is told of.
+  void MeasureAppend() { ++round_.measured; }
 
   // For parts that add many writes at once.
   storage::WriteSet* writes() { return &writes_; }
@@ -93,6 +95,7 @@ class RoundWriter {
     std::vector<PartitionId> elections;
     size_t appended_bytes = 0;
     size_t fetched_bytes = 0;
+    uint64_t measured = 0;
   };
 
   const ShardContext& context_;

@@ -21,6 +21,7 @@
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
 #include "service/shard/api/shard_config.h"
+#include "service/shard/state/shard_meter.h"
 #include "storage/api/log_reader.h"
 
 namespace quorum::shard {
@@ -37,7 +38,13 @@ struct PeerItem {
   PeerReply reply;
 };
 
-using MailboxItem = std::variant<PeerItem, ShardCall, Completion>;
+// An append keeps the time of its Post, so that a meter can tell its wait.
+struct PostedAppend {
+  AppendCall call;
+  MonoTime at;
+};
+
+using MailboxItem = std::variant<PeerItem, ShardCall, PostedAppend, Completion>;
 
 // Gives each caller that waits for a replica a number of its own. The numbers of all parts come
 // from one source, because a replica does not know which part asks.
@@ -71,6 +78,8 @@ struct ShardContext {
   bool shutting_down = false;
   // See CatalogViewCall.
   MonoTime settings_fresh_until = MonoTime::min();
+  // May be null.
+  ShardMeter* meter = nullptr;
 };
 
 // How a read of records that are in the log has ended: DATA_LOSS if there were none.

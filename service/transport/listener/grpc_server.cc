@@ -61,6 +61,7 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(
   served.address = options.address;
   Bound(options, &served.arguments);
   Listen(&served.arguments);
+  served.meter = options.calls;
   if (ErrorCounts* errors = options.errors) {
     served.on_status = [errors](const grpc::Status& status) { errors->Note(status); };
   }

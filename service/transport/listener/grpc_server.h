@@ -31,6 +31,8 @@ struct GrpcServerOptions {
   bool grow_windows = false;
   // Counts the calls that are answered with an error. May be null. Must outlive the server.
   ErrorCounts* errors = nullptr;
+  // Measures all calls. May be null. Must outlive the server.
+  CallMeter* calls = nullptr;
 };
 
 // Returns GrpcServerOptions::memory_max for a node with `budget` bytes for the calls of clients, in

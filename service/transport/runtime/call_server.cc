@@ -42,6 +42,7 @@ class CallServer::Desk final : public CoreCall::Host {
   void OnArrived(CoreCall* call, absl::string_view path) override {
     AwaitCall();
     calls_.insert(call);
+    call->timer().Begin(server_.options_.meter, path);
     const auto handler = server_.options_.handlers.find(path);
     if (handler == server_.options_.handlers.end()) {
       return call->Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));

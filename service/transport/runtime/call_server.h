@@ -19,6 +19,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
+#include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
 #include "service/transport/runtime/server_call.h"
 
@@ -37,6 +38,8 @@ class CallServer {
     absl::flat_hash_map<std::string, CallHandler> handlers;
     // Gets the status of each ServerCall::Finish, on any thread. May be empty.
     std::function<void(const grpc::Status&)> on_status;
+    // May be null.
+    CallMeter* meter = nullptr;
   };
 
   // Returns null if it cannot listen at the address.

@@ -158,6 +158,7 @@ void CoreCall::Finish(const grpc::Status& status) {
 
 void CoreCall::Close(grpc::ByteBuffer* last, const grpc::Status& status) {
   CHECK(!ending_.exchange(true)) << "A call was ended twice.";
+  timer_.End(cancelled_ ? grpc::StatusCode::CANCELLED : status.error_code());
   if (!status.ok()) {
     const std::string details = status.error_details();
     if (!details.empty()) AddTrailer(kStatusDetailsKey, details);

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
 #include "service/transport/runtime/server_call.h"
 
@@ -39,6 +40,8 @@ class CoreCall final : public ServerCall {
 
   // Tells the call that its server shuts down. Only on the call's poller.
   void Stop();
+  // Close ends it.
+  CallMeter::Timer& timer() { return timer_; }
 
   gpr_timespec deadline() const override { return details_.deadline; }
   std::optional<absl::string_view> Header(absl::string_view key) const override;
@@ -86,6 +89,7 @@ class CoreCall final : public ServerCall {
   std::atomic<bool> stopping_{false};
   std::atomic<bool> ending_{false};
   bool headers_sent_ = false;
+  CallMeter::Timer timer_;
 
   // gRPC refers to these until their operation has ended.
   int closed_by_cancel_ = 0;

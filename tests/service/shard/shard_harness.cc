@@ -39,7 +39,8 @@ ShardConfig ShardHarness::OneLane() {
   return config;
 }
 
-ShardHarness::ShardHarness(int32_t node, ShardConfig config) : config_(std::move(config)) {
+ShardHarness::ShardHarness(int32_t node, ShardConfig config, ShardMeter* meter)
+    : config_(std::move(config)), meter_(meter) {
   config_.cluster_id = kCluster;
   config_.self = Key(node);
   config_.lane_count = 1;
@@ -54,10 +55,11 @@ void ShardHarness::Start() {
   CHECK(!disk_.Recover({config_.cluster_id, config_.self.id}, &recovered_).has_value());
   config_.incarnation = recovered_.node.incarnation;
   config_.format_level = recovered_.format_level;
-  shard_ = std::make_unique<Shard>(config_,
-                                   ShardSeams{clock_, disk_, *this, *this, *this,
-                                              *recovered_.starts, pulse_, lines_, disk_.images()},
-                                   [] {});
+  shard_ = std::make_unique<Shard>(
+      config_,
+      ShardSeams{clock_, disk_, *this, *this, *this, *recovered_.starts, pulse_, lines_,
+                 disk_.images()},
+      [] {}, meter_);
   shard_->Open(recovered_.replicas);
 }
 

@@ -59,7 +59,7 @@ using Awaited = std::shared_ptr<std::optional<Value>>;
 
 class ShardHarness : public PeerTransport, public ShardObserver, public storage::LogReader {
  public:
-  explicit ShardHarness(int32_t node = 1, ShardConfig config = {});
+  explicit ShardHarness(int32_t node = 1, ShardConfig config = {}, ShardMeter* meter = nullptr);
   ~ShardHarness() override;
 
   static ShardConfig OneLane();
@@ -179,6 +179,7 @@ class ShardHarness : public PeerTransport, public ShardObserver, public storage:
   ManualClock clock_;
   storage::MemoryDisk disk_{&clock_};
   ShardConfig config_;
+  ShardMeter* const meter_;
   storage::RecoveredStore recovered_;
   PeerPulse pulse_;
   PeerLines lines_;

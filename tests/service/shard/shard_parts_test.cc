@@ -219,7 +219,7 @@ class AppendsTest : public testing::Test {
 
 TEST_F(AppendsTest, ABatchThatMayFollowTheLogGoesToTheReplica) {
   (void)world_.Lead(kOne);
-  appends_.OnCall(Call(), world_.steps);
+  appends_.OnCall(Call(), At(0), world_.steps);
   const std::vector<StepWanted> steps = world_.TakeSteps();
   ASSERT_EQ(steps.size(), 1u);
   EXPECT_EQ(std::get<raft::AppendRequested>(steps[0].event).record_count, 1);
@@ -231,7 +231,7 @@ TEST_F(AppendsTest, AConditionThatFailsNeverReachesTheReplica) {
   const HostedReplica& hosted = world_.Lead(kOne);
   AppendCall call = Call();
   call.expected_offset = hosted.replica.log().end() + 5;
-  appends_.OnCall(std::move(call), world_.steps);
+  appends_.OnCall(std::move(call), At(0), world_.steps);
   EXPECT_TRUE(world_.TakeSteps().empty());
   ASSERT_EQ(results_.size(), 1u);
   EXPECT_EQ(results_[0].refusal, AppendRefusal::kOffsetMismatch);
@@ -239,7 +239,7 @@ TEST_F(AppendsTest, AConditionThatFailsNeverReachesTheReplica) {
 
 TEST_F(AppendsTest, AnAppendThatIsNotSettledInTimeIsUnknown) {
   (void)world_.Lead(kOne);
-  appends_.OnCall(Call(At(10)), world_.steps);
+  appends_.OnCall(Call(At(10)), At(0), world_.steps);
   EXPECT_EQ(appends_.next_deadline(), At(10));
   world_.Advance(Ms(10));
   appends_.Expire();
