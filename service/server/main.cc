@@ -127,6 +127,7 @@ int main(int argc, char** argv) {
   quorum::server::CommandLine line;
   const auto error =
       quorum::server::ParseCommandLine(std::vector<std::string>(argv + 1, argv + argc), &line);
+  if (quorum::server::WantsJsonLog()) quorum::server::InstallJsonLog();
   if (error.has_value()) return quorum::server::Report(*error);
   for (const std::string& warning : line.warnings) LOG(WARNING) << warning;
   return quorum::server::RunWithCheckedOutput(line);

@@ -48,6 +48,8 @@ bool IsHttpsUrlOrEmpty(const char*, const std::string& text) {
   return text.empty() || ParseHttpsUrl(text).has_value();
 }
 
+bool IsLogFormat(const char*, const std::string& text) { return text == "text" || text == "json"; }
+
 bool IsAddressList(const char*, const std::string& text) {
   return ParseAddresses(text).has_value();
 }
@@ -188,7 +190,7 @@ DEFINE_validator(http_address, &quorum::server::IsListenAddressOrEmpty);
 QUORUM_NUMBER_FLAG(metrics_partitions_max, 100, 0, 10000,
                    "[stable] /metrics has rows for single partitions only if the node has no "
                    "more replicas than this. 100 replicas make 800 rows, which any Prometheus "
-                   "can handle.");
+                   "can handle. Also the number of topics that get rows of their own.");
 
 // --- serve: size of the node ---
 QUORUM_NUMBER_FLAG(shards, 0, 0, 1024,
@@ -340,6 +342,10 @@ DEFINE_bool(await_voters, true,
             "cannot be replaced.");
 
 // --- serve: diagnosis ---
+DEFINE_string(log_format, "text",
+              "[stable] text, or json for one JSON object per line with the same events. Default: "
+              "text, because people read it more easily.");
+DEFINE_validator(log_format, &quorum::server::IsLogFormat);
 DEFINE_string(trace_file, "",
               "[stable] Appends protocol events to this file, one JSON object per line. Default: "
               "off, because every move of a high watermark writes a line.");
@@ -400,6 +406,8 @@ std::string ShownFlag(const gflags::CommandLineFlagInfo& flag) {
 }  // namespace
 
 bool CheckConfigOnly() { return FLAGS_check_config; }
+
+bool WantsJsonLog() { return FLAGS_log_format == "json"; }
 
 void LogToStandardError() {
   gflags::SetCommandLineOptionWithMode("logtostderr", "true", gflags::SET_FLAGS_DEFAULT);

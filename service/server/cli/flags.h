@@ -33,6 +33,9 @@ std::optional<FatalError> LoadRecoverConfig(RecoverConfig* config);
 // True for --check-config: check the configuration, but do not run the verb.
 bool CheckConfigOnly();
 
+// True for --log-format=json.
+bool WantsJsonLog();
+
 // Makes glog write to standard error, unless a flag of glog says otherwise.
 void LogToStandardError();
 

@@ -191,6 +191,7 @@ std::optional<FatalError> Server::Node::OpenStore() {
   options.expected = {config.cluster_id, config.node};
   options.writer.clock = &clock;
   options.writer.watchdog = &syncs;
+  options.writer.fatal = EndOfStore;
   // Not drawn from config.seed, because an operator may give the same seed twice, and two starts
   // must never have the same nonce.
   options.start_nonce = DrawSeed();

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <cstring>
 #include <sstream>
 #include <string>
 
@@ -15,8 +16,10 @@
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/shown.h"
+#include "service/server/process/log_format.h"
 #include "service/server/process/log_output.h"
 #include "service/server/process/loop_thread.h"
+#include "storage/directory/fatal_handler.h"
 #include "storage/directory/worker_thread.h"
 
 namespace quorum::server {
@@ -31,6 +34,21 @@ void WriteToStandardError(const std::string& text) {
   (void)WriteBounded(STDERR_FILENO, text.data(), text.size());
 }
 
+std::string LastLine(const std::string& text, absl::string_view reason) {
+  if (!LogIsJson()) return text + "\n";
+  return JsonLine({SystemClock().WallTimeMs(), "FATAL", "", text, reason});
+}
+
+std::string LastLine(const FatalError& error) {
+  std::ostringstream line;
+  line << "FATAL " << error;
+  std::string text = line.str();
+  std::replace(text.begin(), text.end(), '\n', ' ');
+  // Lower layers put paths and cluster ids into messages as they are.
+  if (!text::IsPrintableUtf8(text)) text = text::Escaped(text);
+  return LastLine(text, error.reason);
+}
+
 // Called for each line of the trace. The log is written first, so that the reason stands before the
 // trace. If one line cannot be written, the others are skipped, so that the process does not wait
 // for each of them.
@@ -38,7 +56,17 @@ void WriteCrashTrace(const char* data, size_t size) {
   static std::atomic<bool> began{false};
   static std::atomic<bool> lost{false};
   if (!began.exchange(true)) FlushLog();
-  if (!lost) lost = WriteBounded(STDERR_FILENO, data, size) < size;
+  char buffer[kTraceLineBytesMax];
+  absl::string_view line(data, size);
+  if (LogIsJson()) line = JsonTraceLine(line, buffer);
+  if (!lost) lost = WriteBounded(STDERR_FILENO, line.data(), line.size()) < line.size();
+}
+
+void WriteFrames(void* const* frames, int count) {
+  if (!LogIsJson()) return backtrace_symbols_fd(frames, count, STDERR_FILENO);
+  // Not freed, because the process ends.
+  char** const names = backtrace_symbols(frames, count);
+  for (int i = 0; names != nullptr && i < count; ++i) WriteCrashTrace(names[i], strlen(names[i]));
 }
 
 void ExitOfAssertionNow(int) { _exit(kExitAssertion); }
@@ -49,23 +77,17 @@ __attribute__((noreturn)) void ExitOfAssertion() {
   constexpr int kFramesMax = 64;
   void* frames[kFramesMax];
   const int count = backtrace(frames, kFramesMax);
-  backtrace_symbols_fd(frames, count, STDERR_FILENO);
-  WriteToStandardError(
-      "FATAL reason=ASSERTION An internal check failed; the lines above name it.\n");
+  WriteFrames(frames, count);
+  WriteToStandardError(LastLine(
+      "FATAL reason=ASSERTION An internal check failed; the lines above name it.", "ASSERTION"));
   _exit(kExitAssertion);
 }
 
 }  // namespace
 
 int Report(const FatalError& error) {
-  std::ostringstream line;
-  line << "FATAL " << error;
-  std::string text = line.str();
-  std::replace(text.begin(), text.end(), '\n', ' ');
-  // Lower layers put paths and cluster ids into messages as they are.
-  if (!text::IsPrintableUtf8(text)) text = text::Escaped(text);
   FlushLog();
-  WriteToStandardError(text + "\n");
+  WriteToStandardError(LastLine(error));
   return error.exit_code;
 }
 
@@ -88,6 +110,12 @@ void EndOfStuckDisk(Duration outstanding) {
                                    " ms. Check the disk before you start the node again.")));
 }
 
+void EndOfStore(const FatalError& error) {
+  if (!LogIsJson()) storage::DieOf(error);
+  WriteToStandardError(LastLine(error));
+  _exit(error.exit_code);
+}
+
 void EndOfStop() {
   FlushLog();
   std::_Exit(kExitStopped);
@@ -104,6 +132,8 @@ void InstallCrashTrace() {
   // glog treats SIGTERM as a crash too, but it is a request to stop.
   signal(SIGTERM, SIG_DFL);
 }
+
+void InstallJsonLog() { UseJsonLog(&ExitOfAssertion); }
 
 void InstallAssertionExit() { google::InstallFailureFunction(&ExitOfAssertion); }
 

@@ -49,6 +49,9 @@ int Report(const FatalError& error);
 // help.
 [[noreturn]] void EndOfStuckDisk(Duration outstanding);
 
+// Ends the process at once, because its store has failed (storage/directory/fatal_handler.h).
+[[noreturn]] void EndOfStore(const FatalError& error);
+
 // Ends a stop that took too long. The exit code is 0, because the stop was requested, and the log
 // is written first.
 [[noreturn]] void EndOfStop();
@@ -56,6 +59,10 @@ int Report(const FatalError& error);
 // From now on, a failed CHECK prints its line, a stack trace and `FATAL reason=ASSERTION`, and ends
 // the process with exit code 5. Call it after glog is initialised.
 void InstallAssertionExit();
+
+// From now on the log, stack traces and the FATAL line are JSON. Call it before other threads
+// exist.
+void InstallJsonLog();
 
 // The process ends with kExitAssertion in two seconds at the latest, even if its last lines block
 // because nobody reads standard error.

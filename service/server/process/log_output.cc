@@ -15,6 +15,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/system_clock.h"
+#include "service/server/process/log_format.h"
+
+#if __has_include(<google/protobuf/stubs/logging.h>)
+#include <google/protobuf/stubs/logging.h>
+#endif
 
 namespace quorum::server {
 namespace {
@@ -28,6 +34,8 @@ constexpr int kPiecesMax = 100;
 std::atomic<uint64_t> g_dropped{0};
 // The number of lines that were accepted and are not written yet.
 std::atomic<uint64_t> g_unwritten{0};
+// True while a LogOutput exists.
+std::atomic<bool> g_queued{false};
 
 // True if a write of up to PIPE_BUF bytes would not block: a pipe that polls as writable has that
 // much room.
@@ -55,6 +63,17 @@ void LogOfGrpc(gpr_log_func_args* entry) {
       << "grpc: " << entry->message;
 }
 
+// protobuf logs each request with text that is not UTF-8. From version 22 on it logs through
+// Abseil.
+void CaptureProtobuf() {
+#if __has_include(<google/protobuf/stubs/logging.h>)
+  google::protobuf::SetLogHandler(
+      [](google::protobuf::LogLevel, const char* file, int line, const std::string& message) {
+        google::LogMessage(file, line, google::GLOG_WARNING).stream() << "protobuf: " << message;
+      });
+#endif
+}
+
 // Without this, glog writes to standard error or to files itself, in the thread that logs.
 void SilenceGlog() {
   FLAGS_logtostderr = false;
@@ -65,7 +84,56 @@ void SilenceGlog() {
   }
 }
 
+std::string LineOfLog(google::LogSeverity severity, const char* file, int line,
+                      const google::LogMessageTime& time, absl::string_view message) {
+  if (!LogIsJson()) {
+    return google::LogSink::ToString(severity, file, line, time, message.data(), message.size()) +
+           "\n";
+  }
+  const std::string source = absl::StrCat(file, ":", line);
+  return JsonLine(
+      {SystemClock().WallTimeMs(), google::GetLogSeverityName(severity), source, message, ""});
+}
+
+thread_local bool t_logged_fatal = false;
+
+// The sink of UseJsonLog.
+class DirectJsonSink : public google::LogSink {
+ public:
+  explicit DirectJsonSink(void (*end)()) : end_(end) {}
+
+  using google::LogSink::send;
+  void send(google::LogSeverity severity, const char* /*full_filename*/, const char* base_filename,
+            int line, const google::LogMessageTime& time, const char* message,
+            size_t message_size) override {
+    if (severity == google::GLOG_FATAL) t_logged_fatal = true;
+    if (g_queued) return;
+    const std::string text =
+        LineOfLog(severity, base_filename, line, time, {message, message_size});
+    (void)WriteBounded(STDERR_FILENO, text.data(), text.size());
+  }
+
+  void WaitTillSent() override {
+    if (!t_logged_fatal) return;
+    FlushLog();
+    end_();
+  }
+
+ private:
+  void (*const end_)();
+};
+
 }  // namespace
+
+void UseJsonLog(void (*end)()) {
+  SetLogIsJson(true);
+  SilenceGlog();
+  // Never destroyed, because threads log until the very end.
+  static auto* const sink = new DirectJsonSink(end);
+  google::AddLogSink(sink);
+  CaptureProtobuf();
+  gpr_set_log_function(&LogOfGrpc);
+}
 
 size_t WriteBounded(int file, const char* data, size_t size) {
   size_t written = 0;
@@ -94,6 +162,7 @@ LogOutput::LogOutput(int file, size_t queued_bytes_max, void (*before_end)())
       told_dropped_(g_dropped),
       thread_(std::make_unique<storage::WorkerThread>("log", [this] { Run(); })) {
   SilenceGlog();
+  g_queued = true;
   google::AddLogSink(this);
   gpr_set_log_function(&LogOfGrpc);
 }
@@ -101,6 +170,7 @@ LogOutput::LogOutput(int file, size_t queued_bytes_max, void (*before_end)())
 LogOutput::~LogOutput() {
   gpr_set_log_function(nullptr);
   google::RemoveLogSink(this);
+  g_queued = false;
   FlushLog();
   stopping_ = true;
   {
@@ -114,8 +184,7 @@ LogOutput::~LogOutput() {
 void LogOutput::send(google::LogSeverity severity, const char* /*full_filename*/,
                      const char* base_filename, int line, const google::LogMessageTime& time,
                      const char* message, size_t message_size) {
-  std::string text =
-      absl::StrCat(ToString(severity, base_filename, line, time, message, message_size), "\n");
+  std::string text = LineOfLog(severity, base_filename, line, time, {message, message_size});
   const bool fatal = severity == google::GLOG_FATAL;
   if (fatal) fatal_ = true;
   MutexLock lock(&mutex_);
@@ -127,9 +196,7 @@ void LogOutput::send(google::LogSeverity severity, const char* /*full_filename*/
     const std::string lost = absl::StrCat(g_dropped - told_dropped_,
                                           " log lines were dropped, because nobody read them");
     told_dropped_ = g_dropped;
-    text = absl::StrCat(
-        ToString(google::GLOG_WARNING, "log_output.cc", __LINE__, time, lost.data(), lost.size()),
-        "\n", text);
+    text.insert(0, LineOfLog(google::GLOG_WARNING, "log_output.cc", __LINE__, time, lost));
   }
   queued_bytes_ += text.size();
   ++g_unwritten;

@@ -73,6 +73,11 @@ class LogOutput : public google::LogSink {
   std::unique_ptr<storage::WorkerThread> thread_;
 };
 
+// From now on all lines are JSON (log_format.h). While no LogOutput exists, the thread that logs
+// writes its line to standard error. Call it once, before other threads exist. `end` must end the
+// process. It follows a FATAL line, because glog would write its last lines as text.
+void UseJsonLog(void (*end)());
+
 // Writes to a file that may be a full pipe, and gives up after a second. Returns how much was
 // written. A signal handler may call it.
 size_t WriteBounded(int file, const char* data, size_t size);
