@@ -46,7 +46,7 @@ std::optional<FatalError> FormatForDev(const ServeConfig& config) {
   request.node = config.node;
   request.directory = DrawDirectoryId();
   request.initial_voters =
-      VoterSet({Voter{{request.node, request.directory}, config.advertised_address}});
+      VoterSet({Voter{{request.node, request.directory}, config.peer_address()}});
   storage::FormatResult result;
   std::optional<FatalError> error = FormatDirectory(format, &result);
   if (error.has_value() && error->reason == storage::kClusterMismatch) {
@@ -62,8 +62,15 @@ void Welcome(const ServeConfig& config, bool temporary) {
   const std::string address = LocalAddressOf(config.listen_address);
   std::cout << "ready address=" << address;
   if (!config.http_address.empty()) std::cout << " http=" << LocalAddressOf(config.http_address);
-  const std::string ctl =
+  std::string ctl =
       address == kDefaultBootstrap ? "  quorumctl" : "  quorumctl --bootstrap='" + address + "'";
+  if (config.security.has_value()) {
+    // No client has a grant yet, but the node's own certificate may do everything at the peer port.
+    const std::string peer = LocalAddressOf(config.security->peer_listen_address);
+    std::cout << " peer=" << peer;
+    ctl = absl::StrCat("  quorumctl --bootstrap='", peer, "' --direct --tls-dir='",
+                       config.security->tls_dir, "'");
+  }
   std::cout << "\n\nThis is one node, without replication. Its data are in " << config.data_dir
             << (temporary ? ",\nwhich is removed at the end; --data-dir keeps them" : "")
             << ". Append and read a first record:\n\n"
@@ -81,6 +88,14 @@ int RunDev(ServeConfig config) {
   if (auto error = port.Fill(&config.listen_address)) return Report(*error);
   if (auto error = http_port.Fill(&config.http_address)) return Report(*error);
   DeriveAdvertisedAddress(&config);
+  PortReservation peer_port;
+  if (config.security.has_value()) {
+    std::string& listener = config.security->peer_listen_address;
+    if (auto error = peer_port.Fill(&listener)) return Report(*error);
+    if (config.peer_address().empty()) {
+      config.security->peer_advertised_address = LocalAddressOf(listener);
+    }
+  }
   std::unique_ptr<TemporaryDirectory> temporary;
   if (config.data_dir.empty()) {
     if (auto error = TemporaryDirectory::Make(&temporary)) return Report(*error);

@@ -10,6 +10,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "service/base/tls/peer_names.h"
 #include "service/server/cli/flag_values.h"
 #include "service/server/cli/flag_variables.h"
 #include "service/server/cli/initial_voters.h"
@@ -69,6 +70,22 @@ bool IsDumpFormat(const char*, const std::string& text) {
 bool IsRackOrEmpty(const char*, const std::string& text) {
   return text.size() <= 255 &&
          std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c <= '~'; });
+}
+
+bool IsPeerNamesOrEmpty(const char*, const std::string& text) {
+  return text.empty() || tls::PeerNames::Parse(text).ok();
+}
+
+bool IsCertificateDemand(const char*, const std::string& text) {
+  return text == "optional" || text == "required";
+}
+
+bool IsAccessMode(const char*, const std::string& text) {
+  return text == "enforce" || text == "audit";
+}
+
+bool IsTlsMode(const char*, const std::string& text) {
+  return text == "accept" || text == "dial" || text == "peers" || text == "all";
 }
 
 bool IsClusterIdOrEmpty(const char*, const std::string& text) { return text.size() <= 255; }
@@ -170,7 +187,8 @@ QUORUM_NUMBER_FLAG(accept_loss, 0, 0, 1000000000,
 DEFINE_string(
     listen_address, "127.0.0.1:7101",
     "[stable] HOST:PORT to which the gRPC server binds. By default only this machine "
-    "can reach it, because connections are not encrypted yet. dev takes port 0 for any free port.");
+    "can reach it, because a node without --tls-dir serves everybody. With --tls-dir this is the "
+    "port for clients. dev takes port 0 for any free port.");
 DEFINE_validator(listen_address, &quorum::server::IsListenAddress);
 DEFINE_string(
     advertised_address, "",
@@ -191,6 +209,56 @@ QUORUM_NUMBER_FLAG(metrics_partitions_max, 100, 0, 10000,
                    "[stable] /metrics has rows for single partitions only if the node has no "
                    "more replicas than this. 100 replicas make 800 rows, which any Prometheus "
                    "can handle. Also the number of topics that get rows of their own.");
+
+// --- serve: security ---
+DEFINE_string(tls_dir, "",
+              "[stable] A directory with tls.crt, tls.key and ca.crt, which the node reads again "
+              "each second. It turns on TLS and grants, and the other flags of security need it. "
+              "Default: the node serves everybody without TLS, on one port.");
+DEFINE_string(peer_listen_address, "",
+              "[stable] HOST:PORT of the port for other nodes. Required with --tls-dir. "
+              "--bootstrap, --initial-voters and --founder then name these ports.");
+DEFINE_validator(peer_listen_address, &quorum::server::IsListenAddressOrEmpty);
+DEFINE_string(peer_advertised_address, "",
+              "[stable] With --tls-dir: HOST:PORT at which other nodes reach this node. Default: "
+              "--peer-listen-address. Required if that is 0.0.0.0 or [::].");
+DEFINE_validator(peer_advertised_address, &quorum::server::IsPodAddressOrEmpty);
+DEFINE_string(
+    peer_names, "",
+    "[stable] With --tls-dir: the URI or DNS names that make a certificate a node's, "
+    "separated by commas. One {id} in a name stands for the node id, and a name without "
+    "it fits every node. Default: urn:quorum:CLUSTER:node:{id},urn:quorum:CLUSTER:nodes.");
+DEFINE_validator(peer_names, &quorum::server::IsPeerNamesOrEmpty);
+DEFINE_string(client_tls_dir, "",
+              "[stable] Another directory for the port of clients. Without a ca.crt there, that of "
+              "--tls-dir counts. Default: --tls-dir.");
+DEFINE_string(client_certificates, "optional",
+              "[stable] With --tls-dir: optional or required. required refuses the handshake of a "
+              "client without a certificate, and needs --tls-mode=all.");
+DEFINE_validator(client_certificates, &quorum::server::IsCertificateDemand);
+DEFINE_string(jwt_keys_file, "",
+              "[stable] With --tls-dir: a JWKS file with the keys that sign the JWTs of clients. "
+              "The node reads it again each second. Needs --jwt-issuer and --jwt-audience.");
+DEFINE_string(jwt_issuer, "", "[stable] With --tls-dir: the claim iss that a JWT must have.");
+DEFINE_string(jwt_audience, "",
+              "[stable] With --tls-dir: the audience that the claim aud of a JWT must contain.");
+DEFINE_string(access, "enforce",
+              "[stable] With --tls-dir: enforce or audit. audit serves the calls that no grant "
+              "allows, and logs them.");
+DEFINE_validator(access, &quorum::server::IsAccessMode);
+DEFINE_string(tls_mode, "all",
+              "[stable] With --tls-dir: accept, dial, peers or all, the steps by which a running "
+              "cluster moves to TLS. accept dials plaintext, and dial TLS; both take plaintext "
+              "from everybody, and need --access=audit. peers takes it only from clients.");
+DEFINE_validator(tls_mode, &quorum::server::IsTlsMode);
+QUORUM_NUMBER_FLAG(connection_age_ms, 3600000, 100, 604800000,
+                   "[advanced] With --tls-dir: a client must connect again after this time, "
+                   "because only a handshake verifies its certificate. With an hour, an expired "
+                   "one stops working within 80 minutes.");
+QUORUM_NUMBER_FLAG(handshakes_per_second, 200, 1, 100000,
+                   "[advanced] With --tls-dir: the most TLS handshakes that clients may begin in a "
+                   "second, after a burst of 50. The node allows fewer if they would take more "
+                   "than a fifth of a processor. With 200, 1000 clients connect in 5 s.");
 
 // --- serve: size of the node ---
 QUORUM_NUMBER_FLAG(shards, 0, 0, 1024,
@@ -354,8 +422,8 @@ DEFINE_uint64(seed, 0,
               "logged, so that no two nodes wait for the same times. Range [0, "
               "18446744073709551615].");
 DEFINE_bool(check_config, false,
-            "[stable] Only checks the flags: exit code 0 if a node can be started with them, "
-            "else 2.");
+            "[stable] Only checks the flags, and the TLS and JWKS files that they name: exit "
+            "code 0 if a node can be started with them, else 2.");
 
 namespace quorum::server {
 namespace {

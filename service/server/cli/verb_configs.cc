@@ -20,6 +20,8 @@
 #include "service/server/cli/flags.h"
 #include "service/server/cli/formatted_cluster.h"
 #include "service/server/cli/initial_voters.h"
+#include "service/server/cli/security_flags.h"
+#include "service/server/node/node_security.h"
 #include "service/server/process/address.h"
 #include "service/server/process/cpu_limit.h"
 #include "service/server/process/exit.h"
@@ -137,7 +139,13 @@ std::optional<FatalError> CheckServe(const ServeConfig& config) {
         kBadConfig,
         "--http-address and --listen-address are the same. Give one of them another port.");
   }
-  return std::nullopt;
+  const std::optional<Address> peer = ParseAddress(config.peer_address());
+  if (peer.has_value() && peer->IsWildcard()) {
+    return ConfigError(kBadConfig,
+                       absl::StrCat("Other nodes cannot reach ", config.peer_address(),
+                                    ". Set --peer-advertised-address to an address of this node."));
+  }
+  return CheckConfigOnly() ? CheckSecurityFiles(config) : std::nullopt;
 }
 
 storage::DumpFormat FormatFlag() {
@@ -200,13 +208,18 @@ void ReadServeFlags(ServeConfig* config) {
 std::optional<FatalError> LoadServeConfig(ServeConfig* config) {
   if (auto error = CheckIdentityFlags()) return error;
   if (auto error = CheckLogFlags()) return error;
-  for (const std::string& address : {FLAGS_listen_address, FLAGS_http_address}) {
+  for (const std::string& address :
+       {FLAGS_listen_address, FLAGS_http_address, FLAGS_peer_listen_address}) {
     if (address.empty() || ParseAddress(address).has_value()) continue;
     return ConfigError(kBadFlag, absl::StrCat("The address ", address,
                                               " needs a port from 1 to 65535. Only dev takes 0."));
   }
   ReadServeFlags(config);
   if (config->advertised_address.empty()) config->advertised_address = config->listen_address;
+  if (auto error = ReadSecurityFlags(config)) return error;
+  if (config->security.has_value() && config->peer_address().empty()) {
+    config->security->peer_advertised_address = config->security->peer_listen_address;
+  }
   return CheckServe(*config);
 }
 
@@ -228,6 +241,7 @@ std::optional<FatalError> LoadDevConfig(ServeConfig* config) {
   config->node = NodeId(1);
   config->small_store = true;
   if (!IsGiven("disk_free_min_bytes")) config->disk_free_min = 2 * DiskFreeNeeded();
+  if (auto error = ReadSecurityFlags(config)) return error;
   return CheckServe(*config);
 }
 

@@ -359,7 +359,7 @@ void AddState(const NodeStats& stats, Page* page) {
   page->Row(stats.dropped_log_lines);
   page->Counter(
       "quorum_dropped_connections_total",
-      "Connections that were closed at once, because the process had no free file for them.");
+      "Connections that were closed for lack of a free file, or of time for their handshake.");
   page->Row(stats.dropped_connections);
   page->Gauge("quorum_node_info", "Always 1; the labels identify this node.");
   // Earlier releases took any bytes as a cluster id. Prometheus refuses a page that is not UTF-8.
@@ -429,6 +429,15 @@ uint64_t OpenFiles() {
   return count > 0 ? count - 1 : 0;
 }
 
+void AddCredentials(const CredentialStats& credentials, Page* page) {
+  page->Gauge("quorum_credentials_stale",
+              "1 if a TLS or JWKS file holds something that this node has refused.");
+  page->Row(credentials.stale);
+  page->Gauge("quorum_certificate_expiry_seconds",
+              "The earliest end of a certificate in use, by file, since the Unix epoch.");
+  for (const auto& [path, end] : credentials.ends) page->Row(end, {{"file", text::Escaped(path)}});
+}
+
 // These names are the same in Prometheus clients of all languages.
 void AddProcess(const NodeStats& stats, Page* page) {
   rusage usage{};
@@ -464,6 +473,7 @@ std::string MetricsPage(const NodeStats& stats) {
   AddState(stats, &page);
   AddVoters(stats, &page);
   if (!stats.partitions.empty()) AddPartitions(stats, &page);
+  if (stats.credentials.has_value()) AddCredentials(*stats.credentials, &page);
   AddProcess(stats, &page);
   return page.Text();
 }

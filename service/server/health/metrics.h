@@ -8,11 +8,13 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
+#include "service/server/health/credential_stats.h"
 #include "service/server/health/node_meters.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
@@ -66,6 +68,8 @@ struct NodeStats {
   // Log lines and connections that were dropped because there was no room for them.
   uint64_t dropped_log_lines = 0;
   uint64_t dropped_connections = 0;
+  // Absent without TLS.
+  std::optional<CredentialStats> credentials;
   // Calls that were answered with an error, by reason.
   std::vector<std::pair<std::string, uint64_t>> errors;
   // The memory that calls of clients hold and may hold, for each use.

@@ -65,6 +65,16 @@ struct Front::Impl {
         reflection_v1(transport::ServiceNames()),
         reflection_v1alpha(transport::ServiceNames()) {}
 
+  std::optional<FatalError> Listen(const transport::GrpcServerOptions& options,
+                                   std::unique_ptr<transport::GrpcServer>* listening) {
+    auto started = transport::GrpcServer::Start(
+        options, {&voter_service, &observer_service, &node_service, &log_service, &admin_service,
+                  &health_service, &reflection_v1, &reflection_v1alpha});
+    if (!started.ok()) return ConfigError(kPortInUse, std::string(started.status().message()));
+    *listening = *std::move(started);
+    return std::nullopt;
+  }
+
   transport::ErrorCounts errors;
   transport::OutstandingCalls forwarded;
   transport::ClientParts client_parts;
@@ -78,6 +88,8 @@ struct Front::Impl {
   transport::ReflectionV1 reflection_v1;
   transport::ReflectionV1Alpha reflection_v1alpha;
   std::unique_ptr<transport::GrpcServer> server;
+  // Null without TLS.
+  std::unique_ptr<transport::GrpcServer> peer_server;
 };
 
 std::optional<FatalError> Front::Start(const ServeConfig& config, const Parts& parts,
@@ -89,14 +101,16 @@ std::optional<FatalError> Front::Start(const ServeConfig& config, const Parts& p
   options.calls = &impl->calls;
   options.memory_max = transport::GrpcMemoryMax(config.memory_max, MemoryLimit());
   options.grow_windows = config.grow_windows;
-  auto server = transport::GrpcServer::Start(
-      options, {&impl->voter_service, &impl->observer_service, &impl->node_service,
-                &impl->log_service, &impl->admin_service, &impl->health_service,
-                &impl->reflection_v1, &impl->reflection_v1alpha});
-  if (!server.ok()) {
-    return ConfigError(kPortInUse, std::string(server.status().message()));
+  if (const NodeSecurity* security = parts.security) {
+    transport::GrpcServerOptions peer = options;
+    peer.address = security->config().peer_listen_address;
+    peer.secured.emplace(
+        transport::SecuredPort{transport::Port::kPeer, security->config(), security->peer_port()});
+    if (auto error = impl->Listen(peer, &impl->peer_server)) return error;
+    options.secured.emplace(transport::SecuredPort{transport::Port::kClient, security->config(),
+                                                   security->client_port()});
   }
-  impl->server = *std::move(server);
+  if (auto error = impl->Listen(options, &impl->server)) return error;
   front->reset(new Front(std::move(impl)));
   return std::nullopt;
 }
@@ -128,10 +142,18 @@ void Front::Shutdown(Duration grace) {
       answered.WaitUntil(clock.Now() + grace, clock);
       impl_->forwarded.CancelAndWait();
     });
-    impl_->server->Shutdown(grace);
+    {
+      // Both ports share the grace period.
+      std::optional<storage::WorkerThread> peers;
+      if (impl_->peer_server != nullptr) {
+        peers.emplace("peer-port-stop", [&] { impl_->peer_server->Shutdown(grace); });
+      }
+      impl_->server->Shutdown(grace);
+    }
     answered.Wake();
   }
   impl_->server.reset();
+  impl_->peer_server.reset();
 }
 
 }  // namespace quorum::server

@@ -13,6 +13,7 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/server/node/node_security.h"
 #include "service/server/node/server_config.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/common/founding.h"
@@ -39,9 +40,11 @@ class Front {
     transport::Founding& founding;
     transport::VoterMarginBoard& margins;
     const Clock& clock;
+    // Null without TLS.
+    NodeSecurity* security;
   };
 
-  // Starts to answer calls. Returns PORT_IN_USE if the address cannot be bound.
+  // Starts to answer calls. Returns PORT_IN_USE if an address cannot be bound.
   static std::optional<FatalError> Start(const ServeConfig& config, const Parts& parts,
                                          std::unique_ptr<Front>* front);
   // Like Shutdown without a grace period.

@@ -33,7 +33,7 @@ constexpr size_t kReportsMax = 32;
 struct Answer {
   controller::ControllerResult result;
   // The address of the controller, if the answer names it.
-  std::string controller;
+  std::optional<KnownAddress> controller;
 };
 
 v1::RegisterBrokerRequest MakeRequest(const storage::NodeIdentity& node) {
@@ -43,11 +43,11 @@ v1::RegisterBrokerRequest MakeRequest(const storage::NodeIdentity& node) {
   return request;
 }
 
-Answer Ask(const std::string& address, const v1::RegisterBrokerRequest& request) {
+Answer Ask(const std::string& address, NodeId callee, const v1::RegisterBrokerRequest& request) {
   grpc::ClientContext context;
   context.set_deadline(gpr_time_from_nanos(kTimeout.count(), GPR_TIMESPAN));
   v1::RegisterBrokerResponse response;
-  const grpc::Status status = v1::ObserverService::NewStub(transport::ConnectAgain(address))
+  const grpc::Status status = v1::ObserverService::NewStub(transport::ConnectAgain(address, callee))
                                   ->RegisterBroker(&context, request, &response);
   Answer answer;
   if (!status.ok()) {
@@ -58,7 +58,7 @@ Answer Ask(const std::string& address, const v1::RegisterBrokerRequest& request)
   answer.result = transport::DecodeResult(response);
   if (answer.result.message.empty()) answer.result.message = v1::ErrorCode_Name(response.error());
   const std::vector<KnownAddress> named = transport::DecodeAddresses(response.node_endpoints());
-  if (!named.empty()) answer.controller = named.front().address;
+  if (!named.empty()) answer.controller = named.front();
   return answer;
 }
 
@@ -83,10 +83,10 @@ std::optional<FatalError> ObtainNodeId(const std::vector<std::string>& bootstrap
   Duration wait = kPauseMin;
   for (size_t turn = 0;; ++turn) {
     std::string address = bootstrap[turn % bootstrap.size()];
-    Answer answer = Ask(address, request);
-    if (answer.result.error == ControllerError::kNotController && !answer.controller.empty()) {
-      address = answer.controller;
-      answer = Ask(address, request);
+    Answer answer = Ask(address, NodeId(0), request);
+    if (answer.result.error == ControllerError::kNotController && answer.controller.has_value()) {
+      address = answer.controller->address;
+      answer = Ask(address, answer.controller->key.id, request);
     }
     const controller::ControllerResult& result = answer.result;
     if (result.error == ControllerError::kNone && result.node >= NodeId(1)) {

@@ -1,28 +1,109 @@
 // NodeSecurity holds the certificates of a node that has --tls-dir, and reads their files again.
+// It gives them to both ports and to the channels that this process dials.
 //
-// Thread: Watch before Start, both from the owner's; the rest from any.
+// Thread: any. Load, Bind and WatchJwtKeys may block on the files.
 
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
 
+#include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
+#include "service/base/fatal_error.h"
+#include "service/base/ids.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
 #include "service/base/tls/certificate.h"
+#include "service/base/tls/tls_files.h"
+#include "service/server/health/credential_stats.h"
+#include "service/server/node/reloaded_set.h"
+#include "service/server/node/server_config.h"
+#include "service/server/process/loop_thread.h"
 #include "service/transport/common/security_config.h"
+#include "service/transport/listener/port_certificates.h"
 
 namespace quorum::server {
 
 class NodeSecurity {
  public:
-  const transport::SecurityConfig& config() const;
+  // Reads and checks the files. Leaves `security` null if the node has no --tls-dir. Returns
+  // BAD_CONFIG for a faulty file, and for a data directory that has run with TLS if there is none
+  // now. `config` and `clock` must outlive the result.
+  static std::optional<FatalError> Load(const ServeConfig& config, const Clock& clock,
+                                        std::unique_ptr<NodeSecurity>* security);
+
+  // From now on the certificate must fit this node. Node 0 has no id yet. Returns BAD_CONFIG if the
+  // present one does not.
+  std::optional<FatalError> Bind(NodeId node);
+  // Like Bind, and notes in the data directory that it has run with TLS. The store must be open.
+  std::optional<FatalError> BindDirectory(NodeId node);
+
+  // Starts the thread that calls Round.
+  void Start();
+  // Reads the files once, and returns the time for the next round.
+  MonoTime Round();
+
+  const transport::SecurityConfig& config() const { return *serve_.security; }
+  const transport::PortCertificates& client_port() const { return client_port_; }
+  const transport::PortCertificates& peer_port() const { return peer_port_; }
 
   // Gives the content of --jwt-keys-file to `take`: at once, and on the reloading thread after each
-  // change. If `take` fails, it must keep its keys. The node then warns and counts as stale.
+  // change. If `take` fails, it must keep its keys, and its message must fit after the name of the
+  // file. The node then warns and counts as stale. `take` must own all that it uses.
   void WatchJwtKeys(std::function<absl::Status(const std::string&)> take);
 
   // The validity that ends first, among all certificates and CAs in use.
   tls::Validity FirstToEnd() const;
+  CredentialStats Stats() const;
+
+ private:
+  NodeSecurity(const ServeConfig& config, const Clock& clock);
+
+  absl::Status LoadDirectories();
+  absl::Status TakeNodeFiles(const tls::TlsFiles& files) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status TakeClientFiles(const tls::TlsFiles& files) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckNames(const tls::TlsFiles& files) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void WarnOfHabits(const tls::TlsFiles& files, bool serves_clients) const;
+  // Gives the files in use to the client port, and publishes their validities.
+  void Publish() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void WarnOfEnds(MonoTime now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::map<std::string, tls::Validity> Validities() const;
+
+  const ServeConfig& serve_;
+  const Clock& clock_;
+  transport::PortCertificates client_port_;
+  transport::PortCertificates peer_port_;
+
+  // Held while files are read.
+  Mutex mutex_;
+  // Absent while only the data directory knows the id.
+  std::optional<NodeId> node_ ABSL_GUARDED_BY(mutex_);
+  tls::TlsFiles node_files_ ABSL_GUARDED_BY(mutex_);
+  // Empty without --client-tls-dir.
+  tls::TlsFiles client_files_ ABSL_GUARDED_BY(mutex_);
+  std::optional<ReloadedSet<tls::TlsFiles>> node_set_ ABSL_GUARDED_BY(mutex_);
+  std::optional<ReloadedSet<tls::TlsFiles>> client_set_ ABSL_GUARDED_BY(mutex_);
+  std::optional<ReloadedSet<std::string>> jwt_set_ ABSL_GUARDED_BY(mutex_);
+  MonoTime end_sessions_at_ ABSL_GUARDED_BY(mutex_);
+  // By path.
+  std::map<std::string, MonoTime> warned_of_end_at_ ABSL_GUARDED_BY(mutex_);
+
+  // A lock of its own, so that a disk that does not answer holds up no call.
+  mutable Mutex published_mutex_;
+  // By path.
+  std::map<std::string, tls::Validity> validities_ ABSL_GUARDED_BY(published_mutex_);
+  bool stale_ ABSL_GUARDED_BY(published_mutex_) = false;
+
+  Waker waker_;
+  std::unique_ptr<LoopThread> thread_;
 };
+
+// For --check-config: the checks of NodeSecurity::Load, and that of --jwt-keys-file.
+std::optional<FatalError> CheckSecurityFiles(const ServeConfig& config);
 
 }  // namespace quorum::server

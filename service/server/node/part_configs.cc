@@ -1,6 +1,7 @@
 #include "service/server/node/part_configs.h"
 
 #include <cstddef>
+#include <vector>
 
 #include "service/controller/api/catalog_api.h"
 #include "service/server/node/first_admins.h"
@@ -8,6 +9,16 @@
 #include "service/server/process/version.h"
 
 namespace quorum::server {
+namespace {
+
+// A listener without a name serves all purposes. Programs that ignore the names take the first one.
+std::vector<controller::NodeEndpoint> EndpointsOf(const ServeConfig& config) {
+  if (!config.advertise_to_clients) return {{"peer", config.peer_address()}};
+  if (!config.security.has_value()) return {{"", config.advertised_address}};
+  return {{"client", config.advertised_address}, {"peer", config.peer_address()}};
+}
+
+}  // namespace
 
 controller::ControllerConfig ControllerConfigOf(const ServeConfig& config,
                                                 const storage::NodeIdentity& node) {
@@ -17,10 +28,8 @@ controller::ControllerConfig ControllerConfigOf(const ServeConfig& config,
   made.first_admins = ReadFirstAdmins(config.data_dir);
   made.incarnation = node.incarnation;
   made.lane_count = node.lanes;
-  // A listener without a name serves all purposes.
   static_assert(kAddressSizeMax <= controller::kEndpointTextMax);
-  made.endpoints = {controller::NodeEndpoint{config.advertise_to_clients ? "" : "peer",
-                                             config.advertised_address}};
+  made.endpoints = EndpointsOf(config);
   made.software_version = kSoftwareVersion;
   made.fetch_timeout = config.raft.fetch_timeout;
   made.request_timeout = config.raft.request_timeout;

@@ -37,6 +37,7 @@
 #include "service/server/node/fence.h"
 #include "service/server/node/front.h"
 #include "service/server/node/node_id.h"
+#include "service/server/node/node_security.h"
 #include "service/server/node/part_configs.h"
 #include "service/server/node/peers_file.h"
 #include "service/server/node/stray_file.h"
@@ -116,7 +117,7 @@ struct Server::Node {
     return met_cluster_before || controller->view().Position() > Offset(0);
   }
   KnownAddress own_address() const {
-    return KnownAddress{self(), identity().incarnation, config.advertised_address};
+    return KnownAddress{self(), identity().incarnation, config.peer_address()};
   }
   transport::Receiver receiver() {
     return transport::Receiver{identity().cluster_id, self(), identity().lanes, &founding};
@@ -127,6 +128,7 @@ struct Server::Node {
   MonoTime started = clock.Now();
   int64_t started_wall_ms = clock.WallTimeMs();
 
+  std::unique_ptr<NodeSecurity> security;
   std::unique_ptr<TraceFile> trace;
   // Outlives the store, so that the syncs at its end are watched too.
   storage::SyncWatchdog syncs;
@@ -183,6 +185,8 @@ struct Server::Node {
 };
 
 std::optional<FatalError> Server::Node::OpenStore() {
+  if (auto error = NodeSecurity::Load(config, clock, &security)) return error;
+  if (security != nullptr) security->Start();
   if (!config.trace_file.empty()) {
     if (auto error = TraceFile::Open(config.trace_file, &clock, &trace)) return error;
   }
@@ -202,13 +206,14 @@ std::optional<FatalError> Server::Node::OpenStore() {
     const auto pause = [](Duration time) {
       if (WaitForStopSignal(time)) EndOfStop();
     };
-    return ObtainNodeId(config.bootstrap, pause, node);
+    const auto unfit = security == nullptr ? std::nullopt : security->Bind(NodeId(0));
+    return unfit.has_value() ? unfit : ObtainNodeId(config.bootstrap, pause, node);
   };
   if (auto error = storage::RocksStore::Open(options, &store)) return error;
   store_state = store->recovered();
   store->KeepFreeOfImages(FloorOfImages(config.disk_free_min));
   if (trace != nullptr) trace->SetProcess(identity().node, identity().incarnation);
-  return std::nullopt;
+  return security == nullptr ? std::nullopt : security->BindDirectory(identity().node);
 }
 
 void Server::Node::MakeTransport() {
@@ -351,7 +356,7 @@ void Server::Node::OpenReplicas() {
 std::optional<FatalError> Server::Node::Listen() {
   return Front::Start(config,
                       Front::Parts{identity(), *shards, controller->view(), *controller, hints,
-                                   channels, founding, margins, clock},
+                                   channels, founding, margins, clock, security.get()},
                       &front);
 }
 
@@ -506,6 +511,7 @@ NodeStats Server::Node::Stats() const {
     stats.draining = node.draining;
     stats.drained = node.drained();
   }
+  if (security != nullptr) stats.credentials = security->Stats();
   stats.dropped_log_lines = DroppedLogLines();
   stats.dropped_connections = transport::DroppedConnections();
   for (const PartitionFacts& facts : shards->facts()) {

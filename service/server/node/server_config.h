@@ -23,6 +23,11 @@
 namespace quorum::server {
 
 struct ServeConfig {
+  // HOST:PORT at which other nodes reach this one.
+  const std::string& peer_address() const {
+    return security.has_value() ? security->peer_advertised_address : advertised_address;
+  }
+
   std::string data_dir;
   std::string cluster_id;
   // 0: the id of the directory. If that has none, the cluster generates it.

@@ -29,6 +29,14 @@ bool IsAddressCharacter(unsigned char c) {
 
 }  // namespace
 
+bool Address::IsLoopback() const {
+  in_addr four{};
+  if (inet_aton(host.c_str(), &four) != 0) return ntohl(four.s_addr) >> 24 == IN_LOOPBACKNET;
+  in6_addr six{};
+  if (inet_pton(AF_INET6, host.c_str(), &six) == 1) return IN6_IS_ADDR_LOOPBACK(&six);
+  return absl::EqualsIgnoreCase(host, "localhost");
+}
+
 bool Address::IsWildcard() const {
   // An address has many spellings, such as "0" and "0.0.0.0", or "::" and "::0".
   in_addr four{};

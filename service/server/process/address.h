@@ -24,6 +24,8 @@ struct Address {
 
   // True if the address means all addresses of the machine. It can be bound, but not reached.
   bool IsWildcard() const;
+  // True if only this machine can reach the address. No name is looked up.
+  bool IsLoopback() const;
   std::string ToString() const;
 };
 

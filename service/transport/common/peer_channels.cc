@@ -1,13 +1,13 @@
 #include "service/transport/common/peer_channels.h"
 
 #include <grpcpp/create_channel.h>
-#include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 
 #include <chrono>
 #include <optional>
 
 #include "service/base/check.h"
+#include "service/transport/common/peer_dialer.h"
 #include "service/transport/common/wire_limits.h"
 
 namespace quorum::transport {
@@ -47,15 +47,18 @@ grpc::ChannelArguments Arguments() {
 // day fails millions of calls.
 bool IsFailureWorthALine(uint64_t failures) { return (failures & (failures - 1)) == 0; }
 
+// The last two may come from a port that served nodes before, and now serves only clients.
 bool WasUnreachable(const grpc::Status& status) {
   return status.error_code() == grpc::StatusCode::UNAVAILABLE ||
-         status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
+         status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED ||
+         status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
+         status.error_code() == grpc::StatusCode::PERMISSION_DENIED;
 }
 
 }  // namespace
 
-std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target) {
-  return grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), Arguments());
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee) {
+  return grpc::CreateCustomChannel(target, PeerCredentials(callee), Arguments());
 }
 
 std::shared_ptr<PeerRoute> PeerChannels::Find(NodeId node, ChannelUse use) {
@@ -72,7 +75,7 @@ std::shared_ptr<PeerRoute> PeerChannels::RouteTo(NodeId node, ChannelUse use,
   const Key key{node, use};
   // The copies are declared before the lock, so that no channel ends while it is held.
   const Slot seen = SlotOf(key, *address);
-  const std::optional<Slot> next = Renewed(seen);
+  const std::optional<Slot> next = Renewed(node, seen);
   if (!next.has_value()) return seen.route;
   MutexLock lock(&mutex_);
   Routes& routes = routes_[key];
@@ -92,8 +95,7 @@ PeerChannels::Slot PeerChannels::SlotOf(const Key& key, const std::string& addre
     const auto found = routes.find(address);
     if (found != routes.end()) return found->second;
   }
-  const Slot made{std::make_shared<PeerRoute>(address, ConnectAgain(address)), nullptr,
-                  clock_.Now()};
+  const Slot made = NewSlot(key.first, address);
   // Declared before the lock, so that the dropped routes end after it is released.
   Routes dropped;
   MutexLock lock(&mutex_);
@@ -104,15 +106,26 @@ PeerChannels::Slot PeerChannels::SlotOf(const Key& key, const std::string& addre
   return routes.emplace(address, made).first->second;
 }
 
-std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Slot& slot) const {
+PeerChannels::Slot PeerChannels::NewSlot(NodeId node, const std::string& address) const {
+  const uint64_t version = PeerFilesVersion();
+  return {std::make_shared<PeerRoute>(address, ConnectAgain(address, node)), nullptr, clock_.Now(),
+          version};
+}
+
+std::optional<PeerChannels::Slot> PeerChannels::Renewed(NodeId node, const Slot& slot) const {
   const PeerRoute& route = *slot.route;
   const grpc_connectivity_state state = route.channel->GetState(/*try_to_connect=*/false);
+  if (state == GRPC_CHANNEL_IDLE && slot.files_version != PeerFilesVersion()) {
+    return NewSlot(node, route.address);
+  }
   Duration life = kFailedSuccessorLife;
   if (slot.successor != nullptr) {
-    if (state == GRPC_CHANNEL_READY) return Slot{slot.route, nullptr, slot.made_at};
+    if (state == GRPC_CHANNEL_READY)
+      return Slot{slot.route, nullptr, slot.made_at, slot.files_version};
     const grpc_connectivity_state tried = slot.successor->GetState(/*try_to_connect=*/false);
     if (tried == GRPC_CHANNEL_READY) {
-      Slot next{std::make_shared<PeerRoute>(route.address, slot.successor), nullptr, slot.made_at};
+      Slot next{std::make_shared<PeerRoute>(route.address, slot.successor), nullptr, slot.made_at,
+                slot.files_version};
       next.route->failures.store(route.failures.load());
       return next;
     }
@@ -121,7 +134,7 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(const Slot& slot) const 
   if (state != GRPC_CHANNEL_TRANSIENT_FAILURE) return std::nullopt;
   const MonoTime now = clock_.Now();
   if (now < slot.made_at + life) return std::nullopt;
-  Slot next{slot.route, ConnectAgain(route.address), now};
+  Slot next{slot.route, ConnectAgain(route.address, node), now, slot.files_version};
   next.successor->GetState(/*try_to_connect=*/true);
   return next;
 }

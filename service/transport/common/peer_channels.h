@@ -7,6 +7,9 @@
 // second one, which takes over once it has connected. Calls stay on the old channel until then,
 // because they fail at once there.
 //
+// A channel keeps the certificates with which it was made. New ones replace it only while it is not
+// connected, so that a wrong rotation cuts no connection that works.
+//
 // Example:
 //   const std::shared_ptr<PeerRoute> route = channels.Find(node, ChannelUse::kControl);
 //   const uint64_t answers = channels.addresses().Answers(node);
@@ -61,8 +64,9 @@ struct PeerRoute {
   std::atomic<uint64_t> failures{0};
 };
 
-// Returns a channel that shares no connection with any other, so it resolves `target` again.
-std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target);
+// Returns a channel that shares no connection with any other, so it resolves `target` again. With
+// TLS, the server must prove that it is `callee`. Node 0 stands for any node.
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee = NodeId(0));
 
 class PeerChannels {
  public:
@@ -79,9 +83,9 @@ class PeerChannels {
   std::shared_ptr<PeerRoute> Find(const ReplicaKey& key, ChannelUse use);
   std::shared_ptr<grpc::Channel> Get(const ReplicaKey& key, ChannelUse use);
 
-  // Must be called after each call with its status. If the node could not be reached, this is
-  // logged, and later calls use the next known address. `answers_before` is
-  // addresses().Answers(node) before the call.
+  // Must be called after each call with its status. If the node could not be reached, or did
+  // not take this process for a node, this is logged, and later calls use the next known address.
+  // `answers_before` is addresses().Answers(node) before the call.
   void OnDone(NodeId node, PeerRoute& route, const grpc::Status& status, uint64_t answers_before);
 
   // Must be called if another node answered at this address. The connection is closed, so that gRPC
@@ -95,6 +99,8 @@ class PeerChannels {
     std::shared_ptr<grpc::Channel> successor;
     // When the newer of the two channels was made.
     MonoTime made_at;
+    // The route has these certificates or newer ones (PeerFilesVersion).
+    uint64_t files_version = 0;
   };
   // By address. There may be several, because AddressBook tries the addresses of a node in turn.
   using Routes = std::map<std::string, Slot>;
@@ -106,7 +112,8 @@ class PeerChannels {
   Slot SlotOf(const Key& key, const std::string& address);
   // Returns the next state of a slot whose channel may have failed or recovered; nothing if the
   // slot stays as it is.
-  std::optional<Slot> Renewed(const Slot& slot) const;
+  std::optional<Slot> Renewed(NodeId node, const Slot& slot) const;
+  Slot NewSlot(NodeId node, const std::string& address) const;
 
   const SystemClock clock_{};
   AddressBook& addresses_;

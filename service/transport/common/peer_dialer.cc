@@ -16,7 +16,7 @@ struct PeerTls {
   tls::PeerNames names;
 };
 
-std::atomic<bool> g_dials_tls{false};
+std::atomic<uint64_t> g_peer_files_version{0};
 
 // Never destroyed: the pollers run to the end of the process.
 std::shared_ptr<const PeerTls>* CurrentPeerTls() {
@@ -40,10 +40,12 @@ absl::Status CheckCallee(const tls::PeerNames& wanted, NodeId callee, const tls:
 void DialPeersWithTls(tls::TlsFiles files, tls::PeerNames names) {
   std::atomic_store(CurrentPeerTls(),
                     std::make_shared<const PeerTls>(PeerTls{std::move(files), std::move(names)}));
-  g_dials_tls = true;
+  ++g_peer_files_version;
 }
 
-bool DialsPeersWithTls() { return g_dials_tls; }
+bool DialsPeersWithTls() { return g_peer_files_version > 0; }
+
+uint64_t PeerFilesVersion() { return g_peer_files_version; }
 
 std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(NodeId callee) {
   const std::shared_ptr<const PeerTls> own = std::atomic_load(CurrentPeerTls());

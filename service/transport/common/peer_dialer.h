@@ -6,6 +6,7 @@
 
 #include <grpcpp/security/credentials.h>
 
+#include <cstdint>
 #include <memory>
 
 #include "service/base/ids.h"
@@ -20,6 +21,9 @@ void DialPeersWithTls(tls::TlsFiles files, tls::PeerNames names);
 
 // True after DialPeersWithTls.
 bool DialsPeersWithTls();
+
+// Counts the calls of DialPeersWithTls.
+uint64_t PeerFilesVersion();
 
 // With TLS, the server must have a name that fits `callee`, in place of the host name. Node 0
 // stands for any node.

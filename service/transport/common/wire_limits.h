@@ -26,5 +26,7 @@ inline constexpr size_t kStreamWindowBytes = 16 << 10;
 // little faster.
 inline constexpr int kPeerKeepaliveMs = 5'000;
 inline constexpr int kServerPingIntervalMinMs = 4'000;
+// A server closes a connection on which a ping or other data has no answer for so long.
+inline constexpr int kServerKeepaliveTimeoutMs = 10'000;
 
 }  // namespace quorum::transport

@@ -108,6 +108,15 @@ void GuardListeners() { TheSpare().Keep(); }
 
 void SetConnectionFilesMax(int number) { g_files_max = number; }
 
+bool DropIfOverClientShare(int connection) {
+  if (connection < g_files_max / 4 * 3) return false;
+  close(connection);
+  ++g_dropped;
+  return true;
+}
+
+void CountDroppedConnection() { ++g_dropped; }
+
 uint64_t DroppedConnections() { return g_dropped; }
 
 }  // namespace quorum::transport

@@ -30,7 +30,14 @@ void GuardListeners();
 // one. By default there is no limit.
 void SetConnectionFilesMax(int number);
 
-// Returns how many connections were closed at once for one of these two reasons.
+// Closes a connection of the client port, and returns true, if its file descriptor lies in the last
+// quarter below that limit. The quarter stays free for other nodes.
+bool DropIfOverClientShare(int connection);
+
+// Counts a connection that was closed because the node had no time for its handshake.
+void CountDroppedConnection();
+
+// Returns how many connections were closed for one of these reasons.
 uint64_t DroppedConnections();
 
 }  // namespace quorum::transport

@@ -4,12 +4,15 @@
 #include <grpcpp/support/channel_arguments.h>
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "service/transport/common/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
+#include "service/transport/listener/acceptor.h"
+#include "service/transport/listener/listening_sockets.h"
 
 namespace quorum::transport {
 namespace {
@@ -40,7 +43,20 @@ void Listen(grpc::ChannelArguments* arguments) {
   // These pings find clients that have gone without closing their connection, and end their
   // streams.
   arguments->SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 30'000);
-  arguments->SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 10'000);
+  arguments->SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kServerKeepaliveTimeoutMs);
+}
+
+int MillisecondsArgument(Duration time) {
+  return static_cast<int>(std::chrono::duration_cast<std::chrono::milliseconds>(time).count());
+}
+
+// Only a handshake verifies a certificate, so the age bounds how long an expired one works.
+void LimitTimes(const SecuredPort& secured, grpc::ChannelArguments* arguments) {
+  arguments->SetInt(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, MillisecondsArgument(Acceptor::kWaitMax));
+  if (secured.port != Port::kClient) return;
+  arguments->SetInt(GRPC_ARG_MAX_CONNECTION_AGE_MS,
+                    MillisecondsArgument(secured.config.connection_age));
+  arguments->SetInt(GRPC_ARG_MAX_CONNECTION_AGE_GRACE_MS, 60'000);
 }
 
 }  // namespace
@@ -68,13 +84,61 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(
   for (const Service* service : services) {
     served.handlers.insert(service->handlers().begin(), service->handlers().end());
   }
-  std::unique_ptr<CallServer> server = CallServer::Start(std::move(served));
-  if (server == nullptr) {
+  std::unique_ptr<GrpcServer> self(new GrpcServer());
+  const bool listens = options.secured.has_value()
+                           ? self->ServeSecured(*options.secured, std::move(served))
+                           : self->ServeShared(std::move(served));
+  if (!listens) {
     return absl::UnavailableError(absl::StrCat(
         "cannot listen on ", options.address,
         ": another process uses the port, or the address does not belong to this machine"));
   }
-  return std::unique_ptr<GrpcServer>(new GrpcServer(std::move(server)));
+  return self;
+}
+
+bool GrpcServer::ServeShared(CallServer::Options served) {
+  server_ = CallServer::Start(std::move(served));
+  if (server_ == nullptr) return false;
+  port_ = server_->port();
+  return true;
+}
+
+bool GrpcServer::ServeSecured(const SecuredPort& secured, CallServer::Options served) {
+  std::unique_ptr<ListeningSockets> listeners = ListeningSockets::Open(served.address);
+  if (listeners == nullptr) return false;
+  port_ = listeners->port();
+  const SecurityConfig& config = secured.config;
+  const PortCertificates& certificates = secured.certificates;
+  const bool for_clients = secured.port == Port::kClient;
+  Acceptor::Options accepting;
+  served.intakes = {&tls_intake_.emplace(
+      grpc_version::ServerTls{[&certificates] { return certificates.files(); },
+                              !for_clients || config.client_certificates_required})};
+  accepting.take_tls = [this](int listener, int socket) { tls_intake_->Take(listener, socket); };
+  if (for_clients ? config.TakesPlaintextOfClients() : config.TakesPlaintextOfNodes()) {
+    served.intakes.push_back(&plaintext_intake_.emplace());
+    accepting.take_plaintext = [this](int listener, int socket) {
+      plaintext_intake_->Take(listener, socket);
+    };
+  }
+  if (for_clients) {
+    accepting.pace.emplace(config.handshakes_per_second);
+    accepting.handshake_cost = [&certificates] { return certificates.handshake_cost(); };
+  }
+  served.port = secured.port;
+  served.peer_names = config.peer_names;
+  LimitTimes(secured, &served.arguments);
+  server_ = CallServer::Start(std::move(served));
+  if (server_ == nullptr) return false;
+  acceptor_ = std::make_unique<Acceptor>(std::move(listeners), std::move(accepting));
+  return true;
+}
+
+GrpcServer::~GrpcServer() = default;
+
+void GrpcServer::Shutdown(Duration grace) {
+  acceptor_.reset();
+  server_->Shutdown(grace);
 }
 
 }  // namespace quorum::transport

@@ -7,17 +7,30 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "service/base/grpc_version/socket_intake.h"
 #include "service/base/time.h"
+#include "service/transport/common/security_config.h"
 #include "service/transport/entrance/service.h"
 #include "service/transport/listener/error_counts.h"
+#include "service/transport/listener/port_certificates.h"
 #include "service/transport/runtime/call_server.h"
 
 namespace quorum::transport {
+
+class Acceptor;
+
+// One of the two ports of a node with TLS. Both references must outlive the server.
+struct SecuredPort {
+  // Port::kClient or Port::kPeer.
+  Port port;
+  const SecurityConfig& config;
+  const PortCertificates& certificates;
+};
 
 struct GrpcServerOptions {
   // `host:port`. With port 0 the system chooses a free port.
@@ -33,6 +46,8 @@ struct GrpcServerOptions {
   ErrorCounts* errors = nullptr;
   // Measures all calls. May be null. Must outlive the server.
   CallMeter* calls = nullptr;
+  // Absent for the one port of a node without TLS.
+  std::optional<SecuredPort> secured = {};
 };
 
 // Returns GrpcServerOptions::memory_max for a node with `budget` bytes for the calls of clients, in
@@ -46,17 +61,27 @@ class GrpcServer {
   static absl::StatusOr<std::unique_ptr<GrpcServer>> Start(const GrpcServerOptions& options,
                                                            const std::vector<Service*>& services);
 
-  int port() const { return server_->port(); }
+  ~GrpcServer();
+
+  int port() const { return port_; }
 
   // Refuses new calls, and cancels the calls that run longer than `grace`. Returns when the last
   // call has been answered, so the threads that answer them must still run. The destructor
   // does the same without grace.
-  void Shutdown(Duration grace) { server_->Shutdown(grace); }
+  void Shutdown(Duration grace);
 
  private:
-  explicit GrpcServer(std::unique_ptr<CallServer> server) : server_(std::move(server)) {}
+  GrpcServer() = default;
+  // Both return false if they cannot listen.
+  bool ServeShared(CallServer::Options served);
+  bool ServeSecured(const SecuredPort& secured, CallServer::Options served);
 
-  const std::unique_ptr<CallServer> server_;
+  int port_ = 0;
+  // The acceptor feeds the server through the intakes, so it ends first and they end last.
+  std::optional<grpc_version::SocketIntake> tls_intake_;
+  std::optional<grpc_version::SocketIntake> plaintext_intake_;
+  std::unique_ptr<CallServer> server_;
+  std::unique_ptr<Acceptor> acceptor_;
 };
 
 }  // namespace quorum::transport

@@ -82,7 +82,8 @@ void DialBackServer::Answer(
   question.mutable_envelope()->set_cluster_id(cluster_id_);
   // With the scheme, the address cannot name a local socket or a list of hosts.
   StartUnary<v1::MetadataResponse>(
-      calls_, ConnectAgain(absl::StrCat("dns:///", claimed.address)), std::move(question), kTimeout,
+      calls_, ConnectAgain(absl::StrCat("dns:///", claimed.address), claimed.key.id),
+      std::move(question), kTimeout,
       [this, claimed, call](const grpc::Status& status, const v1::MetadataResponse& answer) {
         call.response->set_dial_back_failure(FindFault(claimed, status, answer));
         call.response->set_dialed_back(call.response->dial_back_failure().empty());

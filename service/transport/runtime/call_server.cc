@@ -2,6 +2,7 @@
 
 #include <grpc/grpc_security.h>
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -43,6 +44,8 @@ class CallServer::Desk final : public CoreCall::Host {
     AwaitCall();
     calls_.insert(call);
     call->timer().Begin(server_.options_.meter, path);
+    const Options& options = server_.options_;
+    if (options.port != Port::kShared) call->ReadOrigin(options.port, options.peer_names);
     const auto handler = server_.options_.handlers.find(path);
     if (handler == server_.options_.handlers.end()) {
       return call->Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));
@@ -74,16 +77,14 @@ CallServer::~CallServer() { Shutdown(Duration::zero()); }
 std::unique_ptr<CallServer> CallServer::Start(Options options) {
   // The pollers initialise gRPC.
   const std::vector<Poller*>& pollers = Poller::All();
+  for (grpc_version::SocketIntake* intake : options.intakes) intake->Announce(&options.arguments);
   std::unique_ptr<CallServer> self(new CallServer(std::move(options)));
   const grpc_channel_args arguments = self->options_.arguments.c_channel_args();
   grpc_server* const server = grpc_server_create(&arguments, nullptr);
   for (Poller* poller : pollers) {
     grpc_server_register_completion_queue(server, poller->queue()->cq(), nullptr);
   }
-  grpc_server_credentials* const plaintext = grpc_insecure_server_credentials_create();
-  self->port_ = grpc_server_add_http2_port(server, self->options_.address.c_str(), plaintext);
-  grpc_server_credentials_release(plaintext);
-  if (self->port_ == 0) {
+  if (!self->AddPort(server)) {
     grpc_server_destroy(server);
     return nullptr;
   }
@@ -94,6 +95,17 @@ std::unique_ptr<CallServer> CallServer::Start(Options options) {
     for (int i = 0; i < kCallsAwaited; ++i) desk.AwaitCall();
   }
   return self;
+}
+
+bool CallServer::AddPort(grpc_server* server) {
+  if (!options_.intakes.empty()) {
+    return std::all_of(options_.intakes.begin(), options_.intakes.end(),
+                       [server](auto* intake) { return intake->AddTo(server); });
+  }
+  grpc_server_credentials* const plaintext = grpc_insecure_server_credentials_create();
+  port_ = grpc_server_add_http2_port(server, options_.address.c_str(), plaintext);
+  grpc_server_credentials_release(plaintext);
+  return port_ != 0;
 }
 
 void CallServer::Shutdown(Duration grace) {

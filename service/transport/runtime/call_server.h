@@ -17,8 +17,10 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"
+#include "service/base/grpc_version/socket_intake.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
+#include "service/base/tls/peer_names.h"
 #include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
 #include "service/transport/runtime/server_call.h"
@@ -31,8 +33,13 @@ using CallHandler = std::function<void(ServerCall&)>;
 class CallServer {
  public:
   struct Options {
-    // `host:port`.
+    // `host:port`. Not used if there are intakes.
     std::string address;
+    // The connections of a port with TLS come through these. They must outlive the server.
+    std::vector<grpc_version::SocketIntake*> intakes;
+    Port port = Port::kShared;
+    // Only for the peer port.
+    tls::PeerNames peer_names;
     grpc::ChannelArguments arguments;
     // By "/package.Service/Method". Other methods are answered with UNIMPLEMENTED.
     absl::flat_hash_map<std::string, CallHandler> handlers;
@@ -42,7 +49,7 @@ class CallServer {
     CallMeter* meter = nullptr;
   };
 
-  // Returns null if it cannot listen at the address.
+  // Returns null if it cannot listen at the address, or if gRPC refuses an intake.
   static std::unique_ptr<CallServer> Start(Options options);
 
   // Calls Shutdown without grace.
@@ -59,6 +66,7 @@ class CallServer {
   class Desk;
 
   explicit CallServer(Options options);
+  bool AddPort(grpc_server* server);
   void OnShutDown(bool /*ok*/) { Leave(); }
   void Leave();
   // Returns false if something is still open after `wait`.

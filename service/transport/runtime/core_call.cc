@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "service/base/check.h"
+#include "service/base/grpc_version/connection_facts.h"
 #include "service/transport/runtime/messages.h"
 
 namespace quorum::transport {
@@ -79,6 +80,16 @@ void CoreCall::OnArrived(bool ok) {
   batch.Add(GRPC_OP_RECV_CLOSE_ON_SERVER).data.recv_close_on_server.cancelled = &closed_by_cancel_;
   batch.Start(call_, closed_);
   host_.OnArrived(this, ViewOf(details_.method));
+}
+
+void CoreCall::ReadOrigin(Port port, const tls::PeerNames& peer_names) {
+  grpc_version::ConnectionFacts facts = grpc_version::FactsOfConnection(call_);
+  origin_.port = port;
+  origin_.tls = facts.tls;
+  origin_.certificate = std::move(facts.certificate);
+  if (port == Port::kPeer && origin_.certificate.has_value()) {
+    origin_.node = peer_names.Match(*origin_.certificate);
+  }
 }
 
 void CoreCall::Stop() {

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/tls/peer_names.h"
 #include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
 #include "service/transport/runtime/server_call.h"
@@ -38,6 +39,8 @@ class CoreCall final : public ServerCall {
 
   static void AwaitNext(grpc_server* server, Poller& poller, Host* host);
 
+  // Fills origin(), before the handler runs. A call of the shared port does not need it.
+  void ReadOrigin(Port port, const tls::PeerNames& peer_names);
   // Tells the call that its server shuts down. Only on the call's poller.
   void Stop();
   // Close ends it.

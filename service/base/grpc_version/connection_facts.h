@@ -1,0 +1,22 @@
+// Reads what TLS has proved about the caller of a server.
+//
+// Thread: any, while the call lives.
+
+#pragma once
+
+#include <grpc/grpc.h>
+
+#include <optional>
+
+#include "service/base/tls/names.h"
+
+namespace quorum::grpc_version {
+
+struct ConnectionFacts {
+  bool tls = false;
+  std::optional<tls::Names> certificate;
+};
+
+ConnectionFacts FactsOfConnection(grpc_call* call);
+
+}  // namespace quorum::grpc_version

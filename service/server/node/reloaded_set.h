@@ -1,0 +1,79 @@
+// ReloadedSet follows files that belong together, and takes a new content only when it is good.
+//
+// Files may change one after the other, or be half written. So a content counts only when two
+// rounds in a row have read it. A content that is refused is tried again in each round, because a
+// certificate may become valid later.
+//
+// Thread: one at a time. Round blocks while it reads.
+
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "service/base/check.h"
+
+namespace quorum::server {
+
+template <typename Content>
+class ReloadedSet {
+ public:
+  using Read = std::function<absl::StatusOr<Content>()>;
+  // Checks the content, and uses it if it is good.
+  using Take = std::function<absl::Status(const Content&)>;
+
+  // `name` is for the log.
+  ReloadedSet(std::string name, Read read, Take take)
+      : name_(std::move(name)), read_(std::move(read)), take_(std::move(take)) {}
+
+  // The first reading, which counts at once.
+  absl::Status Load() {
+    seen_ = read_();
+    return TakeSeen();
+  }
+
+  void Round() {
+    absl::StatusOr<Content> read = read_();
+    if (!(read == seen_)) {
+      seen_ = std::move(read);
+      warned_ = false;
+      return;
+    }
+    if (seen_.ok() && in_use_ == *seen_) {
+      LOG_IF(INFO, stale_) << name_ << " holds the files in use again";
+      stale_ = false;
+      return;
+    }
+    const absl::Status taken = TakeSeen();
+    LOG_IF(INFO, taken.ok()) << name_ << " has changed, and this node uses the new files";
+    LOG_IF(WARNING, !taken.ok() && !warned_)
+        << "this node keeps what it has read before from " << name_ << ": " << taken.message();
+    warned_ = !taken.ok();
+  }
+
+  // The files hold something that was refused.
+  bool stale() const { return stale_; }
+
+ private:
+  absl::Status TakeSeen() {
+    const absl::Status taken = seen_.ok() ? take_(*seen_) : seen_.status();
+    if (taken.ok()) in_use_ = *seen_;
+    stale_ = !taken.ok();
+    return taken;
+  }
+
+  const std::string name_;
+  const Read read_;
+  const Take take_;
+  absl::StatusOr<Content> seen_;
+  std::optional<Content> in_use_;
+  bool stale_ = false;
+  // The caller of Load reports its error.
+  bool warned_ = true;
+};
+
+}  // namespace quorum::server

@@ -1,0 +1,84 @@
+// Acceptor takes the connections of a port that has TLS, before gRPC sees them
+// (docs/adr/0032-own-acceptors-in-front-of-grpc.md).
+//
+// The first byte tells TLS from plaintext, so one port can serve both while a cluster moves to TLS.
+// A connection is closed if it is silent for kWaitMax, if its kind is forbidden, or if its
+// handshake has not had its turn by then.
+//
+// Thread: the owner's. It has one thread of its own, on which the functions of the options run.
+
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <thread>
+
+#include "service/base/system_clock.h"
+#include "service/base/time.h"
+#include "service/transport/listener/handshake_pace.h"
+#include "service/transport/listener/listening_sockets.h"
+
+namespace quorum::transport {
+
+class Acceptor {
+ public:
+  static constexpr Duration kWaitMax = std::chrono::seconds(5);
+
+  // Takes over the socket, from which nothing has been read.
+  using Take = std::function<void(int listener, int socket)>;
+
+  struct Options {
+    Take take_tls;
+    // Empty if plaintext is forbidden.
+    Take take_plaintext;
+    // Present for the client port, which also leaves file descriptors to the peers.
+    std::optional<HandshakePace> pace;
+    // Needed with `pace`.
+    std::function<Duration()> handshake_cost;
+  };
+
+  // Starts to accept.
+  Acceptor(std::unique_ptr<ListeningSockets> listeners, Options options);
+  // Closes the port, and the connections that it has not handed over.
+  ~Acceptor();
+  Acceptor(const Acceptor&) = delete;
+  Acceptor& operator=(const Acceptor&) = delete;
+
+ private:
+  struct Waiting {
+    int listener = -1;
+    int socket = -1;
+    MonoTime deadline;
+  };
+  // By a number that rises with each connection, so the first one has the first deadline.
+  using AllWaiting = std::map<uint64_t, Waiting>;
+
+  void Run();
+  void Watch(int operation, int file, uint32_t events, uint64_t number) const;
+  void AcceptFrom(int listener);
+  void Peek(AllWaiting::iterator connection);
+  // Closes the socket if `take` is empty.
+  void Release(AllWaiting::iterator connection, const Take& take);
+  // Returns the time at which it has work again.
+  MonoTime KeepTimes();
+
+  const SystemClock clock_{};
+  const std::unique_ptr<ListeningSockets> listeners_;
+  Options options_;
+  const int events_;
+  const int stop_;
+  // Bounded by the file descriptors for connections (accept_guard.h).
+  AllWaiting waiting_;
+  // Those of `waiting_` that have begun with TLS.
+  std::set<uint64_t> handshakes_;
+  uint64_t next_number_;
+  MonoTime warn_at_ = MonoTime::min();
+  std::thread thread_;
+};
+
+}  // namespace quorum::transport

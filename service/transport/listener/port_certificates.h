@@ -1,0 +1,35 @@
+// PortCertificates holds the files with which a port answers new connections.
+//
+// Thread: any.
+
+#pragma once
+
+#include <memory>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/base/tls/tls_files.h"
+
+namespace quorum::transport {
+
+class PortCertificates {
+ public:
+  // `files` must have passed their checks, and have authorities. Takes some milliseconds.
+  void Set(tls::TlsFiles files);
+  // Keeps the files, but ends all sessions that clients could resume. A resumed session does not
+  // verify its certificate again.
+  void EndSessions();
+
+  // Each Set and EndSessions changes the pointer.
+  std::shared_ptr<const tls::TlsFiles> files() const;
+  // The processor time of one handshake with these files on this machine.
+  Duration handshake_cost() const;
+
+ private:
+  mutable Mutex mutex_;
+  std::shared_ptr<const tls::TlsFiles> files_ ABSL_GUARDED_BY(mutex_);
+  Duration handshake_cost_ ABSL_GUARDED_BY(mutex_){};
+};
+
+}  // namespace quorum::transport
