@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "service/access/static_token.h"
 #include "service/base/text/shown.h"
 #include "service/base/topics/topic_name.h"
 
@@ -64,7 +65,7 @@ std::string FindPrincipalPatternFault(absl::string_view pattern) {
     return "'node' stands for the callers of the peer port, who have every right and no quota";
   }
   // A token in the place of its name must not reach a log by way of this message.
-  if (absl::StartsWith(pattern, "qrm_")) {
+  if (absl::StartsWith(absl::StripPrefix(pattern, kTokenKind), kStaticTokenPrefix)) {
     return "a token is no principal: write token:NAME, with the name of the token";
   }
   const std::string shown = absl::StrCat("the principal '", text::Shown(pattern), "'");

@@ -5,11 +5,15 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
 #include <vector>
 
+#include "service/access/entries.h"
+#include "service/access/principal.h"
+#include "service/access/table.h"
 #include "service/base/control_record.h"
 #include "service/base/generation.h"
 #include "service/base/recovery_files.h"
@@ -419,6 +423,31 @@ TEST_F(OldCatalog, C213_NoIdIsGivenTwice_AndTheClusterChangesAsBefore) {
   // Node 4 has stored a position that the offsets of this catalog may not have reached.
   const TopicId wide = cluster().Create("wide", 3, 1).topic->id;
   for (uint32_t index = 0; index < 3; ++index) Append({wide, index});
+}
+
+TEST_F(Recovery, Access_IsThatOfTheCopyOnEveryNode_AndNoFirstAdministratorIsWritten) {
+  Start(3, 1);
+  const std::set<access::Grant> kept = {{"cn:kept", access::Role::kObserve}};
+  AccessAlteration alteration{{}, access::kNode};
+  alteration.change.put_grants = {*kept.begin()};
+  ASSERT_EQ(cluster().Ask(&ControllerApi::AlterAccess, alteration).error, ControllerError::kNone);
+  cluster().RunFor(seconds(1));
+  Stop({1});
+  alteration.change.put_grants = {{"cn:lost", access::Role::kAdmin}};
+  ASSERT_EQ(cluster().Ask(&ControllerApi::AlterAccess, alteration).error, ControllerError::kNone);
+  const auto grants_of = [&](int id) {
+    const auto table = node(id).controller().view().Access().Get();
+    return table == nullptr ? std::set<access::Grant>() : table->entries().grants;
+  };
+  ASSERT_TRUE(Await([&] { return grants_of(4).size() == 2; }));
+  Stop({2, 3});
+  cluster().configure = [](ControllerConfig* config) {
+    config->first_admins.put_grants = {{"cn:first", access::Role::kAdmin}};
+  };
+  Recover({1}, {2, 3});
+  EXPECT_TRUE(Await([&] { return grants_of(1) == kept && grants_of(4) == kept; }));
+  cluster().RunFor(seconds(2));
+  EXPECT_EQ(catalog().access().grants, kept);
 }
 
 TEST_F(Recovery, Report_MalformedOrFromAStranger_ChangesNothing) {
