@@ -47,6 +47,10 @@ std::optional<FatalError> HashAdminToken(const std::string& path, std::string* s
   return std::nullopt;
 }
 
+bool HaveSameAdmins(const SecurityFile& a, const SecurityFile& b) {
+  return a.admins == b.admins && a.admin_token_sha256 == b.admin_token_sha256;
+}
+
 }  // namespace
 
 std::optional<FatalError> LoadAdminFlags(FormatConfig* config) {
@@ -78,12 +82,12 @@ std::optional<FatalError> StoreFirstAdmins(const FormatConfig& config) {
   SecurityFile stored;
   // `serve` reports a damaged file of a formatted directory, and a blank one gets a new file.
   const bool whole = !LoadSecurityFile(config.data_dir, &stored).has_value();
-  if (whole && stored.admins == wanted.admins &&
-      stored.admin_token_sha256 == wanted.admin_token_sha256) {
+  // A repeated command ends here, so that it does not open the database once more.
+  if (whole && (HaveSameAdmins(stored, wanted) || HaveSameAdmins(stored, config.security))) {
     return std::nullopt;
   }
   if (FindFormattedCluster(config.data_dir).formatted) {
-    LOG_IF(WARNING, !wanted.admins.empty() || !wanted.admin_token_sha256.empty())
+    LOG_IF(WARNING, !HaveSameAdmins(config.security, SecurityFile()))
         << "--admin and --admin-token-file have no effect, because the directory is formatted "
            "already. Use `quorumctl access grant`";
     return std::nullopt;

@@ -16,7 +16,7 @@ namespace quorum::server {
 std::optional<FatalError> LoadAdminFlags(FormatConfig* config);
 
 // Runs before the formatting, because a formatted directory never takes administrators again, and
-// the process may end between the two steps. A directory that joins keeps none.
+// the process may end between the two steps. A directory that joins gets none.
 std::optional<FatalError> StoreFirstAdmins(const FormatConfig& config);
 
 }  // namespace quorum::server
