@@ -3,7 +3,6 @@
 #include "service/server/process/log_format.h"
 
 #include <gmock/gmock.h>
-#include <grpc/support/log.h>
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <unistd.h>
@@ -96,10 +95,10 @@ TEST(JsonLogDeathTest, AFailedCheckLeavesOnlyJson) {
 TEST(JsonLogDeathTest, ACrashLeavesOnlyJson) {
   const auto crash = [] {
     BeginJsonLog();
-    gpr_log(GPR_ERROR, "%s", "a \xff line");
+    LOG(WARNING) << "a \xff line";
     raise(SIGSEGV);
   };
-  EXPECT_EXIT(crash(), testing::KilledBySignal(SIGSEGV), IsJsonLogWith("grpc: a (.|\n)*SIGSEGV"));
+  EXPECT_EXIT(crash(), testing::KilledBySignal(SIGSEGV), IsJsonLogWith(" line(.|\n)*SIGSEGV"));
 }
 
 TEST(JsonLogDeathTest, AFailedStoreLeavesOnlyJson) {

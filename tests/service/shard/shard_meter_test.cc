@@ -39,9 +39,10 @@ class ShardMeterTest : public testing::Test, public ShardMeter {
     ASSERT_TRUE(shard_.shard().Post(std::move(call)));
   }
   int64_t End() const { return shard_.Replica(id_).log().end().value(); }
-  // The next request of node 2 in its session.
+  // The next request of node 2 in its session. It knows the watermark, so it waits for records.
   void FetchFrom(int64_t offset) {
-    (void)shard_.Fetch(2, 1, ++requests_, {FetchAt(id_, 1, offset, 1)});
+    const int64_t watermark = shard_.Replica(id_).committed().value();
+    (void)shard_.Fetch(2, 1, ++requests_, {FetchAt(id_, 1, offset, 1, watermark)});
   }
 
   const PartitionId id_ = Id(10);
