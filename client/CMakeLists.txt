@@ -42,12 +42,14 @@ endforeach()
 
 file(GLOB SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 set(BASE ${QUORUM_ROOT}/service/base)
-add_library(quorum_client ${SOURCES} ${BASE}/digest.cc ${BASE}/ids.cc ${BASE}/system_clock.cc
-  ${STUBS})
+file(GLOB TLS CONFIGURE_DEPENDS ${BASE}/tls/*.cc)
+add_library(quorum_client ${SOURCES} ${TLS} ${BASE}/digest.cc ${BASE}/ids.cc ${BASE}/system_clock.cc
+  ${BASE}/grpc_version/channel_credentials.cc ${BASE}/text/byte_source.cc
+  ${BASE}/text/line_reader.cc ${BASE}/text/shown.cc ${STUBS})
 target_compile_features(quorum_client PUBLIC cxx_std_17)
 target_include_directories(quorum_client PUBLIC ${QUORUM_ROOT} ${GENERATED})
 target_link_libraries(quorum_client PUBLIC PkgConfig::GRPC protobuf::libprotobuf absl::base
-  absl::strings absl::status absl::statusor glog::glog OpenSSL::Crypto Threads::Threads)
+  absl::strings absl::str_format absl::status absl::statusor absl::time glog::glog OpenSSL::Crypto Threads::Threads)
 # Without precompiled headers, the compiler spends most of its time on these.
 target_precompile_headers(quorum_client PRIVATE <functional> <map> <string> <variant> <vector>
   <absl/strings/str_cat.h> <glog/logging.h> <google/protobuf/reflection_ops.h>

@@ -385,4 +385,29 @@ Result<v1::RefillReplicaResponse> Admin::RefillReplica(const PartitionName& part
   return Change<v1::RefillReplicaResponse>(core_, std::move(request), std::move(options));
 }
 
+Result<int64_t> Admin::AlterAccess(v1::AlterAccessRequest change, CallOptions options) const {
+  const auto result = Change<v1::AlterAccessResponse>(core_, std::move(change), std::move(options));
+  if (!result.ok()) return result.error();
+  return result.value().catalog_position();
+}
+
+Result<v1::DescribeAccessResponse> Admin::DescribeAccess(const CallOptions& options) const {
+  v1::DescribeAccessRequest request;
+  request.set_page_size(kPageSize);
+  v1::DescribeAccessResponse whole;
+  for (int pages = 0; pages < kPagesMax; ++pages) {
+    const auto page = Read<v1::DescribeAccessResponse>(core_, request, options);
+    if (!page.ok()) return page.error();
+    whole.MergeFrom(page.value());
+    whole.clear_next_page_token();
+    if (page.value().next_page_token().empty()) return whole;
+    request.set_page_token(page.value().next_page_token());
+  }
+  return Incomplete();
+}
+
+Result<v1::DescribeCallerResponse> Admin::DescribeCaller(CallOptions options) const {
+  return Read<v1::DescribeCallerResponse>(core_, v1::DescribeCallerRequest(), std::move(options));
+}
+
 }  // namespace quorum::client

@@ -232,6 +232,16 @@ class Admin {
                                      std::optional<int64_t> timestamp_ms,
                                      CallOptions options = {}) const;
 
+  // Puts and deletes grants, tokens and quotas, all or none. Returns the catalog position from
+  // which a node shows the change. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  Result<int64_t> AlterAccess(v1::AlterAccessRequest change, CallOptions options = {}) const;
+
+  // All grants, tokens and quotas: the pages of the answer, joined.
+  Result<v1::DescribeAccessResponse> DescribeAccess(const CallOptions& options = {}) const;
+
+  // Returns the principal of the caller and its grants, as one node sees them. It needs no grant.
+  Result<v1::DescribeCallerResponse> DescribeCaller(CallOptions options = {}) const;
+
  private:
   const std::shared_ptr<ClientCore> core_;
 };

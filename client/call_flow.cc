@@ -57,8 +57,10 @@ void CallFlow::TryCandidate() {
   // earlier by that time.
   const Duration left = std::min(deadline_ - core_.loop.Now() - SendTimeMin(), Left());
   if (next_candidate_ == candidates_.size() || left <= Duration(0)) {
-    return AttemptFailed(NotSentError(
-        absl::StrCat("no node could be reached at ", absl::StrJoin(candidates_, ", "))));
+    Error error = NotSentError(
+        absl::StrCat("no node could be reached at ", absl::StrJoin(candidates_, ", ")));
+    error.unreached = candidates_;
+    return AttemptFailed(std::move(error));
   }
   address_ = candidates_[next_candidate_++];
   core_.pool.Connect(address_, std::min(left, core_.options.connect_timeout),
@@ -89,9 +91,16 @@ void CallFlow::AttemptFailed(Error error) {
   if (!ProvesRefusal(error)) unproven_ = true;
   if (error.code == google::rpc::DEADLINE_EXCEEDED) ++timeouts_;
   LearnFrom(error);
+  const bool refused_token = error.reason == v1::ERROR_REASON_UNAUTHENTICATED;
+  const bool expired_token = error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED;
+  Credentials* const credentials = core_.options.credentials.get();
+  const bool renewed =
+      (refused_token || expired_token) && credentials != nullptr && credentials->RenewToken();
   const bool may_repeat = !settings_.may_repeat || settings_.may_repeat();
   if (cancelled_ || !may_repeat) return Conclude(&error);
-  const std::optional<Duration> delay = retry_->AfterFailure(error, Left());
+  const std::optional<Duration> delay = refused_token && renewed
+                                            ? retry_->AfterNewToken(Left())
+                                            : retry_->AfterFailure(error, Left());
   if (error.origin == Error::Origin::kServer) judged_ = error;
   if (!delay.has_value()) {
     // "No node could be reached" hides the reason if a server has given one before.
@@ -135,6 +144,8 @@ void CallFlow::Conclude(const Error* error) {
 
 void CallFlow::LearnFrom(const Error& error) {
   if (error.origin == Error::Origin::kNotSent) return;
+  // The node is not at fault.
+  if (error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED) return;
   const LeaderHint hint = error.leader();
   const bool elsewhere = RetryPolicy::MayRepeat(CallKind::kRead, error) ||
                          RetryPolicy::MayRepeat(settings_.kind, error);

@@ -25,7 +25,7 @@ void RefreshNodes(ClientCore& core, const PartitionName& partition) {
 
 void AskForNodes(ClientCore& core) {
   using Refresh = UnaryCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>;
-  if (core.closing || core.loop.Now() < core.refresh_after) return;
+  if (core.closing || core.options.direct || core.loop.Now() < core.refresh_after) return;
   core.refresh_after = core.loop.Now() + kRefreshInterval;
   CallSettings settings;
   settings.options.timeout = kRefreshTimeout;

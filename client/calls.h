@@ -47,6 +47,9 @@ QUORUM_PREPARE(ListTopics, admin)
 QUORUM_PREPARE(DescribeTopic, admin)
 QUORUM_PREPARE(DescribeQuorum, admin)
 QUORUM_PREPARE(DescribeCluster, admin)
+QUORUM_PREPARE(AlterAccess, admin)
+QUORUM_PREPARE(DescribeAccess, admin)
+QUORUM_PREPARE(DescribeCaller, admin)
 #undef QUORUM_PREPARE
 
 // Tells the server in the request how much time it may take. For requests with a field `timeout`.

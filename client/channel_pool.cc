@@ -1,7 +1,5 @@
 #include "client/channel_pool.h"
 
-#include <grpcpp/create_channel.h>
-#include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 
 #include <algorithm>
@@ -58,13 +56,15 @@ ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
   Node& node = nodes_[address];
   NodeStubs& stubs = node.stubs;
   if (stubs.channel != nullptr) {
+    const grpc_connectivity_state state = stubs.channel->GetState(/*try_to_connect=*/false);
     const bool fails =
-        stubs.channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE;
-    if (!fails || loop_.Now() < node.made_at + kFailedChannelLife) return node;
-    node.in_doubt = true;
+        state == GRPC_CHANNEL_TRANSIENT_FAILURE && loop_.Now() >= node.made_at + kFailedChannelLife;
+    const bool ended = credentials_ != nullptr && node.was_ready && state == GRPC_CHANNEL_IDLE;
+    if (!fails && !ended) return node;
+    node.in_doubt = fails;
   }
-  stubs.channel =
-      grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), Arguments());
+  node.was_ready = false;
+  stubs.channel = MakeChannel(address, credentials_.get(), Arguments());
   stubs.log = v1::LogService::NewStub(stubs.channel);
   stubs.admin = v1::AdminService::NewStub(stubs.channel);
   node.made_at = loop_.Now();
@@ -77,6 +77,7 @@ void ChannelPool::Await(Node* node, MonoTime until, Connected connected) {
   const grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/true);
   if (state == GRPC_CHANNEL_READY) {
     node->in_doubt = false;
+    node->was_ready = true;
     return connected(&node->stubs);
   }
   const Duration left = until - loop_.Now();

@@ -12,6 +12,9 @@
 // failed look-up after ever longer pauses, up to two minutes. So a channel that fails is replaced
 // by a new one, which looks the name up at once.
 //
+// A channel keeps the TLS files from which it was made. So one whose connection has ended is
+// replaced too, and the next connection presents a renewed certificate.
+//
 // Thread: the event loop's.
 
 #pragma once
@@ -22,7 +25,9 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "client/credentials.h"
 #include "client/event_loop.h"
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
@@ -43,8 +48,9 @@ class ChannelPool {
   // Its members may be replaced later. A call that has started keeps its channel.
   using Connected = std::function<void(NodeStubs* node)>;
 
-  // `loop` must outlive the pool.
-  explicit ChannelPool(EventLoop& loop) : loop_(loop) {}
+  // `loop` must outlive the pool. `credentials` may be null.
+  explicit ChannelPool(EventLoop& loop, std::shared_ptr<Credentials> credentials = nullptr)
+      : loop_(loop), credentials_(std::move(credentials)) {}
 
   // Calls `connected` when the connection is established, when the first attempt to connect fails,
   // or when `time_max` has passed. If the state is known already, it calls it before it returns.
@@ -59,12 +65,14 @@ class ChannelPool {
     MonoTime made_at;
     // The channel replaces one that has failed, and has not connected yet.
     bool in_doubt = false;
+    bool was_ready = false;
   };
 
   Node& NodeAt(const std::string& address);
   void Await(Node* node, MonoTime until, Connected connected);
 
   EventLoop& loop_;
+  const std::shared_ptr<Credentials> credentials_;
   bool closed_ = false;
   // Bounded by the addresses that MetadataCache knows.
   std::map<std::string, Node> nodes_;

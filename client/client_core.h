@@ -34,9 +34,9 @@ struct ClientCore {
   ClientCore(ClientOptions client_options, uint64_t seed, std::vector<std::string> bootstrap)
       : options(std::move(client_options)),
         prng(seed),
-        cache(std::move(bootstrap)),
+        cache(std::move(bootstrap), options.direct),
         loop(clock),
-        pool(loop) {}
+        pool(loop, options.credentials) {}
 
   const ClientOptions options;
   const SystemClock clock;

@@ -6,10 +6,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "client/credentials.h"
 #include "client/error.h"
 #include "client/retry_policy.h"
 #include "service/base/time.h"
@@ -42,6 +44,13 @@ struct ClientOptions {
 
   // The seed of the random waits and of the spread; 0: taken from the clock.
   uint64_t seed = 0;
+
+  // TLS, a certificate and a token; see Credentials::Load. Null: plaintext.
+  std::shared_ptr<Credentials> credentials = nullptr;
+
+  // Call only the addresses of `bootstrap`, and none that the cluster names. The nodes forward the
+  // calls. This suits a tunnel, a load balancer, and the port of the peers.
+  bool direct = false;
 };
 
 // A failed attempt that will be repeated.

@@ -103,6 +103,10 @@ bool ProvesRefusal(const Error& error) {
   return false;
 }
 
+bool IsDenial(const Error& error) {
+  return error.code == google::rpc::UNAUTHENTICATED || error.code == google::rpc::PERMISSION_DENIED;
+}
+
 bool IsStall(const Error& error) { return error.metadata.count("stalled") > 0; }
 
 bool MayHaveHappened(const Error& error) {

@@ -65,6 +65,9 @@ struct Error {
   // How often the call was sent, this attempt included.
   int attempts = 0;
 
+  // The addresses that were tried, if the error is that no node could be reached.
+  std::vector<std::string> unreached = {};
+
   // Read from the metadata. Members that they do not name are empty.
   LeaderHint leader() const;
 
@@ -79,6 +82,10 @@ struct Error {
 // says so (our ErrorInfo with `outcome` = "refused"), or nothing was sent. Other errors prove
 // nothing, not even errors with a code such as INVALID_ARGUMENT.
 bool ProvesRefusal(const Error& error);
+
+// True if the caller is not authenticated, or has no grant for the call. An earlier attempt may
+// still have been executed; see Error::earlier_unproven.
+bool IsDenial(const Error& error);
 
 // True if a node has ended a tail because it cannot vouch for being current.
 bool IsStall(const Error& error);

@@ -7,8 +7,8 @@
 
 namespace quorum::client {
 
-MetadataCache::MetadataCache(std::vector<std::string> bootstrap)
-    : bootstrap_(std::move(bootstrap)) {
+MetadataCache::MetadataCache(std::vector<std::string> bootstrap, bool direct)
+    : bootstrap_(std::move(bootstrap)), direct_(direct) {
   CHECK(!bootstrap_.empty()) << "a client needs at least one bootstrap address";
 }
 
@@ -67,8 +67,9 @@ bool MetadataCache::LacksLeaderAddress(const PartitionName& partition) const {
 std::vector<std::string> MetadataCache::Candidates(const std::optional<PartitionName>& partition,
                                                    MonoTime now) const {
   std::vector<std::string> ordered;
-  const auto add = [&ordered](const std::string& address) {
+  const auto add = [this, &ordered](const std::string& address) {
     if (address.empty()) return;
+    if (direct_ && std::count(bootstrap_.begin(), bootstrap_.end(), address) == 0) return;
     if (std::find(ordered.begin(), ordered.end(), address) != ordered.end()) return;
     ordered.push_back(address);
   };

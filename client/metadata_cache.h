@@ -23,8 +23,9 @@ class MetadataCache {
   static constexpr size_t kPartitionsMax = 65536;
   static constexpr size_t kNodesMax = 1024;
 
-  // `bootstrap` is tried in this order until the client knows more.
-  explicit MetadataCache(std::vector<std::string> bootstrap);
+  // `bootstrap` is tried in this order until the client knows more. With `direct`, no other
+  // address becomes a candidate.
+  explicit MetadataCache(std::vector<std::string> bootstrap, bool direct = false);
 
   // Notes the leader that an answer or an error named, unless its epoch is older than that of the
   // known leader. If `address` is empty, the node's address from NoteNode is used.
@@ -64,6 +65,7 @@ class MetadataCache {
   };
 
   const std::vector<std::string> bootstrap_;
+  const bool direct_;
   std::map<PartitionName, Leader> leaders_;
   std::map<NodeId, std::string> nodes_;
   std::map<std::string, MonoTime> avoid_until_;

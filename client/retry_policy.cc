@@ -1,6 +1,7 @@
 #include "client/retry_policy.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace quorum::client {
 namespace {
@@ -15,6 +16,7 @@ bool IsTransient(CallKind kind, v1::ErrorReason reason) {
     case v1::ERROR_REASON_THROTTLED:
     case v1::ERROR_REASON_STORAGE_FULL:
     case v1::ERROR_REASON_SHUTTING_DOWN:
+    case v1::ERROR_REASON_CREDENTIAL_EXPIRED:
       return true;
     case v1::ERROR_REASON_REQUEST_TIMED_OUT:
       // The time of one attempt was over before the append reached the log, so it may be sent
@@ -67,8 +69,7 @@ bool RetryPolicy::MayRepeat(CallKind kind, const Error& error) {
 }
 
 std::optional<Duration> RetryPolicy::AfterFailure(const Error& error, Duration left) {
-  const Duration time_min = kind_ == CallKind::kRead ? kReadTimeMin : settings_.write_time_min;
-  if (!MayRepeat(kind_, error) || left <= time_min) return std::nullopt;
+  if (!MayRepeat(kind_, error) || left <= TimeMin()) return std::nullopt;
   if (PointsAtLeader(error) && hint_hops_ < settings_.hint_hops_max) {
     ++hint_hops_;
     return Duration(0);
@@ -81,7 +82,17 @@ std::optional<Duration> RetryPolicy::AfterFailure(const Error& error, Duration l
   return std::max(backoff, *error.retry_delay);
 }
 
+std::optional<Duration> RetryPolicy::AfterNewToken(Duration left) {
+  if (std::exchange(tried_new_token_, true) || left <= TimeMin()) return std::nullopt;
+  return std::min(Backoff(), left / 2);
+}
+
+Duration RetryPolicy::TimeMin() const {
+  return kind_ == CallKind::kRead ? kReadTimeMin : settings_.write_time_min;
+}
+
 void RetryPolicy::Reset() {
+  tried_new_token_ = false;
   failures_ = 0;
   hint_hops_ = 0;
 }

@@ -44,6 +44,9 @@ class RetryPolicy {
   // wait is always less than `left`. Empty: give up.
   std::optional<Duration> AfterFailure(const Error& error, Duration left);
 
+  // The same after UNAUTHENTICATED, if the token was read again. That is worth only one attempt.
+  std::optional<Duration> AfterNewToken(Duration left);
+
   // Call this after an attempt that has worked for a while, such as a stream that delivered
   // records. The next failure then counts as the first one.
   void Reset();
@@ -53,12 +56,15 @@ class RetryPolicy {
 
  private:
   Duration Backoff();
+  // With less time left, no attempt is made.
+  Duration TimeMin() const;
 
   const CallKind kind_;
   const RetrySettings settings_;
   Prng prng_;
   int failures_ = 0;
   int hint_hops_ = 0;
+  bool tried_new_token_ = false;
 };
 
 }  // namespace quorum::client

@@ -220,9 +220,11 @@ void AppendReport::Explain(const Failure& failure) {
   if (code == ExitCode::kRefused && error.code == google::rpc::INVALID_ARGUMENT) {
     advice = one ? "correct or remove that line" : "use --batch=1, which finds a wrong line";
   }
-  session_.Explain(absl::StrCat(what, ": ", lines,
-                                code == ExitCode::kUnknown ? ": outcome unknown" : ": refused"),
-                   WhyLine(error), advice);
+  if (code == ExitCode::kUnknown) {
+    session_.Explain(absl::StrCat(what, ": ", lines, ": outcome unknown"), WhyLine(error), advice);
+  } else {
+    session_.Explain(absl::StrCat(what, ": ", lines, ": refused"), error, advice);
+  }
   session_.streams.err << "  log: " << WayOn(failure) << "\n";
 }
 

@@ -26,6 +26,7 @@
 #include "client/quorumctl/backup_folder.h"
 #include "client/quorumctl/file.h"
 #include "client/quorumctl/manifest.h"
+#include "client/quorumctl/node_views.h"
 #include "client/quorumctl/verbs.h"
 #include "client/read.h"
 #include "service/base/crc32c.h"
@@ -88,6 +89,7 @@ Result<Manifest> PlanTopics(const Backup& command, const std::string& cluster_id
   if (manifest.all) {
     const Result<std::vector<Topic>> topics = session.admin.ListTopics(false, session.Call());
     if (!topics.ok()) return topics.error();
+    WarnOfHiddenTopics(session);
     for (const Topic& topic : topics.value()) names.insert(topic.name());
   }
   for (const std::string& name : names) {

@@ -14,6 +14,7 @@
 #include "client/quorumctl/backup_folder.h"
 #include "client/quorumctl/backup_series.h"
 #include "client/quorumctl/file.h"
+#include "client/quorumctl/node_views.h"
 #include "client/quorumctl/verbs.h"
 #include "service/base/system_clock.h"
 
@@ -115,6 +116,7 @@ ExitCode RunVerb(const BackupInto& command, Session& session) {
   const Result<std::vector<Topic>> topics = session.admin.ListTopics(false, session.Call());
   if (!topics.ok()) return session.Fail(CallKind::kRead, what, topics.error(), "quorumctl status");
   if (topics.value().empty()) {
+    WarnOfHiddenTopics(session);
     session.Tell({{"outcome", "empty"}}, "the cluster has no topic, so no backup was made");
     return ExitCode::kDone;
   }

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -37,9 +38,10 @@ class Resizing {
       if (!hopeless && waiting_.Pause(step.why)) continue;
       session_.Explain(absl::StrCat(what_, begun_ ? ": not finished in time, and it goes on"
                                                   : ": no answer in time, nothing was changed"),
-                       step.why,
+                       step.error,
                        answered_ ? "see what moves and why it waits: quorumctl status"
-                                 : "check --bootstrap, and that the nodes run");
+                                 : "check --bootstrap, and that the nodes run",
+                       step.why);
       return begun_ ? ExitCode::kUnknown : ExitCode::kUnreachable;
     }
   }
@@ -49,12 +51,13 @@ class Resizing {
     // Present if the command is over. A failure has been reported already.
     std::optional<ExitCode> end;
     std::string why = {};
+    Error error = {};
   };
 
   Step Round() {
-    if (command_.if_running && !answered_ && NobodyRunsAt(session_.bootstrap)) {
+    if (command_.if_running && !answered_ && NobodyRunsAt(session_.options.bootstrap)) {
       session_.Tell({{"size", command_.size}, {"running", false}},
-                    absl::StrCat("no node runs at ", absl::StrJoin(session_.bootstrap, ","),
+                    absl::StrCat("no node runs at ", absl::StrJoin(session_.options.bootstrap, ","),
                                  ", so there is nothing to resize"));
       return {ExitCode::kDone};
     }
@@ -80,9 +83,8 @@ class Resizing {
   Result<ClusterDescription> Describe() const {
     Result<ClusterDescription> best = session_.admin.DescribeCluster(waiting_.Call());
     if (best.ok() && IsFromController(best.value())) return best;
-    for (const std::string& address : OpenAddresses(session_.bootstrap)) {
-      ClientOptions options;
-      options.bootstrap = {address};
+    if (!best.ok() && IsDenial(best.error())) return best;
+    for (const ClientOptions& options : OptionsOfOpenAddresses()) {
       const QuorumClient client(options);
       Result<ClusterDescription> other = Admin(client).DescribeCluster(waiting_.Call());
       if (!other.ok()) continue;
@@ -90,6 +92,18 @@ class Resizing {
       if (!best.ok() || other.value().nodes_size() > best.value().nodes_size()) best = other;
     }
     return best;
+  }
+
+  std::vector<ClientOptions> OptionsOfOpenAddresses() const {
+    std::vector<ClientOptions> all;
+    for (const std::string& name : session_.options.bootstrap) {
+      std::shared_ptr<Credentials> credentials = session_.options.credentials;
+      if (credentials != nullptr) credentials = credentials->ForHost(HostAndPort(name).first);
+      for (const std::string& address : OpenAddresses({name})) {
+        all.emplace_back(session_.OptionsFor(address)).credentials = credentials;
+      }
+    }
+    return all;
   }
 
   Step Change(const ResizePlan& plan) {
@@ -149,10 +163,11 @@ class Resizing {
   }
 
   Step Failed(CallKind kind, const Error& error) const {
-    if (MayPass(error)) return {{}, WhyLine(error)};
+    if (MayPass(error)) return {{}, WhyLine(error), error};
     const std::string look = "quorumctl cluster describe";
-    if (begun_) return Refuse(WhyLine(error), Advice(error, ExitCode::kFailed, look));
-    return {session_.Fail(kind, what_, error, look)};
+    if (!begun_) return {session_.Fail(kind, what_, error, look)};
+    session_.Explain(what_ + ": failed halfway", error, Advice(error, ExitCode::kFailed, look));
+    return {ExitCode::kFailed};
   }
 
   Step Done(const ResizePlan& plan) const {

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/bootstrap.h"
 #include "client/quorumctl/arguments.h"
+#include "client/quorumctl/contexts.h"
 #include "client/quorumctl/definitions.h"
 #include "client/quorumctl/marked_words.h"
 #include "client/quorumctl/messages.h"
@@ -42,6 +43,35 @@ std::vector<std::string> NamesIn(const Words& words, const Command& command) {
     names.insert(names.end(), words.values.begin(), words.values.end());
   }
   return names;
+}
+
+// A broken context or an expired certificate must not stop the verbs that mend them.
+bool NeedsCluster(const Command& command) {
+  return !std::holds_alternative<CertsIssue>(command) &&
+         !std::holds_alternative<CertsCheck>(command) &&
+         !std::holds_alternative<TokenNew>(command) &&
+         !std::holds_alternative<ContextVerb>(command) &&
+         !std::holds_alternative<Completion>(command) && !std::holds_alternative<Verify>(command) &&
+         !std::holds_alternative<RecoverPlan>(command);
+}
+
+// Completes `line`, whose command is set, from the connection flags.
+absl::Status TakeConnection(const WordsRead& read, CommandLine* line) {
+  line->bootstrap = *ParseBootstrap(kBootstrapDefault);
+  const absl::StatusOr<Connection> connection = NeedsCluster(line->command)
+                                                    ? ChooseConnection(read.options)
+                                                    : ConnectionOfFlags(read.options);
+  if (!connection.ok()) return connection.status();
+  if (!connection->bootstrap.empty()) line->bootstrap = *ParseBootstrap(connection->bootstrap);
+  if (NeedsCluster(line->command)) {
+    line->credentials = connection->credentials;
+    line->direct = connection->direct;
+  }
+  ContextVerb* const context = std::get_if<ContextVerb>(&line->command);
+  if (context == nullptr || context->action != ContextVerb::Action::kSet) return absl::OkStatus();
+  context->connection = *connection;
+  if (!connection->bootstrap.empty()) return absl::OkStatus();
+  return absl::InvalidArgumentError("context set needs --bootstrap");
 }
 
 class Parser {
@@ -141,14 +171,6 @@ std::optional<ExitCode> Parser::Run(const std::vector<std::string>& words) {
 std::variant<CommandLine, ExitCode> Parser::Finish(const WordsRead& read) {
   const Words& words = definitions_.words();
   CommandLine line;
-  // The option has no check of its own, because CLI11 2.4 ignores a variable whose value fails it.
-  // The user would reach another cluster than the one that QUORUM_BOOTSTRAP should name.
-  auto bootstrap = ParseBootstrap(words.bootstrap);
-  if (!bootstrap.ok()) {
-    const char* source = read.options.count("--bootstrap") > 0 ? "--bootstrap" : "QUORUM_BOOTSTRAP";
-    return Mistake(absl::StrCat(source, ": ", bootstrap.status().message()));
-  }
-  line.bootstrap = *std::move(bootstrap);
   line.timeout = *ParseTimeout(words.timeout);
   line.timeout_given = definitions_.app().count("--timeout") > 0;
   if (words.output == "json") line.format = Format::kJson;
@@ -157,6 +179,11 @@ std::variant<CommandLine, ExitCode> Parser::Finish(const WordsRead& read) {
   MadeCommand made = definitions_.Make();
   if (const std::string* why = std::get_if<std::string>(&made)) return Mistake(*why);
   line.command = std::move(*std::get_if<Command>(&made));
+  // These options have no checks of their own, because CLI11 2.4 ignores a variable whose value
+  // fails one. The user would reach another cluster than the one that QUORUM_BOOTSTRAP should name.
+  if (const absl::Status status = TakeConnection(read, &line); !status.ok()) {
+    return Mistake(std::string(status.message()));
+  }
   for (const std::string& name : NamesIn(words, line.command)) {
     if (text::IsUtf8(name)) continue;
     return Mistake(absl::StrCat("a name must be UTF-8, and \"", text::Shown(name), "\" is not"));
@@ -179,13 +206,8 @@ std::variant<CommandLine, ExitCode> Parser::Finish(const WordsRead& read) {
 // The user is still typing this line, so its faults do not matter.
 CommandLine Parser::Complete(const std::vector<std::string>& words) const {
   CommandLine line;
-  const WordsRead read = ReadWords(tree_, words);
-  const auto bootstrap = read.options.find("--bootstrap");
-  const char* const set = std::getenv("QUORUM_BOOTSTRAP");
-  std::string nodes = set != nullptr ? set : kBootstrapDefault;
-  if (bootstrap != read.options.end()) nodes = bootstrap->second;
-  line.bootstrap = ParseBootstrap(nodes).value_or(std::vector<std::string>{"127.0.0.1:7101"});
   line.command = Suggest{SuggestionsFor(tree_, words)};
+  TakeConnection(ReadWords(tree_, words), &line).IgnoreError();
   return line;
 }
 

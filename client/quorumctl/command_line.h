@@ -18,6 +18,7 @@
 #include "client/partition_name.h"
 #include "client/quorumctl/completion.h"
 #include "client/quorumctl/exit_code.h"
+#include "client/quorumctl/security_commands.h"
 #include "client/tail_spec.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
@@ -309,7 +310,8 @@ using Command =
                  ClusterUpgrade, ReplicaRefill, ReadRange, ShowTable, SnapshotUpload,
                  SnapshotDownload, Backup, Verify, Restore, RecoverPlan, QuorumAlter, ChangeVoter,
                  NodeDrain, NodeRemove, NodePrepareStop, ClusterResize, TopicApply, BackupInto,
-                 Completion, Suggest>;
+                 Completion, Suggest, CertsIssue, CertsCheck, AccessChange, AccessList,
+                 AccessWhoami, AccessApply, TokenNew, TokenCreate, ContextVerb>;
 
 // The output format.
 enum class Format { kTable, kJson, kJsonText, kRaw };
@@ -321,6 +323,9 @@ struct CommandLine {
   bool timeout_given = false;
   Format format = Format::kTable;
   Command command;
+  // Both are empty for a verb that needs no cluster.
+  CredentialOptions credentials = {};
+  bool direct = false;
 };
 
 // Reads the words after the program's name. Help and version are written to `out`, mistakes to

@@ -26,6 +26,7 @@ Suggestions::Names NamesToSuggest(const std::string& argument) {
   if (argument == "TOPIC") return Suggestions::Names::kTopics;
   if (argument == "PARTITION") return Suggestions::Names::kPartitions;
   if (argument == "TOPIC|PARTITION") return Suggestions::Names::kTopicsAndPartitions;
+  if (argument == "CONTEXT") return Suggestions::Names::kContexts;
   return Suggestions::Names::kNone;
 }
 

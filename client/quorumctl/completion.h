@@ -20,8 +20,8 @@ struct Suggestion {
 };
 
 struct Suggestions {
-  // Names that only the cluster knows.
-  enum class Names { kNone, kTopics, kPartitions, kTopicsAndPartitions };
+  // Names that only the cluster knows, or the file of contexts.
+  enum class Names { kNone, kTopics, kPartitions, kTopicsAndPartitions, kContexts };
 
   std::vector<Suggestion> words;
   Names names = Names::kNone;

@@ -2,6 +2,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/contexts.h"
 #include "client/quorumctl/verbs.h"
 
 namespace quorum::client::quorumctl {
@@ -36,7 +37,12 @@ ExitCode RunVerb(const Completion& command, Session& session) {
 
 ExitCode RunVerb(const Suggest& command, Session& session) {
   std::vector<Suggestion> words = command.suggestions.words;
-  if (command.suggestions.names != Names::kNone) {
+  if (command.suggestions.names == Names::kContexts) {
+    const Contexts contexts = ReadContexts().value_or(Contexts());
+    for (const auto& [name, connection] : contexts.by_name) {
+      if (absl::StartsWith(name, command.suggestions.typed)) words.push_back({name});
+    }
+  } else if (command.suggestions.names != Names::kNone) {
     // Without a cluster there are no names to suggest, and a shell has no place to show an error.
     const auto topics = session.admin.ListTopics(/*internal=*/false, session.Call());
     if (topics.ok()) {

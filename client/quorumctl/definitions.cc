@@ -114,6 +114,7 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
                   "values, raw for bare values or names")
       ->check(CLI::IsMember({"table", "json", "json-text", "raw"}))
       ->capture_default_str();
+  DefineConnection();
   DefineTopicVerbs();
   DefineAppend();
   DefineReading();
@@ -121,6 +122,10 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
   DefineBackups();
   DefineRecovery();
   DefineClusterVerbs();
+  DefineCerts();
+  DefineAccess();
+  DefineQuotas();
+  DefineContexts();
   DefineHelpers();
   PrepareValues(&app_);
 }

@@ -39,6 +39,11 @@ struct Words {
   std::string assignment;
   std::string into;
   std::string http;
+  std::string role;
+  std::string write_rate;
+  std::string read_rate;
+  // For options whose values are taken from WordsRead.
+  std::string unread;
   std::vector<std::string> config;
   std::vector<std::string> nodes;
   std::vector<std::string> values;
@@ -49,6 +54,8 @@ struct Words {
   uint64_t topic_id = 0;
   uint32_t batch = 1;
   uint32_t keep = 0;
+  uint32_t calls = 0;
+  int32_t days = 365;
   int64_t max_records = 0;
   int64_t last = 0;
   int64_t expected_offset = 0;
@@ -80,6 +87,8 @@ struct Words {
   bool reduce = false;
   bool lost = false;
   bool if_running = false;
+  bool renew = false;
+  bool prune = false;
 };
 
 // A command, or the reason why these words do not make one.
@@ -115,6 +124,11 @@ class Definitions {
   void DefineSnapshots();
   void DefineBackups();
   void DefineRecovery();
+  void DefineConnection();
+  void DefineCerts();
+  void DefineAccess();
+  void DefineQuotas();
+  void DefineContexts();
   // Adds a verb below `parent`. `make` turns it into a command.
   CLI::App* AddVerb(CLI::App* parent, const std::string& name, const char* help, MakeCommand make);
   CLI::Option* AddName(CLI::App* verb, const std::string& help);

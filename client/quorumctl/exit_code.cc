@@ -6,6 +6,11 @@ namespace quorum::client::quorumctl {
 
 ExitCode ExitCodeOf(CallKind kind, const Error& error) {
   if (error.origin == Error::Origin::kNotSent) return ExitCode::kUnreachable;
+  // A change is repeated only after a certain refusal, and a read has no effect.
+  if (IsDenial(error)) {
+    const bool open = kind == CallKind::kIdempotent && error.earlier_unproven;
+    return open ? ExitCode::kUnknown : ExitCode::kDenied;
+  }
   const bool ours = error.origin == Error::Origin::kServer;
   switch (kind) {
     case CallKind::kChange:
@@ -24,6 +29,7 @@ ExitCode ExitCodeOf(const AppendOutcome& outcome) {
                         [](const Committed&) { return ExitCode::kDone; },
                         [](const Refused& refused) {
                           const Error& error = refused.error;
+                          if (IsDenial(error)) return ExitCode::kDenied;
                           if (error.code == google::rpc::NOT_FOUND) return ExitCode::kNotFound;
                           const bool unreachable = error.origin == Error::Origin::kNotSent &&
                                                    error.code == google::rpc::UNAVAILABLE;

@@ -151,6 +151,18 @@ bool LinkPrivateFile(const std::string& existing, const std::string& path) {
          linkat(AT_FDCWD, existing.c_str(), AT_FDCWD, path.c_str(), AT_SYMLINK_FOLLOW) == 0;
 }
 
+std::optional<Error> ReplaceFile(const std::string& path, absl::string_view content,
+                                 File::Mode mode) {
+  const std::string partial = path + ".partial";
+  Result<File> file = File::Open(partial, mode);
+  if (!file.ok()) return file.error();
+  std::optional<Error> error = file.value().Truncate(0);
+  if (!error.has_value()) error = file.value().Append(content);
+  if (!error.has_value()) error = file.value().Publish(path);
+  if (error.has_value()) unlink(partial.c_str());
+  return error;
+}
+
 std::optional<Error> RemoveFile(const std::string& path) {
   if (unlink(path.c_str()) != 0 && errno != ENOENT) return Cannot("remove", path);
   return std::nullopt;

@@ -68,6 +68,10 @@ class File {
 // that, or if anybody but this user has access to the file.
 [[nodiscard]] bool LinkPrivateFile(const std::string& existing, const std::string& path);
 
+// Gives `path` this content in one step, durably.
+[[nodiscard]] std::optional<Error> ReplaceFile(const std::string& path, absl::string_view content,
+                                               File::Mode mode);
+
 // Succeeds if the file is missing.
 [[nodiscard]] std::optional<Error> RemoveFile(const std::string& path);
 

@@ -29,7 +29,8 @@ Exit codes:
   4  no node could be reached and nothing was sent, or a read got no answer in time
   5  refused: the append or change was not done and never will be
   6  unknown: the append or change may have been done; check that before you repeat it
-     (for an input of several records, 3 to 6 are about the first one that was not committed)
+  7  not authenticated, or a grant is missing; the append or change was not done
+     (for an input of several records, 3 to 7 are about the first one that was not committed)
  10  for status: a partition has no leader)";
 
 inline constexpr char kTopicHelp[] = R"(Create, change, trim, delete, list and describe topics.

@@ -40,6 +40,12 @@ std::string DrainLine(const ClusterDescription::Node& node) {
                       node.hold_reason().empty() ? "" : "; ", text::Escaped(node.hold_reason()));
 }
 
+Standing AfterFailedLook(const std::string& what, const Error& error, const Session& session) {
+  if (!IsDenial(error)) return {{}, {}, WhyLine(error)};
+  session.Explain(what + ": it goes on, but the wait was denied", error, "");
+  return {ExitCode::kUnknown};
+}
+
 ExitCode AwaitChange(const Session& session, const std::string& what, std::optional<Duration> limit,
                      const std::function<Standing()>& look) {
   const SystemClock clock;

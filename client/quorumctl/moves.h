@@ -37,6 +37,9 @@ struct Standing {
   std::string why = {};
 };
 
+// The wait goes on after a failed call, unless it is denied.
+Standing AfterFailedLook(const std::string& what, const Error& error, const Session& session);
+
 // Calls `look` again and again, and draws a progress bar, until it names an end. After `limit`,
 // reports that `what` goes on, and returns kUnknown.
 ExitCode AwaitChange(const Session& session, const std::string& what, std::optional<Duration> limit,

@@ -25,7 +25,7 @@ void TellDrain(const Node& node, const Session& session) {
 
 Standing LookAtDrain(NodeId id, const std::string& what, const Session& session) {
   const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
-  if (!cluster.ok()) return {{}, {}, WhyLine(cluster.error())};
+  if (!cluster.ok()) return AfterFailedLook(what, cluster.error(), session);
   const auto& nodes = cluster.value().nodes();
   // The catalog of another node may be older than the drain. Only the controller says `live`.
   if (std::none_of(nodes.begin(), nodes.end(), [](const Node& node) { return node.has_live(); })) {

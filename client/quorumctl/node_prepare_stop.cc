@@ -14,6 +14,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/handshake.h"
+#include "client/quorumctl/node_views.h"
 #include "client/quorumctl/probes.h"
 #include "client/quorumctl/status_rows.h"
 #include "client/quorumctl/stop_verdict.h"
@@ -55,7 +57,7 @@ class StopPreparation {
 
   ExitCode Run() {
     Step step = Look();
-    while (!step.may_stop && waiting_.Pause(step.why)) {
+    while (!step.may_stop && !shut_out_.has_value() && waiting_.Pause(step.why)) {
       // A round without an answer must not hide the partitions of the one before it.
       Step next = Look();
       if (next.may_stop || !next.partitions.empty() || step.partitions.empty())
@@ -68,6 +70,10 @@ class StopPreparation {
       return ExitCode::kDone;
     }
     SetStopNotice(http_, "none");
+    if (shut_out_.has_value()) {
+      return session_.Fail(CallKind::kRead, absl::StrCat("prepare the stop of node ", self_),
+                           *shut_out_, "quorumctl status");
+    }
     if (session_.json) {
       session_.Tell({{"nodeId", self_},
                      {"mayStop", false},
@@ -94,28 +100,29 @@ class StopPreparation {
       session_.Warn(absl::StrCat("no node takes the notice of this stop at ", http_,
                                  ", so another node may stop at the same time"));
     }
-    if (NobodyRunsAt(session_.bootstrap)) {
+    if (NobodyRunsAt(session_.options.bootstrap)) {
       if (noticed == Noticed::kRefused) return {true, "it does not run"};
       return {false, "the node runs, but no node is at the addresses of --bootstrap"};
     }
     const Result<ClusterDescription> cluster = session_.admin.DescribeCluster(waiting_.Call());
-    if (!cluster.ok()) return Unanswered(WhyLine(cluster.error()));
+    if (!cluster.ok()) return Failed(cluster.error());
     const auto& nodes = cluster.value().nodes();
     const auto own = std::find_if(nodes.begin(), nodes.end(),
                                   [this](const auto& node) { return node.node_id() == self_; });
     if (own == nodes.end()) return {true, "it has not joined the cluster"};
     // With a wrong --http the node may run all the same, so its own port decides.
     if (noticed == Noticed::kRefused && !own->endpoints().empty() &&
-        NobodyRunsAt({own->endpoints(0).address()})) {
+        NobodyRunsAt({AddressOf(*own, session_.options.direct)})) {
       return {true, "it does not run"};
     }
     Result<std::vector<StatusRow>> rows = ReadRows(session_.admin, {}, waiting_.Call());
-    if (!rows.ok()) return Unanswered(WhyLine(rows.error()));
+    if (!rows.ok()) return Failed(rows.error());
     if (const auto error = AddAssignments(session_.admin, waiting_.Call(), &rows.value())) {
-      return Unanswered(WhyLine(*error));
+      return Failed(*error);
     }
     const auto judge = [&] {
-      return JudgeStop(self_, cluster.value(), rows.value(), AskNeighbours(cluster.value(), self_));
+      return JudgeStop(self_, cluster.value(), rows.value(),
+                       AskNeighbours(cluster.value(), self_, session_.options));
     };
     StopVerdict verdict = judge();
     if (verdict.partitions.empty()) {
@@ -129,6 +136,16 @@ class StopPreparation {
     return {verdict.partitions.empty(), verdict.why, verdict.partitions};
   }
 
+  // Wrong credentials say nothing about the cluster, so they must not pass for its silence.
+  Step Failed(const Error& error) {
+    Credentials* const credentials = session_.options.credentials.get();
+    if (!IsDenial(error) && !FindHandshakeFault(error.unreached, credentials).has_value()) {
+      return Unanswered(WhyLine(error));
+    }
+    shut_out_ = error;
+    return {false, WhyLine(error)};
+  }
+
   Step Unanswered(const std::string& why) {
     if (!silent_since_.has_value()) silent_since_ = waiting_.elapsed();
     if (waiting_.elapsed() - *silent_since_ < std::min(kStopSilenceMax, session_.timeout / 2)) {
@@ -140,6 +157,7 @@ class StopPreparation {
   // After a refusal, the next round tries again.
   void BeginOwnDrain() {
     const auto left = session_.admin.DrainNode(NodeId(self_), Drain::kMove, waiting_.Call());
+    if (!left.ok() && IsDenial(left.error())) shut_out_ = left.error();
     if ((!left.ok() && !MayHaveHappened(left.error())) || std::exchange(drains_, true)) return;
     session_.streams.err << "a higher node is gone, so node " << self_
                          << " is drained until it may stop\n";
@@ -160,6 +178,8 @@ class StopPreparation {
   const Session& session_;
   Waiting waiting_;
   std::optional<Duration> silent_since_;
+  // The failure that shows that the credentials are not good enough.
+  std::optional<Error> shut_out_;
   bool warned_ = false;
   bool drains_ = false;
 };

@@ -5,10 +5,9 @@
 #define CPPHTTPLIB_OPENSSL_SUPPORT
 #define CPPHTTPLIB_ZLIB_SUPPORT
 
+#include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
 #include <grpcpp/completion_queue.h>
-#include <grpcpp/create_channel.h>
-#include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 #include <httplib.h>
 #include <netdb.h>
@@ -28,6 +27,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "client/grpc_time.h"
+#include "client/quorumctl/node_views.h"
 #include "grpc/health/v1/health.grpc.pb.h"
 #include "service/base/check.h"
 
@@ -39,22 +39,25 @@ using grpc::health::v1::HealthCheckResponse;
 
 constexpr int kProbeSeconds = 2;
 
-// The host without brackets, and the port.
-std::pair<std::string, std::string> HostAndPort(absl::string_view address) {
-  const size_t colon = address.rfind(':');
-  return {std::string(absl::StripSuffix(absl::StripPrefix(address.substr(0, colon), "["), "]")),
-          std::string(address.substr(colon + 1))};
+// Returns the socket, or the reason as a negative errno.
+int ConnectedSocket(const addrinfo& at) {
+  const int descriptor = socket(at.ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (descriptor < 0) return -errno;
+  const timeval limit = {kProbeSeconds, 0};
+  setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+  setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+  if (connect(descriptor, at.ai_addr, at.ai_addrlen) == 0) return descriptor;
+  const int error = errno;
+  close(descriptor);
+  return -error;
 }
 
 // Returns 0, or the reason as an errno.
 int TryToConnect(const addrinfo& at) {
-  const int descriptor = socket(at.ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (descriptor < 0) return errno;
-  const timeval limit = {kProbeSeconds, 0};
-  setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
-  const int error = connect(descriptor, at.ai_addr, at.ai_addrlen) == 0 ? 0 : errno;
+  const int descriptor = ConnectedSocket(at);
+  if (descriptor < 0) return -descriptor;
   close(descriptor);
-  return error;
+  return 0;
 }
 
 std::string NumericAddress(const addrinfo& at, const std::string& port) {
@@ -110,15 +113,35 @@ Neighbour AnswerOf(const HealthQuestion& question) {
 }
 
 // A new channel for each round looks the name up again, and has no back-off.
-std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address) {
+std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, Credentials* credentials) {
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-  return grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+  return MakeChannel(address, credentials, arguments);
 }
 
 }  // namespace
+
+std::pair<std::string, std::string> HostAndPort(absl::string_view address) {
+  const size_t colon = address.rfind(':');
+  return {std::string(absl::StripSuffix(absl::StripPrefix(address.substr(0, colon), "["), "]")),
+          std::string(address.substr(colon + 1))};
+}
+
+int ConnectTo(const std::string& address) {
+  const auto [host, port] = HostAndPort(address);
+  addrinfo hints = {};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) return -1;
+  int descriptor = -1;
+  for (const addrinfo* at = found; at != nullptr && descriptor < 0; at = at->ai_next) {
+    descriptor = ConnectedSocket(*at);
+  }
+  freeaddrinfo(found);
+  return std::max(descriptor, -1);
+}
 
 bool NobodyRunsAt(const std::vector<std::string>& addresses) {
   return std::all_of(addresses.begin(), addresses.end(),
@@ -134,7 +157,8 @@ std::vector<std::string> OpenAddresses(const std::vector<std::string>& addresses
   return open;
 }
 
-Neighbours AskNeighbours(const ClusterDescription& cluster, int32_t self) {
+Neighbours AskNeighbours(const ClusterDescription& cluster, int32_t self,
+                         const ClientOptions& options) {
   grpc::CompletionQueue queue;
   std::list<HealthQuestion> questions;
   Neighbours neighbours;
@@ -142,7 +166,8 @@ Neighbours AskNeighbours(const ClusterDescription& cluster, int32_t self) {
     if (node.node_id() == self || node.drained()) continue;
     neighbours[node.node_id()] = node.endpoints().empty() ? Neighbour::kDown : Neighbour::kStays;
     if (node.endpoints().empty()) continue;
-    const auto stub = Health::NewStub(FreshChannel(node.endpoints(0).address()));
+    const auto stub =
+        Health::NewStub(FreshChannel(AddressOf(node, options.direct), options.credentials.get()));
     for (const Neighbour stage : {Neighbour::kWantsToStop, Neighbour::kStops}) {
       HealthQuestion& question = questions.emplace_back();
       question.node = node.node_id();

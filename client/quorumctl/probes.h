@@ -7,12 +7,21 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "client/admin.h"
 #include "client/quorumctl/stop_verdict.h"
 
 namespace quorum::client::quorumctl {
+
+// The host without brackets, and the port.
+std::pair<std::string, std::string> HostAndPort(absl::string_view address);
+
+// A socket that is connected to one of the addresses behind HOST:PORT, or -1. The caller closes it.
+// Each of its operations has a time limit.
+int ConnectTo(const std::string& address);
 
 // True if each HOST:PORT has an unknown name, or only addresses that refuse a connection. Silence
 // of a host or of the name server proves nothing.
@@ -22,8 +31,10 @@ bool NobodyRunsAt(const std::vector<std::string>& addresses);
 std::vector<std::string> OpenAddresses(const std::vector<std::string>& addresses);
 
 // Asks all nodes at the same time for their stop notices (service/server/health/stop_notice.h).
-// Leaves out `self` and the drained nodes.
-Neighbours AskNeighbours(const ClusterDescription& cluster, int32_t self);
+// Leaves out `self` and the drained nodes. With `direct` it uses the peer ports, because the caller
+// is then usually a node, which has no grant on a client port.
+Neighbours AskNeighbours(const ClusterDescription& cluster, int32_t self,
+                         const ClientOptions& options);
 
 // Sets the stop notice of the node whose HTTP port is `http`. `stage` is none, wanted or begun.
 enum class Noticed { kYes, kNoSuchPage, kRefused, kSilent };

@@ -112,7 +112,7 @@ Standing LookAtPlans(const std::string& what, Plans* open, const Session& sessio
                     "see which topics exist: quorumctl topic list");
     return {ExitCode::kFailed};
   }
-  if (!quorums.ok()) return {{}, {}, WhyLine(quorums.error())};
+  if (!quorums.ok()) return AfterFailedLook(what, quorums.error(), session);
   std::string why;
   for (const PartitionQuorum& quorum : quorums.value().partitions()) {
     const std::string name = absl::StrCat(open->topic, ":", quorum.partition());

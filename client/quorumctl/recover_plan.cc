@@ -150,6 +150,11 @@ ExitCode RunVerb(const RecoverPlan& command, Session& session) {
   if (const std::optional<Error> error = WritePlanFile(*plan, command.plan_file)) {
     return session.GiveUp(kFailure, *error, "name another file with --to");
   }
+  if (plan->partitions.front().partition == kMetadataPartition) {
+    session.Warn(
+        "the catalog may lose its last changes, so revoked grants and deleted tokens may return; "
+        "check quorumctl access list after the recovery");
+  }
   session.Tell(PlanJson(*plan), PlanText(*plan, command.plan_file));
   return ExitCode::kDone;
 }

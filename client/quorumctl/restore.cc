@@ -175,7 +175,7 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
     return ExitCode::kRefused;
   }
   if (const auto error = Fill(command, checked, destination.value(), session)) {
-    session.Explain(absl::StrCat(what, ": the topic exists, but may lack records"), WhyLine(*error),
+    session.Explain(absl::StrCat(what, ": the topic exists, but may lack records"), *error,
                     "remove the cause; the same command then continues the restore");
     return ExitCode::kUnknown;
   }

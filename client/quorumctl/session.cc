@@ -4,8 +4,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "client/quorumctl/handshake.h"
 #include "client/quorumctl/messages.h"
 #include "client/quorumctl/topic_settings.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -17,6 +19,8 @@ std::string Verdict(ExitCode code) {
   switch (code) {
     case ExitCode::kRefused:
       return "refused, nothing was changed";
+    case ExitCode::kDenied:
+      return "denied, nothing was changed";
     case ExitCode::kUnknown:
       return "outcome unknown, it may have been done";
     case ExitCode::kNotFound:
@@ -80,6 +84,8 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
       return "see the nodes and their states: quorumctl cluster describe";
     case v1::ERROR_REASON_NODE_IN_USE:
       return "move its replicas away first: quorumctl node drain NODE --wait";
+    case v1::ERROR_REASON_QUOTA_EXCEEDED:
+      return "ask for fewer --partitions, or raise the limit with quorumctl quota set --topic";
     default:
       return absl::StrCat("see the current state: ", look);
   }
@@ -102,15 +108,39 @@ std::string WhyLine(const Error& error) {
   return MessageLine(line);
 }
 
+ClientOptions Session::OptionsFor(const std::string& address) const {
+  ClientOptions one;
+  one.bootstrap = {address};
+  one.credentials = options.credentials;
+  one.direct = true;
+  return one;
+}
+
+absl::Status Session::UseInput(const std::string& path,
+                               const std::function<absl::Status(text::ByteSource&)>& use) const {
+  absl::Status status;
+  if (path == "-") {
+    text::StreamSource stream(streams.in);
+    status = use(streams.in_source != nullptr ? *streams.in_source : stream);
+  } else {
+    const auto source = text::DescriptorSource::Open(path);
+    status = source.ok() ? use(**source) : source.status();
+  }
+  if (status.ok()) return status;
+  return absl::Status(
+      status.code(),
+      absl::StrCat(path == "-" ? "standard input" : text::Shown(path), ": ", status.message()));
+}
+
 CallOptions Session::Call() const {
-  CallOptions options;
-  options.timeout = timeout;
+  CallOptions call;
+  call.timeout = timeout;
   if (streams.err_is_terminal) {
-    options.on_retry = [&err = streams.err](const RetryNotice& notice) {
+    call.on_retry = [&err = streams.err](const RetryNotice& notice) {
       err << kClearLine << "trying again: " << MessageLine(notice.error.ToString()) << std::flush;
     };
   }
-  return options;
+  return call;
 }
 
 void Session::ClearProgress() const {
@@ -125,6 +155,19 @@ void Session::Explain(const std::string& what, const std::string& why,
   streams.err << FailureText(what, why, advice, streams.err_has_colour);
 }
 
+void Session::Explain(const std::string& what, const Error& error, const std::string& advice,
+                      const std::string& why) const {
+  const std::string reason = why.empty() ? WhyLine(error) : why;
+  Credentials* const credentials = options.credentials.get();
+  if (IsDenial(error)) {
+    const bool has_token = credentials != nullptr && !credentials->options().token_file.empty();
+    return Explain(what, reason, DenialAdvice(error, need, has_token));
+  }
+  const std::optional<HandshakeFault> fault = FindHandshakeFault(error.unreached, credentials);
+  if (!fault.has_value()) return Explain(what, reason, advice);
+  Explain(what, absl::StrCat(reason, "; ", fault->cause), fault->advice);
+}
+
 void Session::Warn(const std::string& warning) const {
   ClearProgress();
   streams.err << "warning: " << MessageLine(warning) << "\n";
@@ -132,7 +175,11 @@ void Session::Warn(const std::string& warning) const {
 
 void Session::Report(const std::string& what, const Error& error, ExitCode code,
                      const std::string& look) const {
-  Explain(absl::StrCat(what, ": ", Verdict(code)), WhyLine(error), Advice(error, code, look));
+  const std::string verdict = absl::StrCat(what, ": ", Verdict(code));
+  const std::string advice = Advice(error, code, look);
+  // A missing grant matters less than an attempt that may have been executed.
+  if (code == ExitCode::kUnknown) return Explain(verdict, WhyLine(error), advice);
+  Explain(verdict, error, advice);
 }
 
 ExitCode Session::Fail(CallKind kind, const std::string& what, const Error& error,
@@ -170,14 +217,14 @@ ExitCode Session::FailSettings(const std::string& what, const Error& error,
   const ExitCode code = ExitCodeOf(CallKind::kChange, error);
   const std::string units =
       error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "";
-  Explain(absl::StrCat(what, ": ", Verdict(code)), WhyLine(error),
+  Explain(absl::StrCat(what, ": ", Verdict(code)), error,
           units.empty() ? Advice(error, code, look) : units);
   return code;
 }
 
 ExitCode Session::GiveUp(const std::string& what, const Error& error,
                          const std::string& advice) const {
-  Explain(absl::StrCat(what, ": failed"), WhyLine(error), advice);
+  Explain(absl::StrCat(what, ": failed"), error, advice);
   return ExitCodeOf(CallKind::kRead, error);
 }
 

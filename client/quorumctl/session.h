@@ -9,18 +9,21 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <istream>
 #include <optional>
 #include <ostream>
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "client/admin.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/quorum_client.h"
 #include "client/quorumctl/exit_code.h"
 #include "client/quorumctl/json.h"
+#include "client/quorumctl/roles.h"
 #include "client/retry_policy.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/time.h"
@@ -58,7 +61,25 @@ struct Session {
   std::optional<Duration> wait_limit = {};
   // The form of keys and values if `json` is set.
   JsonBytes json_bytes = JsonBytes::kBase64;
-  std::vector<std::string> bootstrap = {};
+  // Those of `client`.
+  ClientOptions options = {};
+  Need need = {};
+
+  // The options for a client that calls only this address, with the same credentials.
+  ClientOptions OptionsFor(const std::string& address) const;
+
+  // Reads a file, or standard input for "-". An error begins with the name of the input.
+  template <typename T>
+  absl::StatusOr<T> ReadInput(const std::string& path,
+                              absl::StatusOr<T> (*read)(text::ByteSource&)) const {
+    absl::StatusOr<T> value;
+    const absl::Status status =
+        UseInput(path, [&](text::ByteSource& source) { return (value = read(source)).status(); });
+    if (!status.ok()) return status;
+    return value;
+  }
+  absl::Status UseInput(const std::string& path,
+                        const std::function<absl::Status(text::ByteSource&)>& use) const;
 
   // The options for a call: the time-out, and progress if `err` is a terminal.
   CallOptions Call() const;
@@ -74,6 +95,10 @@ struct Session {
 
   // Writes the three lines of a failure: what happened, why, and what to do.
   void Explain(const std::string& what, const std::string& why, const std::string& advice) const;
+  // The same for a failed call. After a denial or a failed handshake it gives its own advice. An
+  // empty `why` is that of the error.
+  void Explain(const std::string& what, const Error& error, const std::string& advice,
+               const std::string& why = "") const;
 
   // Writes one line about input that is valid, but probably a mistake.
   void Warn(const std::string& warning) const;

@@ -8,6 +8,7 @@
 #include "client/quorumctl/colour.h"
 #include "client/quorumctl/entries.h"
 #include "client/quorumctl/moves.h"
+#include "client/quorumctl/node_views.h"
 #include "client/quorumctl/status_rows.h"
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
@@ -224,6 +225,7 @@ ExitCode ShowOnce(const Status& command, Session& session) {
                                        : TextOf(look.value(), session.streams.out_rows,
                                                 session.streams.out_has_colour))
                       << std::flush;
+  WarnOfExpiringCertificates(look.value().cluster, session);
   const auto& rows = look.value().rows;
   const bool leaderless = !rows.empty() && rows.front().state == StatusRow::State::kLeaderless;
   return leaderless ? ExitCode::kUnhealthy : ExitCode::kDone;
@@ -240,7 +242,7 @@ ExitCode RunVerb(const Status& command, Session& session) {
     const ExitCode code = ShowOnce(command, session);
     // The program that read the pipe has ended.
     if (!session.streams.out) return code;
-    if (code == ExitCode::kNotFound) return code;
+    if (code == ExitCode::kNotFound || code == ExitCode::kDenied) return code;
     MutexLock lock(&mutex);
     never.WaitFor(&mutex, *command.watch);
     if (!session.json && session.streams.out_rows == 0) session.streams.out << "\n";

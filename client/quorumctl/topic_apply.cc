@@ -15,23 +15,11 @@
 #include "client/quorumctl/topics_file.h"
 #include "client/quorumctl/verbs.h"
 #include "client/quorumctl/waiting.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
 constexpr char kApplying[] = "apply topics";
-
-absl::StatusOr<std::vector<TopicSpec>> LoadTopicsFile(const std::string& path, Streams& streams) {
-  if (path == "-") {
-    text::StreamSource stream(streams.in);
-    return ReadTopicsFile(streams.in_source != nullptr ? *streams.in_source : stream);
-  }
-  const auto source = text::DescriptorSource::Open(path);
-  if (!source.ok()) return source.status();
-  return ReadTopicsFile(**source);
-}
 
 class TopicApplication {
  public:
@@ -49,7 +37,7 @@ class TopicApplication {
       session_.Explain(
           absl::StrCat(kApplying, obstacle->passes ? ": the time is over" : ": refused",
                        changed_ ? ", and only a part is done" : ", nothing was changed"),
-          obstacle->why, obstacle->advice);
+          obstacle->error, obstacle->advice, obstacle->why);
       if (!changed_) return obstacle->code;
       return obstacle->passes ? ExitCode::kUnknown : ExitCode::kFailed;
     }
@@ -63,6 +51,7 @@ class TopicApplication {
     ExitCode code = ExitCode::kRefused;
     std::string why;
     std::string advice;
+    Error error = {};
   };
 
   static Obstacle ObstacleOf(CallKind kind, const std::string& topic, const Error& error) {
@@ -72,7 +61,7 @@ class TopicApplication {
     const ExitCode code = ExitCodeOf(kind, error);
     return {overtaken || MayPass(error), code,
             absl::StrCat(topic, topic.empty() ? "" : ": ", WhyLine(error)),
-            Advice(error, code, "quorumctl topic list")};
+            Advice(error, code, "quorumctl topic list"), error};
   }
 
   TopicSpec WithDefault(TopicSpec spec) const {
@@ -174,11 +163,10 @@ class TopicApplication {
 }  // namespace
 
 ExitCode RunVerb(const TopicApply& command, Session& session) {
-  absl::StatusOr<std::vector<TopicSpec>> wanted = LoadTopicsFile(command.file, session.streams);
+  absl::StatusOr<std::vector<TopicSpec>> wanted = session.ReadInput(command.file, ReadTopicsFile);
   if (!wanted.ok()) {
     session.Explain(absl::StrCat(kApplying, ": failed, nothing was changed"),
-                    absl::StrCat(command.file == "-" ? "standard input" : text::Shown(command.file),
-                                 ": ", wanted.status().message()),
+                    std::string(wanted.status().message()),
                     "quorumctl topic apply --help shows a file");
     return ExitCode::kFailed;
   }

@@ -43,6 +43,15 @@ ExitCode RunVerb(const NodePrepareStop& command, Session& session);
 ExitCode RunVerb(const ClusterResize& command, Session& session);
 ExitCode RunVerb(const TopicApply& command, Session& session);
 ExitCode RunVerb(const BackupInto& command, Session& session);
+ExitCode RunVerb(const CertsIssue& command, Session& session);
+ExitCode RunVerb(const CertsCheck& command, Session& session);
+ExitCode RunVerb(const AccessChange& command, Session& session);
+ExitCode RunVerb(const AccessList& command, Session& session);
+ExitCode RunVerb(const AccessWhoami& command, Session& session);
+ExitCode RunVerb(const AccessApply& command, Session& session);
+ExitCode RunVerb(const TokenNew& command, Session& session);
+ExitCode RunVerb(const TokenCreate& command, Session& session);
+ExitCode RunVerb(const ContextVerb& command, Session& session);
 ExitCode RunVerb(const Completion& command, Session& session);
 ExitCode RunVerb(const Suggest& command, Session& session);
 

@@ -228,6 +228,11 @@ class OperationsTest(unittest.TestCase):
         flags |= {f"no{flag}" for flag in re.findall(r"DEFINE_bool\(\s*(\w+),", text)}
         for document in pages("docs/operations/") + ["docs/reference.md", "deploy/README.md"]:
             named = re.findall(r"`--([a-z-]+)", read(document))
+            if document == "docs/reference.md":
+                # This page has the flags of quorumctl too.
+                client = "".join(read(f"client/quorumctl/definitions{end}.cc")
+                                 for end in ("", "_security"))
+                named = [name for name in named if f'"--{name}"' not in client]
             self.assertLessEqual({name.replace("-", "_") for name in named}, flags, document)
 
 

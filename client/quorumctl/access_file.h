@@ -1,0 +1,39 @@
+// The file of `quorumctl access apply`, which is the output of `access list -o json`:
+//
+//   {"grants": [{"principal": "cn:shop", "role": "write", "topic": "orders"}],
+//    "quotas": [{"principal": "cn:shop", "writeBytesPerSecond": "10MiB", "callsMax": 100}],
+//    "topicQuotas": [{"topic": "team-*", "partitionsMax": 64}], "tokens": [{"name": "ci"}]}
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "quorum/v1/admin.pb.h"
+#include "service/base/text/byte_source.h"
+
+namespace quorum::client::quorumctl {
+
+using AccessLists = v1::DescribeAccessResponse;
+
+// Accepts any bytes. An error names the line or the entry, but not the file.
+absl::StatusOr<AccessLists> ReadAccessFile(text::ByteSource& source);
+
+// Reads a size above 0, such as "10MiB".
+std::optional<uint64_t> ParseRate(const std::string& text);
+
+// The changes, of one entry each, that give `present` the grants and quotas of `wanted`. With
+// `prune` they delete all others. Tokens stay, because a list has no digests. Deletions come last,
+// and those of administrators at the very end, so that the caller keeps its right until then.
+std::vector<v1::AlterAccessRequest> PlanAccess(const AccessLists& wanted,
+                                               const AccessLists& present, bool prune);
+
+// The words after "quorumctl" that make a change of one entry: "access grant cn:shop write orders".
+std::string ChangeWords(const v1::AlterAccessRequest& change);
+
+}  // namespace quorum::client::quorumctl

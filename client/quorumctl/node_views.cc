@@ -1,0 +1,117 @@
+#include "client/quorumctl/node_views.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <map>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "client/quorumctl/certificate_text.h"
+#include "service/base/mutex.h"
+#include "service/base/system_clock.h"
+#include "service/base/tls/certificate.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr Duration kSpreadTimeMax = std::chrono::seconds(2);
+constexpr Duration kSpreadPause = std::chrono::milliseconds(20);
+constexpr Duration kViewTimeMax = std::chrono::seconds(1);
+
+using NodeClients = std::map<int32_t, QuorumClient>;
+
+// Only the controller knows which nodes live. Without it, all count.
+NodeClients ClientsOfLiveNodes(const ClusterDescription& cluster, const Session& session) {
+  NodeClients clients;
+  for (const ClusterDescription::Node& node : cluster.nodes()) {
+    const std::string address = AddressOf(node, /*peer=*/false);
+    if (address.empty() || (node.has_live() && !node.live())) continue;
+    clients.try_emplace(node.node_id(), session.OptionsFor(address));
+  }
+  return clients;
+}
+
+Result<v1::DescribeCallerResponse> ViewOf(const Admin& admin) {
+  CallOptions call;
+  call.timeout = kViewTimeMax;
+  return admin.DescribeCaller(call);
+}
+
+void WarnOfExpiry(const Result<v1::DescribeCallerResponse>& view, const Session& session) {
+  if (!view.ok() || !view.value().has_certificate_expire_time()) return;
+  const tls::Validity validity = {1000 * view.value().certificate_start_time().seconds(),
+                                  1000 * view.value().certificate_expire_time().seconds()};
+  if (!validity.IsInLastFifth(SystemClock().WallTimeMs())) return;
+  session.Warn(absl::StrCat("a certificate of node ", view.value().node_id(), " ",
+                            ExpiryText(validity.end_ms),
+                            "; renew it, for example with quorumctl certs node --renew"));
+}
+
+}  // namespace
+
+std::string AddressOf(const ClusterDescription::Node& node, bool peer) {
+  for (const v1::Endpoint& endpoint : node.endpoints()) {
+    if (endpoint.listener() == (peer ? "peer" : "client")) return endpoint.address();
+  }
+  return node.endpoints().empty() ? "" : node.endpoints(0).address();
+}
+
+void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Session& session) {
+  if (session.options.direct) return;
+  const SystemClock clock;
+  const MonoTime deadline = clock.Now() + kSpreadTimeMax;
+  NodeClients waiting = ClientsOfLiveNodes(cluster, session);
+  Mutex mutex;
+  // Only for the pauses: nothing notifies it.
+  CondVar never;
+  for (;;) {
+    for (auto node = waiting.begin(); node != waiting.end();) {
+      const auto view = ViewOf(Admin(node->second));
+      // A node that refuses the caller knows that the caller has deleted its own token.
+      const bool shows =
+          view.ok() ? view.value().catalog_position() >= position : IsDenial(view.error());
+      node = shows ? waiting.erase(node) : std::next(node);
+    }
+    if (waiting.empty()) return;
+    if (clock.Now() >= deadline) break;
+    MutexLock lock(&mutex);
+    never.WaitFor(&mutex, kSpreadPause);
+  }
+  const auto id = [](std::string* out, const auto& node) { absl::StrAppend(out, node.first); };
+  session.Warn(absl::StrCat("the change is committed, but ",
+                            waiting.size() == 1 ? "node " : "nodes ",
+                            absl::StrJoin(waiting, ", ", id),
+                            " did not show it within 2 s, and may still use the old access"));
+}
+
+void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session& session) {
+  if (session.options.credentials == nullptr) return;
+  const tls::TlsFiles files = session.options.credentials->Files();
+  if (const auto own = tls::ParseCertificates(files.certificate); own.ok()) {
+    const tls::Validity validity = tls::FirstToEnd(*own);
+    if (validity.IsInLastFifth(SystemClock().WallTimeMs())) {
+      session.Warn(absl::StrCat(files.PathOf(tls::kCertificateFile), " ",
+                                ExpiryText(validity.end_ms), "; renew it"));
+    }
+  }
+  if (session.options.direct) return WarnOfExpiry(ViewOf(session.admin), session);
+  for (const auto& [node, client] : ClientsOfLiveNodes(cluster, session)) {
+    WarnOfExpiry(ViewOf(Admin(client)), session);
+  }
+}
+
+void WarnOfHiddenTopics(const Session& session) {
+  const auto view = session.admin.DescribeCaller(session.Call());
+  if (!view.ok() || view.value().access_mode() != "enforce") return;
+  const auto& grants = view.value().grants();
+  const bool sees_all = std::any_of(grants.begin(), grants.end(), [](const v1::AccessGrant& grant) {
+    return grant.topic().empty() || grant.topic() == "*";
+  });
+  if (sees_all || view.value().principal() == "node") return;
+  session.Warn(absl::StrCat("this covers only the topics on which ", view.value().principal(),
+                            " has a role; the cluster may have others"));
+}
+
+}  // namespace quorum::client::quorumctl
