@@ -13,6 +13,9 @@ CLUSTER_DIR="${QUORUM_CLUSTER_DIR:-${QUORUM_ROOT}/.quorum}"
 CLUSTER_SHOWN="${CLUSTER_DIR#"${QUORUM_ROOT}/"}"
 CLUSTER_FILE="${CLUSTER_DIR}/cluster"
 CLUSTER_ID=dev
+# The certificates of a cluster with --secure, and the name of its context in quorumctl.
+PKI_DIR="${CLUSTER_DIR}/pki"
+CONTEXT=dev-up
 VOTERS_MAX=3
 QUORUMD="${QUORUM_ROOT}/bazel-bin/service/server/quorumd"
 QUORUMCTL="${QUORUM_ROOT}/bazel-bin/client/quorumctl/quorumctl"
@@ -23,11 +26,12 @@ STOP_SECONDS_MAX=20
 # successor is left then.
 HAND_OVER_MS_MAX=3000
 
-# The content of the cluster file: base_port, nodes, and directory_1 to directory_N. The file is
-# written before the first node is formatted, and keeps the ids of its nodes. So an interrupted
-# start can go on later.
+# The content of the cluster file: base_port, nodes, secure, and directory_1 to directory_N. The
+# file is written before the first node is formatted, and keeps the ids of its nodes. So an
+# interrupted start can go on later.
 base_port=7101
 nodes=0
+secure=false
 declare -A directory_ids=()
 
 load_cluster() {
@@ -37,6 +41,7 @@ load_cluster() {
     case "${key}" in
       base_port) base_port="${value}" ;;
       nodes) nodes="${value}" ;;
+      secure) secure="${value}" ;;
       directory_*) directory_ids["${key#directory_}"]="${value}" ;;
     esac
   done <"${CLUSTER_FILE}"
@@ -48,6 +53,7 @@ save_cluster() {
   {
     echo "base_port=${base_port}"
     echo "nodes=${nodes}"
+    echo "secure=${secure}"
     for ((node = 1; node <= nodes; node++)); do
       echo "directory_${node}=${directory_ids[${node}]}"
     done
@@ -61,10 +67,44 @@ node_address() { echo "127.0.0.1:$((base_port + $1 - 1))"; }
 # The address of a node's HTTP pages, such as /metrics, /livez and /readyz.
 node_http_address() { echo "127.0.0.1:$((base_port + 100 + $1 - 1))"; }
 
+# The address at which the other nodes call a node.
+node_peer_address() {
+  if "${secure}"; then echo "127.0.0.1:$((base_port + 200 + $1 - 1))"; else node_address "$1"; fi
+}
+
+# Lists the addresses for clients, or those that the function $1 prints.
 bootstrap_list() {
   local list="" node
-  for ((node = 1; node <= nodes; node++)); do list+="${list:+,}$(node_address "${node}")"; done
+  for ((node = 1; node <= nodes; node++)); do
+    list+="${list:+,}$("${1:-node_address}" "${node}")"
+  done
   echo "${list}"
+}
+
+# True if one of the words holds the address of a node for clients.
+names_a_node() {
+  local node port
+  for ((node = 1; node <= nodes; node++)); do
+    port=$((base_port + node - 1))
+    [[ ! " $* " =~ [\ =,](127\.0\.0\.1|localhost):${port}[\ ,] ]] || return 0
+  done
+  return 1
+}
+
+# Runs `quorumctl context`. A cluster in another folder is that of a test, so it gets a file of
+# contexts of its own, unless the test has named one.
+context() {
+  local config="${XDG_CONFIG_HOME:-${QUORUM_CLUSTER_DIR:+$(realpath -m "${CLUSTER_DIR}")/config}}"
+  XDG_CONFIG_HOME="${config}" "${QUORUMCTL}" context "$@"
+}
+
+# Makes the CA and the certificates of a node, unless they exist.
+certify_node() {
+  [[ -f "${PKI_DIR}/admin/tls.crt" ]] ||
+    "${QUORUMCTL}" certs init --dir="${PKI_DIR}" --cluster-id="${CLUSTER_ID}" --days=3650 --renew ||
+    return 1
+  [[ -f "${PKI_DIR}/node-$1/tls.crt" ]] ||
+    "${QUORUMCTL}" certs node "$1" --dir="${PKI_DIR}" --host=127.0.0.1,localhost --days=3650 --renew
 }
 
 # Ends with an error unless $1 is the number of a node of the cluster.
@@ -107,12 +147,13 @@ listener_of() {
 
 # Ends with an error if another process uses a port of node $1.
 require_node_ports() {
-  local port owner hint
+  local port owner hint peer
+  peer="$(node_peer_address "$1")"
   hint="or use ./dev up --base-port=$((base_port + 1000))"
   # The base port of an existing cluster cannot change, because its nodes have stored each other's
   # addresses.
   [[ ! -f "${CLUSTER_FILE}" ]] || hint="or delete the cluster with ./dev down --wipe"
-  for port in "$((base_port + $1 - 1))" "$((base_port + 100 + $1 - 1))"; do
+  for port in "$((base_port + $1 - 1))" "$((base_port + 100 + $1 - 1))" "${peer##*:}"; do
     owner="$(listener_of "${port}")"
     [[ -z "${owner}" ]] ||
       die "node $1 needs port ${port}, but ${owner} uses it; end that process, ${hint}"
@@ -146,7 +187,7 @@ build_programs() {
 # Formats the data directory of a node, unless that was done before. If the directory was deleted
 # since, it is not formatted again, because the node has forgotten its votes.
 format_node() {
-  local node="$1" dir voters="" how voter output
+  local node="$1" dir voters="" how=() voter output
   dir="$(node_dir "${node}")"
   if [[ -f "${dir}/formatted" ]]; then
     [[ -d "${dir}/data" ]] && return 0
@@ -157,14 +198,15 @@ format_node() {
   mkdir -p "${dir}"
   if ((node <= VOTERS_MAX)); then
     for ((voter = 1; voter <= nodes && voter <= VOTERS_MAX; voter++)); do
-      voters+="${voters:+,}${voter}@$(node_address "${voter}"):${directory_ids[${voter}]}"
+      voters+="${voters:+,}${voter}@$(node_peer_address "${voter}"):${directory_ids[${voter}]}"
     done
-    how="--initial-voters=${voters}"
+    how=("--initial-voters=${voters}")
+    ! "${secure}" || how+=(--admin=cn:admin)
   else
-    how=--join
+    how=(--join)
   fi
   output="$("${QUORUMD}" format --data-dir="${dir}/data" --cluster-id="${CLUSTER_ID}" \
-    --node-id="${node}" --directory-id="${directory_ids[${node}]}" "${how}" 2>&1)" || {
+    --node-id="${node}" --directory-id="${directory_ids[${node}]}" "${how[@]}" 2>&1)" || {
     echo "dev: node ${node} cannot be formatted: ${output}" >&2
     return 1
   }
@@ -173,8 +215,12 @@ format_node() {
 
 # Starts a node in a session of its own, so that Ctrl-C does not reach it.
 start_node() {
-  local node="$1" dir pid
+  local node="$1" dir pid tls=()
   dir="$(node_dir "${node}")"
+  if "${secure}"; then
+    certify_node "${node}" >/dev/null || return 1
+    tls=(--tls-dir="${PKI_DIR}/node-${node}" --peer-listen-address="$(node_peer_address "${node}")")
+  fi
   format_node "${node}" || return 1
   # log_since_start begins at this position of the log.
   stat -c %s "${dir}/log" >"${dir}/log_start" 2>/dev/null || echo 0 >"${dir}/log_start"
@@ -182,7 +228,8 @@ start_node() {
   # without the others.
   setsid "${QUORUMD}" serve --data-dir="${dir}/data" --cluster-id="${CLUSTER_ID}" \
     --node-id="${node}" --listen-address="$(node_address "${node}")" \
-    --http-address="$(node_http_address "${node}")" --bootstrap="$(bootstrap_list)" \
+    --http-address="$(node_http_address "${node}")" "${tls[@]}" \
+    --bootstrap="$(bootstrap_list node_peer_address)" \
     --shutdown-timeout-ms="${HAND_OVER_MS_MAX}" --noawait-voters \
     >>"${dir}/log" 2>&1 </dev/null &
   pid=$!

@@ -1,6 +1,6 @@
 #!/bin/bash
-# ./dev ctl ARGUMENTS: runs quorumctl. It uses the cluster of ./dev up, unless QUORUM_BOOTSTRAP or
-# --bootstrap names another one.
+# ./dev ctl ARGUMENTS: runs quorumctl. It uses the cluster of ./dev up, unless a flag or a variable
+# names another cluster or a context. A cluster with --secure is called as cn:admin by default.
 set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -11,8 +11,13 @@ if [[ ! -x "${QUORUMCTL}" ]]; then
   ensure_packages "${BUILD_PACKAGES[@]}"
   build_programs
 fi
-if [[ -z "${QUORUM_BOOTSTRAP:-}" ]] && load_cluster; then
-  QUORUM_BOOTSTRAP="$(bootstrap_list)"
+if [[ -z "${QUORUM_CONTEXT:-}" ]] && load_cluster; then
+  QUORUM_BOOTSTRAP="${QUORUM_BOOTSTRAP:-$(bootstrap_list)}"
   export QUORUM_BOOTSTRAP
+  target="${QUORUM_BOOTSTRAP}"
+  [[ " $*" != *" --bootstrap"* ]] || target="$*"
+  if "${secure}" && names_a_node "${target}"; then
+    export QUORUM_TLS_DIR="${QUORUM_TLS_DIR:-${PKI_DIR}/admin}"
+  fi
 fi
 exec "${QUORUMCTL}" "$@"

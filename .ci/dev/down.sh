@@ -23,6 +23,10 @@ fi
 mapfile -t all < <(seq 1 "${nodes}")
 stop_nodes "${all[@]}"
 if "${wipe}"; then
+  # The cluster of another clone may have taken the context over.
+  if "${secure}" && [[ "$(context list 2>/dev/null)" == *"${PKI_DIR}/admin"* ]]; then
+    context delete "${CONTEXT}" >/dev/null || true
+  fi
   rm -rf "${CLUSTER_DIR}"
   echo "dev: stopped, and everything in ${CLUSTER_SHOWN} is deleted"
 else

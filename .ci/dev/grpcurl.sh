@@ -1,6 +1,20 @@
 #!/bin/bash
-# ./dev grpcurl ARGUMENTS: runs grpcurl in the caller's folder. The first use builds it.
+# ./dev grpcurl ARGUMENTS: runs grpcurl in the caller's folder. The first use builds it. A node
+# of ./dev up --secure is called as cn:admin, unless the arguments say how to connect.
 set -euo pipefail
+caller="${PWD}"
+# shellcheck source=.ci/dev/common.bash
+source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+# shellcheck source=.ci/dev/cluster.bash
+source "${QUORUM_ROOT}/.ci/dev/cluster.bash"
 
-grpcurl="$("$(dirname "${BASH_SOURCE[0]}")/install_grpcurl.sh")"
-exec "${grpcurl}" "$@"
+grpcurl="$("${QUORUM_ROOT}/.ci/dev/install_grpcurl.sh")"
+tls=()
+if load_cluster && "${secure}" && names_a_node "$@" &&
+  [[ ! " $* " =~ \ --?(plaintext|insecure|cacert)[\ =] ]]; then
+  tls=(-cacert "${PKI_DIR}/admin/ca.crt")
+  [[ " $* " =~ \ --?cert[\ =] ]] ||
+    tls+=(-cert "${PKI_DIR}/admin/tls.crt" -key "${PKI_DIR}/admin/tls.key")
+fi
+cd "${caller}"
+exec "${grpcurl}" "${tls[@]}" "$@"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# ./dev up [--detach] [--nodes=N] [--base-port=PORT]: builds Quorum, and starts a cluster on this
-# machine. If the cluster exists, starts only the nodes that do not run. See cluster.bash.
+# ./dev up [--detach] [--secure] [--nodes=N] [--base-port=PORT]: builds Quorum, and starts a cluster
+# on this machine. If the cluster exists, starts only the nodes that do not run. See cluster.bash.
 set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -9,10 +9,13 @@ source "${QUORUM_ROOT}/.ci/dev/cluster.bash"
 
 usage() {
   cat <<'TEXT'
-usage: ./dev up [--detach] [--nodes=N] [--base-port=PORT]
+usage: ./dev up [--detach] [--secure] [--nodes=N] [--base-port=PORT]
 
   --detach           return as soon as the cluster serves. Without this flag, the command shows
                      leader changes and ended nodes, and Ctrl-C stops the cluster
+  --secure           with TLS and grants. Node N takes the other nodes on PORT + N + 199. The
+                     certificates are in .quorum/pki, and cn:admin is the administrator. ./dev ctl,
+                     ./dev grpcurl and quorumctl's context dev-up call as cn:admin
   --nodes=N          1 to 9 nodes (default 3); the first three found the cluster, the others join
   --base-port=PORT   node N listens on PORT + N - 1, and has its HTTP pages on PORT + N + 99
                      (default 7101)
@@ -29,11 +32,13 @@ refuse() {
 }
 
 detach=false
+wanted_secure=false
 wanted_nodes=""
 wanted_port=""
 for argument in "$@"; do
   case "${argument}" in
     --detach) detach=true ;;
+    --secure) wanted_secure=true ;;
     --nodes=[1-9]) wanted_nodes="${argument#*=}" ;;
     --nodes=*) refuse "--nodes is 1 to 9" ;;
     --base-port=*)
@@ -55,6 +60,8 @@ done
 # new one.
 settle_cluster() {
   if load_cluster; then
+    ! "${wanted_secure}" || "${secure}" ||
+      die "the cluster in ${CLUSTER_SHOWN} has no TLS; run ./dev down --wipe first"
     [[ -z "${wanted_port}" || "${wanted_port}" == "${base_port}" ]] ||
       die "the cluster in ${CLUSTER_SHOWN} has base port ${base_port}; run ./dev down --wipe to" \
         "change it"
@@ -67,6 +74,7 @@ settle_cluster() {
   else
     base_port="${wanted_port:-${base_port}}"
     nodes="${wanted_nodes:-3}"
+    secure="${wanted_secure}"
   fi
   local node
   for ((node = 1; node <= nodes; node++)); do
@@ -144,6 +152,11 @@ build_programs
 save_cluster
 "${detach}" || trap stop_on_signal INT TERM HUP
 start_dead_nodes || exit 1
+if "${secure}"; then
+  # ./dev ctl works without the context, so a home folder that cannot be written does no harm.
+  said="$(context set "${CONTEXT}" --bootstrap="$(bootstrap_list)" --tls-dir="${PKI_DIR}/admin")" &&
+    echo "dev: quorumctl's ${said}"
+fi
 if "${detach}"; then
   echo "dev: ./dev ctl topic create orders --partitions=3 --replicas=3"
   exit 0

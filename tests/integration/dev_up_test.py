@@ -22,10 +22,10 @@ NODES = (1, 2, 3)
 
 
 def free_base_port():
-    """Finds free ports for three nodes and their HTTP pages."""
+    """Finds free ports for three nodes, their HTTP pages and their peers."""
     while True:
         base = free_port()
-        wanted = [base + page + node for page in (0, 100) for node in range(len(NODES))]
+        wanted = [base + page + node for page in (0, 100, 200) for node in range(len(NODES))]
         sockets = [socket.socket() for _ in wanted]
         try:
             for probe, port in zip(sockets, wanted):
@@ -47,6 +47,7 @@ class DevCase(unittest.TestCase):
         self.base_port = free_base_port()
         self.environment = dict(os.environ, QUORUM_CLUSTER_DIR=self.folder)
         self.environment.pop("QUORUM_BOOTSTRAP", None)
+        self.environment.pop("XDG_CONFIG_HOME", None)
 
     def dev(self, *words, code=0):
         """Runs ./dev, checks its exit code, and returns its output."""
@@ -88,6 +89,26 @@ class DevCase(unittest.TestCase):
 
     def starts(self, node):
         return self.read(f"node{node}", "log").count("] serving node=")
+
+
+class SecureTest(DevCase):
+    def test_ctl_grpcurl_and_the_context_reach_the_cluster_also_after_a_crash(self):
+        """Case 2."""
+        self.addCleanup(self.dev, "down", "--wipe")
+        self.assertIn("context dev-up is set", self.up("--secure"))
+        self.dev("ctl", "topic", "create", "orders", "--replicas=3")
+        self.dev("ctl", "append", "orders:0", "kept")
+        self.dev("kill", "2")
+        self.dev("start", "2")
+        self.assert_record_is_there()
+        second = f"127.0.0.1:{self.base_port + 1}"
+        self.assertIn("cn:admin", self.dev("ctl", "access", "whoami", f"--bootstrap={second}"))
+        caller = self.dev("grpcurl", second, "quorum.v1.AdminService/DescribeCaller")
+        self.assertIn("cn:admin", caller)
+        # The context lies in the cluster's folder, and not in the home folder of the user.
+        self.environment["XDG_CONFIG_HOME"] = os.path.join(self.folder, "config")
+        self.dev("ctl", "access", "list", "--context=dev-up")
+        self.dev("ctl", "access", "list", f"--tls-dir={self.folder}/pki/ca", code=7)
 
 
 class SecondUpTest(DevCase):
