@@ -1,11 +1,14 @@
 #include "tests/bench/channels.h"
 
 #include <grpc/support/time.h>
-#include <grpcpp/create_channel.h>
-#include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 
 namespace quorum::bench {
+
+std::shared_ptr<client::Credentials>& ProcessCredentials() {
+  static auto* const credentials = new std::shared_ptr<client::Credentials>();
+  return *credentials;
+}
 
 Channels MakeChannels(const std::string& address, size_t count) {
   grpc::ChannelArguments arguments;
@@ -16,8 +19,7 @@ Channels MakeChannels(const std::string& address, size_t count) {
   arguments.SetMaxReceiveMessageSize(-1);
   Channels channels;
   for (size_t i = 0; i < count; ++i) {
-    channels.push_back(
-        grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments));
+    channels.push_back(client::MakeChannel(address, ProcessCredentials().get(), arguments));
   }
   return channels;
 }

@@ -14,7 +14,9 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "client/credentials.h"
 #include "service/base/system_clock.h"
+#include "tests/bench/channels.h"
 #include "tests/bench/echo.h"
 #include "tests/bench/runs.h"
 
@@ -25,6 +27,8 @@ DEFINE_string(pids, "", "Process ids of the servers, in the same order.");
 DEFINE_string(metrics, "", "IPV4:PORT of the servers' Prometheus pages.");
 DEFINE_string(sync_counters, "", "Names of the counters for syncs on these pages.");
 DEFINE_string(data_dir, "", "A folder on the device that the servers write to.");
+DEFINE_string(tls_dir, "", "load: a folder with ca.crt, which turns TLS on.");
+DEFINE_string(token_file, "", "load: a file with the token of each call.");
 DEFINE_uint64(outstanding, 1, "load: number of calls that are open at the same time.");
 DEFINE_uint64(records, 1, "load: records in a batch.");
 DEFINE_uint64(value_bytes, 256, "load: size of a value. The key has 8 more bytes.");
@@ -148,6 +152,10 @@ int Main(const std::string& verb) {
     EchoServer(FLAGS_listen_address).Wait();
     return 0;
   }
+  const auto credentials =
+      client::Credentials::Load({/*tls=*/false, FLAGS_tls_dir, "", FLAGS_token_file});
+  CHECK(credentials.ok()) << credentials.status().message();
+  ProcessCredentials() = *credentials;
   const SystemClock clock;
   nlohmann::json result = Run(verb, clock);
   if (result.is_null()) {

@@ -180,6 +180,8 @@ class Programs:
 
 class Quorum(Cluster):
     ready_page = "/readyz"
+    # Without TLS, a node has one port for clients and peers.
+    peer_ports = 0
 
     def __init__(self, programs: Programs, place: Place, environment: Sequence[str] = ()) -> None:
         super().__init__(programs.name, place)
@@ -189,14 +191,19 @@ class Quorum(Cluster):
     def _identity(self, node: int) -> list[str]:
         return [f"--data-dir={self.folder}/quorum{node}", "--cluster-id=bench", f"--node-id={node}"]
 
+    def format_flags(self) -> Sequence[str]:
+        return []
+
     def command(self, node: int) -> Sequence[object]:
         """Formats a new node first. Nodes after the third join the cluster."""
         quorumd = self.programs.quorumd
         ids = {one: f"00000000-0000-4000-8000-{one:012d}" for one in NODES}
-        voters = ",".join(f"{one}@{self.address(one)}:{ids[one]}" for one in NODES)
+        voters = ",".join(f"{one}@{self.address(self.peer_ports + one)}:{ids[one]}"
+                          for one in NODES)
         role, bootstrap = ["--join"], [f"--bootstrap={self.address(1)}"]
         if node in NODES:
             role, bootstrap = [f"--directory-id={ids[node]}", f"--initial-voters={voters}"], []
+            role += self.format_flags()
         if node not in self.nodes:
             self.spawn("format", [quorumd, "format", *self._identity(node), *role]).succeed()
         return ["env", *self.environment, quorumd, "serve", *self._identity(node), *bootstrap,

@@ -17,6 +17,7 @@ import report
 import results
 import runs
 import scenarios
+import secure
 from clusters import PEERS, Place, Programs, require_free_ports
 from processes import Failure, Run
 from session import Session
@@ -29,7 +30,7 @@ RUNS = {
     "tails": runs.tails, "catchup": runs.catchup, "kills": runs.kills, "many": runs.many,
     "syncs": runs.syncs, "idle": scenarios.idle, "busy": scenarios.busy,
     "compact": scenarios.compact, "space": scenarios.space, "install": scenarios.install,
-    "catalog": scenarios.catalog, "voters": scenarios.voters,
+    "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
 }
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",)}
@@ -56,9 +57,11 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     if not options.bin:
         options.bin = Path("bazel-bin")
         _output(".ci/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
-                "//tests/integration:libstuck_sync.so")
+                "//tests/integration:libstuck_sync.so", "//client/quorumctl")
     generator = options.generator or _program(GENERATOR, options.bin, Path("bazel-bin"))
     quorumd = _program("service/server/quorumd", options.bin)
+    if "secure" in options.runs:
+        options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
     if options.against:
         folder = options.against

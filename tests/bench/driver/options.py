@@ -12,7 +12,7 @@ from processes import Run
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("load", "open", "spread", "tails", "catchup", "kills", "many")
-OTHER_RUNS = ("syncs", "idle", "busy", "compact", "space", "install", "catalog", "voters")
+OTHER_RUNS = ("syncs", "secure", "idle", "busy", "compact", "space", "install", "catalog", "voters")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
 DEFAULTS = {"rounds": (3, 1), "seconds": (1.2, 1), "kafka_warmup": (40, 5), "kills": (0, 3),

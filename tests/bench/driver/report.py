@@ -13,6 +13,7 @@ import aims
 import report_scenarios
 from processes import Run
 from tables import (
+    CLIENTS,
     NAMES,
     best,
     by_load,
@@ -79,6 +80,22 @@ def _throughput(runs: Sequence[Run]) -> Iterator[str]:
 def _pair(runs: Sequence[Run]) -> list[str]:
     has_tails = any(run["load"]["tails"] for run in runs)
     return _load_table(runs, FIGURES + (BEHIND if has_tails else []), with_ratio=True)
+
+
+def _secure(runs: Sequence[Run]) -> list[str]:
+    rows = []
+    for label, loads in by_load(runs).items():
+        for client in sorted({run["load"]["client"] for run in loads}):
+            sides = [of_kind(loads, "secure", system=side, client=client)
+                     for side in ("quorum", "secure")]
+            if all(sides):
+                plain, secured = (median(side, "records_per_second") for side in sides)
+                rows.append([label, CLIENTS[client],
+                             *(spread(side, "records_per_second") for side in sides),
+                             number(secured / plain, 2),
+                             " / ".join(number(median(side, "cpu_us"), 1) for side in sides)])
+    return table(["load", "client", "records/s, plaintext", "with TLS, a JWT and 10,000 grants",
+                  "ratio", "CPU µs a call"], rows)
 
 
 def _losses(runs: Sequence[Run]) -> list[str]:
@@ -153,6 +170,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("catchup", "Catch-up", "catchup", _catchup),
     ("kills", "Failover", "kills", _kills),
     ("many", "Many idle partitions", "many", _many),
+    ("secure", "The price of security", "secure", _secure),
     ("syncs", "Syncs before the answer", "syncs", _syncs),
     *((name, title, name, lines) for name, title, lines in report_scenarios.SECTIONS),
 ]

@@ -6,7 +6,8 @@ from collections.abc import Iterable, Sequence
 
 from processes import Run
 
-NAMES = {"quorum": "Quorum", "etcd": "etcd", "nats": "JetStream", "kafka": "Kafka"}
+NAMES = {"quorum": "Quorum", "etcd": "etcd", "nats": "JetStream", "kafka": "Kafka",
+         "secure": "Quorum secured"}
 CLIENTS = {"append": "Append", "producer": "Producer", "batch": "AppendBatch",
            "idempotent": "idempotent Append"}
 

@@ -1,0 +1,98 @@
+"""The run `secure`: the price of TLS, a JWT and a full table of grants."""
+
+import base64
+import json
+import shutil
+import subprocess
+import time
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from clusters import NODES, Load, Place, Programs, Quorum
+from processes import Failure
+from session import Session
+
+GRANTS = 10_000
+OUTSTANDING = (1, 16, 100)
+ISSUER = "https://issuer.test"
+AUDIENCE = "quorum"
+
+
+def _run(*command: object, stdin: bytes = b"") -> bytes:
+    words = [str(word) for word in command]
+    done = subprocess.run(words, input=stdin, capture_output=True, check=False)
+    if done.returncode != 0:
+        raise Failure(f"{' '.join(words[:3])} has failed: {done.stderr.decode().strip()}")
+    return done.stdout
+
+
+def _base64url(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+
+
+class SecureQuorum(Quorum):
+    """All connections have TLS. The client is jwt:bench, and shows no certificate."""
+
+    peer_ports = 20
+
+    def __init__(self, programs: Programs, place: Place, quorumctl: Path) -> None:
+        super().__init__(replace(programs, name="secure"), place)
+        self.quorumctl = quorumctl
+
+    def _make_token(self) -> None:
+        """Signs with RS256, as Kubernetes does."""
+        key = self.folder / "issuer.key"
+        _run("openssl", "genrsa", "-out", key, "2048")
+        modulus = _run("openssl", "rsa", "-in", key, "-noout", "-modulus").decode().split("=")[1]
+        public = {"kid": "one", "kty": "RSA", "n": _base64url(bytes.fromhex(modulus)), "e": "AQAB"}
+        (self.folder / "jwks.json").write_text(json.dumps({"keys": [public]}))
+        claims = {"iss": ISSUER, "aud": AUDIENCE, "sub": "bench", "exp": int(time.time()) + 86400}
+        signed = ".".join(_base64url(json.dumps(part).encode())
+                          for part in ({"alg": "RS256", "kid": "one"}, claims))
+        signature = _run("openssl", "dgst", "-sha256", "-sign", key, stdin=signed.encode())
+        (self.folder / "token").write_text(f"{signed}.{_base64url(signature)}\n")
+
+    def _grant(self) -> None:
+        """Half of the other grants are the client's own, so that both look-ups have a choice."""
+        grants = [{"principal": "cn:admin", "role": "admin"},
+                  {"principal": "jwt:bench", "role": "observe"},
+                  {"principal": "jwt:bench", "role": "manage", "topic": "bench-*"}]
+        grants += [{"principal": "jwt:bench" if n % 2 else f"jwt:team-{n}-*", "role": "write",
+                    "topic": f"team-{n}-*"} for n in range(GRANTS - len(grants))]
+        _run(self.quorumctl, "access", "apply", "-", f"--tls-dir={self.folder}/pki/admin",
+             f"--bootstrap={self.addresses(self.client_ports)}",
+             stdin=json.dumps({"grants": grants}).encode())
+
+    def set_up(self) -> None:
+        _run(self.quorumctl, "certs", "init", f"--dir={self.folder}/pki", "--cluster-id=bench",
+             *(f"--node={node}=127.0.0.1" for node in NODES))
+        self._make_token()
+        super().set_up()
+        self._grant()
+
+    def format_flags(self) -> Sequence[str]:
+        return ["--admin=cn:admin"]
+
+    def command(self, node: int) -> Sequence[object]:
+        return [*super().command(node), f"--tls-dir={self.folder}/pki/node-{node}",
+                f"--peer-listen-address={self.address(self.peer_ports + node)}",
+                f"--jwt-keys-file={self.folder}/jwks.json", f"--jwt-issuer={ISSUER}",
+                f"--jwt-audience={AUDIENCE}"]
+
+    def generator_command(self, generator: Path, verb: str, **flags: object) -> list[object]:
+        return super().generator_command(generator, verb, tls_dir=self.folder / "pki/ca",
+                                         token_file=self.folder / "token", **flags)
+
+
+def secure(session: Session) -> None:
+    if not shutil.which("openssl"):
+        raise Failure("the run secure needs openssl")
+    side = session.sides[0]
+    for secured in session.turns([False, True]):
+        cluster = (SecureQuorum(side, session.place, session.options.quorumctl) if secured
+                   else Quorum(side, session.place))
+        with session.attempt(f"secure of {cluster.name}"), cluster:
+            for outstanding in OUTSTANDING:
+                for client in ("append", "producer"):
+                    session.measure("secure", cluster, Load(client, outstanding))
