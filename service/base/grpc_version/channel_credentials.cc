@@ -3,6 +3,7 @@
 #include <grpcpp/security/tls_certificate_provider.h>
 #include <grpcpp/security/tls_certificate_verifier.h>
 #include <grpcpp/security/tls_credentials_options.h>
+#include <grpcpp/version_info.h>
 
 #include <string>
 #include <utility>
@@ -37,6 +38,24 @@ class NameVerifier final : public experimental::ExternalCertificateVerifier {
   const ServerCheck check_;
 };
 
+#if GRPC_CPP_VERSION_MINOR >= 83
+
+// The provider refuses only files that have not passed their checks. A handshake then fails.
+void GiveFiles(const tls::TlsFiles& files, experimental::TlsChannelCredentialsOptions* options) {
+  const auto provider = std::make_shared<experimental::InMemoryCertificateProvider>();
+  if (!files.authorities.empty()) {
+    provider->UpdateRoot(files.authorities).IgnoreError();
+    options->set_root_certificate_provider(provider);
+  }
+  if (files.certificate.empty()) return;
+  const std::vector<experimental::IdentityKeyOrSignerCertPair> pairs{
+      {files.key, files.certificate}};
+  provider->UpdateIdentityKeyCertPair(pairs).IgnoreError();
+  options->set_identity_certificate_provider(provider);
+}
+
+#else
+
 void GiveFiles(const tls::TlsFiles& files, experimental::TlsChannelCredentialsOptions* options) {
   if (files.authorities.empty() && files.certificate.empty()) return;
   std::vector<experimental::IdentityKeyCertPair> pairs;
@@ -46,6 +65,8 @@ void GiveFiles(const tls::TlsFiles& files, experimental::TlsChannelCredentialsOp
   if (!files.authorities.empty()) options->watch_root_certs();
   if (!pairs.empty()) options->watch_identity_key_cert_pairs();
 }
+
+#endif
 
 }  // namespace
 

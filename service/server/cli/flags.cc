@@ -258,7 +258,7 @@ QUORUM_NUMBER_FLAG(connection_age_ms, 3600000, 100, 604800000,
 QUORUM_NUMBER_FLAG(handshakes_per_second, 200, 1, 100000,
                    "[advanced] With --tls-dir: the most TLS handshakes that clients may begin in a "
                    "second, after a burst of 50. The node allows fewer if they would take more "
-                   "than a fifth of a processor. With 200, 1000 clients connect in 5 s.");
+                   "than a fifth of a processor. 200 fill that fifth if a handshake takes 1 ms.");
 
 // --- serve: size of the node ---
 QUORUM_NUMBER_FLAG(shards, 0, 0, 1024,

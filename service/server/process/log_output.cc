@@ -5,17 +5,19 @@
 
 #include "service/server/process/log_output.h"
 
-#include <grpc/support/log.h>
 #include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <climits>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/grpc_version/grpc_log.h"
 #include "service/base/system_clock.h"
+#include "service/server/process/line_limit.h"
 #include "service/server/process/log_format.h"
 
 #if __has_include(<google/protobuf/stubs/logging.h>)
@@ -52,15 +54,17 @@ bool WritePiece(int file, const char* data, size_t size, size_t* written) {
   return true;
 }
 
-google::LogSeverity SeverityOf(gpr_log_severity severity) {
-  // gRPC logs an error when a connection fails. It recovers from that by itself, so a warning is
-  // enough.
-  return severity == GPR_LOG_SEVERITY_ERROR ? google::GLOG_WARNING : google::GLOG_INFO;
-}
-
-void LogOfGrpc(gpr_log_func_args* entry) {
-  google::LogMessage(entry->file, entry->line, SeverityOf(entry->severity)).stream()
-      << "grpc: " << entry->message;
+// gRPC logs an error when a connection fails. It recovers from that by itself, so a warning is
+// enough.
+void LogOfGrpc(const grpc_version::GrpcLogLine& line) {
+  // Never destroyed, because threads log until the very end.
+  static auto* const limit = new LineLimit();
+  const std::optional<uint64_t> left_out = limit->Admit(SystemClock().Now());
+  if (!left_out.has_value()) return;
+  google::LogMessage message(line.file, line.line,
+                             line.is_error ? google::GLOG_WARNING : google::GLOG_INFO);
+  message.stream() << "grpc: " << line.text;
+  if (*left_out > 0) message.stream() << " (after " << *left_out << " lines that are left out)";
 }
 
 // protobuf logs each request with text that is not UTF-8. From version 22 on it logs through
@@ -132,7 +136,7 @@ void UseJsonLog(void (*end)()) {
   static auto* const sink = new DirectJsonSink(end);
   google::AddLogSink(sink);
   CaptureProtobuf();
-  gpr_set_log_function(&LogOfGrpc);
+  grpc_version::RouteGrpcLog(&LogOfGrpc);
 }
 
 size_t WriteBounded(int file, const char* data, size_t size) {
@@ -164,11 +168,11 @@ LogOutput::LogOutput(int file, size_t queued_bytes_max, void (*before_end)())
   SilenceGlog();
   g_queued = true;
   google::AddLogSink(this);
-  gpr_set_log_function(&LogOfGrpc);
+  grpc_version::RouteGrpcLog(&LogOfGrpc);
 }
 
 LogOutput::~LogOutput() {
-  gpr_set_log_function(nullptr);
+  grpc_version::RouteGrpcLog(nullptr);
   google::RemoveLogSink(this);
   g_queued = false;
   FlushLog();

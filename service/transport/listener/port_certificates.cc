@@ -5,24 +5,31 @@
 #include <openssl/ssl.h>
 
 #include <algorithm>
+#include <chrono>
+#include <ctime>
 #include <utility>
+#include <vector>
 
-#include "service/base/system_clock.h"
 #include "service/base/tls/openssl.h"
 
 namespace quorum::transport {
 namespace {
 
-// The quickest of these handshakes counts, because others may have waited for the processor.
-constexpr int kTrialHandshakes = 5;
+// The quickest of these handshakes counts, because the first one also loads OpenSSL's algorithms.
+constexpr int kTrialHandshakes = 3;
 // TLS 1.3 needs two flights of each side.
-constexpr int kTrialFlights = 3;
+constexpr int kTrialFlights = 2;
 
 using OwnedSsl = tls::Owned<SSL, SSL_free>;
 
+// The time on the wall would count the waits for a busy processor too.
+Duration ProcessorTimeOfThread() {
+  timespec used{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
+}
+
 Duration TimeOneHandshake(SSL_CTX* context) {
-  const SystemClock clock;
-  const MonoTime start = clock.Now();
   const OwnedSsl client(SSL_new(context));
   const OwnedSsl server(SSL_new(context));
   BIO* client_end = nullptr;
@@ -30,19 +37,28 @@ Duration TimeOneHandshake(SSL_CTX* context) {
   BIO_new_bio_pair(&client_end, 0, &server_end, 0);
   SSL_set_bio(client.get(), client_end, client_end);
   SSL_set_bio(server.get(), server_end, server_end);
+  Duration of_server{};
   for (int i = 0; i < kTrialFlights; ++i) {
     SSL_connect(client.get());
+    const Duration before = ProcessorTimeOfThread();
     SSL_accept(server.get());
+    of_server += ProcessorTimeOfThread() - before;
   }
-  return clock.Now() - start;
+  return of_server;
 }
 
-// Both ends run here, in memory, with the same certificate. The client's part stands for the work
-// that gRPC adds on a server: it verifies the chain, reads the names and sets up the connection.
+// Both ends run here, in memory. The port's own chain stands for that of a client.
 Duration MeasureHandshake(const tls::TlsFiles& files) {
   const tls::Owned<SSL_CTX, SSL_CTX_free> context(SSL_CTX_new(TLS_method()));
-  SSL_CTX_use_certificate(context.get(), tls::ReadX509s(files.certificate)->front().get());
+  const std::vector<tls::OwnedX509> chain = *tls::ReadX509s(files.certificate);
+  const std::vector<tls::OwnedX509> authorities = *tls::ReadX509s(files.authorities);
+  SSL_CTX_use_certificate(context.get(), chain.front().get());
   SSL_CTX_use_PrivateKey(context.get(), tls::ReadKey(files.key)->get());
+  for (const std::vector<tls::OwnedX509>* known : {&chain, &authorities}) {
+    for (const tls::OwnedX509& certificate : *known) {
+      X509_STORE_add_cert(SSL_CTX_get_cert_store(context.get()), certificate.get());
+    }
+  }
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, [](int, X509_STORE_CTX*) { return 1; });
   Duration least = Duration::max();
   for (int i = 0; i < kTrialHandshakes; ++i) {

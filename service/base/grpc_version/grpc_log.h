@@ -1,0 +1,25 @@
+// Takes over the lines that gRPC logs. Version 1.51 has a log of its own, and later ones use
+// Abseil's.
+//
+// Thread: any. The receiver runs on the thread that logs.
+
+#pragma once
+
+#include "absl/strings/string_view.h"
+
+namespace quorum::grpc_version {
+
+struct GrpcLogLine {
+  // A constant.
+  const char* file;
+  int line;
+  bool is_error;
+  absl::string_view text;
+};
+
+using GrpcLogReceiver = void (*)(const GrpcLogLine&);
+
+// Null gives the lines back to standard error.
+void RouteGrpcLog(GrpcLogReceiver receiver);
+
+}  // namespace quorum::grpc_version

@@ -1,0 +1,44 @@
+// LineLimit bounds the lines of the log that strangers can cause, such as failed handshakes.
+//
+// Thread: any.
+
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+
+namespace quorum::server {
+
+class LineLimit {
+ public:
+  static constexpr int kLinesPerSecond = 100;
+
+  // Returns nothing if the line must be left out, and otherwise how many were left out before it.
+  std::optional<uint64_t> Admit(MonoTime now) {
+    MutexLock lock(&mutex_);
+    if (now >= second_ends_at_) {
+      second_ends_at_ = now + std::chrono::seconds(1);
+      admitted_ = 0;
+    }
+    if (admitted_ == kLinesPerSecond) {
+      ++left_out_;
+      return std::nullopt;
+    }
+    ++admitted_;
+    return std::exchange(left_out_, 0);
+  }
+
+ private:
+  Mutex mutex_;
+  MonoTime second_ends_at_ ABSL_GUARDED_BY(mutex_) = MonoTime::min();
+  int admitted_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t left_out_ ABSL_GUARDED_BY(mutex_) = 0;
+};
+
+}  // namespace quorum::server
