@@ -131,6 +131,14 @@ command_line() {
   ((code == 0 && stage_failed == 0 && stage_passed > 0))
 }
 
+# Tests the alarms and the dashboard, with promtool and with a real Prometheus.
+monitoring() {
+  local code=0
+  python_test tests/integration/alarms_test.py || code=1
+  python_test tests/integration/monitoring_test.py bazel-bin/service/server/quorumd || code=1
+  return "${code}"
+}
+
 has_tests_tagged() {
   grep -rqs --include=BUILD.bazel "\"$1\"" tests
 }
@@ -197,6 +205,7 @@ if ((packages_code == 0)); then
   ! has_target tests/sim quorum_sim || run_stage sim sim
   "${fast}" || ! has_tests_tagged integration || run_stage integration integration
   "${fast}" || run_stage "README, grpcurl" command_line
+  "${fast}" || run_stage "alarms, dashboard" monitoring
   "${fast}" || run_stage "tarball, image, .deb" artefacts
 fi
 summary || exit $((packages_code == 2 ? 2 : 1))

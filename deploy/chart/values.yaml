@@ -76,6 +76,16 @@ networkPolicy:
   #   - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   monitoring: []
 
+# The first two need the Prometheus operator.
+monitoring:
+  podMonitor: false
+  # A PrometheusRule with the alarms of this cluster. It needs the PodMonitor.
+  rules: false
+  # A ConfigMap with the label grafana_dashboard, which the sidecar of Grafana's chart loads.
+  dashboard: false
+  # For these three objects, so that your Prometheus selects them. For example: {release: prometheus}
+  labels: {}
+
 # The time for a pod to stop. A pod waits for all but 30 s of it while a partition needs it.
 terminationGracePeriodSeconds: 600
 # The time for the nodes that leave to give their replicas away. Give Helm a longer --timeout.

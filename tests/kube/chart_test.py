@@ -50,6 +50,8 @@ WRONG = [
     ("backup/keep", {"backup": {"keep": 0}}),
     ("backup.restorePod", {"backup": {"restorePod": True}}),
     ("networkPolicy/clients/0", {"networkPolicy": {"clients": [{}]}}),
+    ("monitoring.podMonitor", {"monitoring": {"rules": True}}),
+    ("monitoring/dashboard", {"monitoring": {"dashboard": "yes"}}),
     ("terminationGracePeriodSeconds", {"terminationGracePeriodSeconds": 30}),
     ("drainTimeout", {"drainTimeout": "soon"}),
     ("resources/limits/memory", {"resources": {"limits": {"memory": "1GB"}}}),
@@ -124,6 +126,24 @@ class ChartTest(unittest.TestCase):
             fresh = texts(Path(folder))
         self.assertEqual(texts(DEPLOY / "kubernetes"), fresh, "run deploy/render.sh")
         self.assertEqual(by_name("---\n".join(fresh.values())), render({}, "--no-hooks"))
+
+    def test_monitoring_has_the_shipped_files_and_watches_its_own_pods(self) -> None:
+        wanted = {"podMonitor": True, "rules": True, "dashboard": True, "labels": {"release": "p"}}
+        objects = render({"monitoring": wanted}, "--namespace=ns", release="quorum-a")
+        monitor = objects["PodMonitor", "quorum-a"]
+        rules = objects["PrometheusRule", "quorum-a"]
+        dashboard = objects["ConfigMap", "quorum-a-dashboard"]
+        nodes = objects["StatefulSet", "quorum-a"]["spec"]
+        self.assertEqual(monitor["spec"]["selector"], nodes["selector"])
+        self.assertIn({"name": monitor["spec"]["podMetricsEndpoints"][0]["port"],
+                       "containerPort": 7201}, nodes["template"]["spec"]["containers"][0]["ports"])
+        shipped = DEPLOY / "chart/monitoring"
+        own = (shipped / "rules.yaml").read_text().replace('=~".*quorum.*"', '="ns/quorum-a"')
+        self.assertEqual(rules["spec"], yaml.safe_load(own))
+        self.assertEqual(dashboard["data"]["quorum.json"], (shipped / "dashboard.json").read_text())
+        self.assertEqual(dashboard["metadata"]["labels"]["grafana_dashboard"], "1")
+        for found in (monitor, rules, dashboard):
+            self.assertEqual(found["metadata"]["labels"]["release"], "p")
 
     def test_immutable_fields_are_those_of_13b958d(self) -> None:
         with tarfile.open(Path(__file__).with_name("manifests-13b958d.tar.gz")) as archive:

@@ -1,0 +1,247 @@
+# The alarms of Quorum, as a rules file of Prometheus (docs/operations/monitoring.md, "Alarms").
+# The name of the scrape job must contain "quorum". The chart replaces that selector by its own job.
+groups:
+  - name: quorum-nodes
+    rules:
+      - alert: QuorumNotScraped
+        expr: absent(up{job=~".*quorum.*"}) == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus knows no node."
+          runbook: docs/operations/troubleshooting.md, "Prometheus finds no node"
+      - alert: QuorumNodeDown
+        expr: up{job=~".*quorum.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+          runbook: docs/operations/troubleshooting.md, "A process has died"
+      - alert: QuorumNodeNotReady
+        expr: quorum_ready{job=~".*quorum.*"} == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready."
+          runbook: docs/operations/troubleshooting.md, "A node is not ready"
+      - alert: QuorumLinkCut
+        expr: |-
+          quorum_peer_reachable{job=~".*quorum.*"} == 0
+          and on (job, peer) label_replace(quorum_node_info{job=~".*quorum.*"}, "peer", "$1", "node_id", "(.*)")
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach node {{ $labels.peer }}, although that node runs."
+          runbook: docs/operations/troubleshooting.md, "A node is not reached"
+      - alert: QuorumAnswersMisrouted
+        expr: rate(quorum_misrouted_answers_total{job=~".*quorum.*"}[3m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "An address that {{ $labels.instance }} uses leads to the wrong node."
+          runbook: docs/operations/troubleshooting.md, "A node is not reached"
+      - alert: QuorumClaimsRefused
+        expr: rate(quorum_refused_claims_total{job=~".*quorum.*"}[3m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A stranger tells {{ $labels.instance }} that it leads a partition."
+          runbook: docs/operations/troubleshooting.md, "A node does not belong here"
+      - alert: QuorumAnswersRefused
+        expr: rate(quorum_refused_answers_total{job=~".*quorum.*"}[3m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the answers of another node."
+          runbook: docs/operations/troubleshooting.md, "Answers of a peer are refused or damaged"
+      - alert: QuorumFetchesDamaged
+        expr: increase(quorum_damaged_fetches_total{job=~".*quorum.*"}[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records have arrived damaged at {{ $labels.instance }}."
+          runbook: docs/operations/troubleshooting.md, "Answers of a peer are refused or damaged"
+      - alert: QuorumUpgradeUnfinished
+        expr: |-
+          quorum_format_level_max{job=~".*quorum.*"}
+          - quorum_format_level{job=~".*quorum.*"} > 0
+        for: 3d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} supports a higher format level than the cluster has."
+          runbook: docs/operations/troubleshooting.md, "An upgrade is not finished"
+      - alert: QuorumBugSuspected
+        expr: increase(quorum_bugs_total{job=~".*quorum.*"}[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} suspects a bug in itself."
+          runbook: docs/operations/troubleshooting.md, "The node suspects a bug"
+      - alert: QuorumLogLinesDropped
+        expr: increase(quorum_dropped_log_lines_total{job=~".*quorum.*"}[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has dropped log lines."
+          runbook: docs/operations/troubleshooting.md, "The node's log lacks lines"
+  - name: quorum-partitions
+    rules:
+      - alert: QuorumPartitionsWithoutLeader
+        expr: quorum_leaderless_partitions{job=~".*quorum.*"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} hears no leader of {{ $value }} partitions."
+          runbook: docs/operations/troubleshooting.md, "A partition has no leader"
+      - alert: QuorumPartitionsAtLastMajority
+        expr: max by (job) (quorum_partitions_at_last_majority{job=~".*quorum.*"}) > 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "The next failure stops {{ $value }} partitions."
+          runbook: docs/operations/troubleshooting.md, "Partitions would lose their majority with one more node"
+      - alert: QuorumPartitionsShortOfVoters
+        expr: max by (job) (quorum_partitions_short_of_voters{job=~".*quorum.*"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions lack a sound voter."
+          runbook: docs/operations/troubleshooting.md, "Partitions would lose their majority with one more node"
+      - alert: QuorumReplicaLags
+        expr: quorum_replica_lag_seconds_max{job=~".*quorum.*"} > 30
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A voter on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind."
+          runbook: docs/operations/troubleshooting.md, "A follower catches up slowly"
+      - alert: QuorumReplicaQuarantined
+        expr: quorum_quarantined_replicas{job=~".*quorum.*"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.instance }} are damaged, and no refill begins."
+          runbook: docs/operations/troubleshooting.md, "A replica is quarantined"
+      - alert: QuorumReplicaRefilled
+        expr: increase(quorum_refills_total{job=~".*quorum.*"}[1d]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica on {{ $labels.instance }} was refilled; its disk or memory may be faulty."
+          runbook: docs/operations/troubleshooting.md, "A replica is quarantined"
+      - alert: QuorumMovesUnfinished
+        expr: max by (job) (quorum_partitions_moving{job=~".*quorum.*"}) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions still change their voters."
+          runbook: docs/operations/troubleshooting.md, "Voters do not change"
+      - alert: QuorumDrainUnfinished
+        expr: quorum_draining{job=~".*quorum.*"} - quorum_drained{job=~".*quorum.*"} > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is draining and still has replicas."
+          runbook: docs/operations/troubleshooting.md, "Voters do not change"
+      - alert: QuorumCleanupBlocked
+        expr: quorum_alarms{job=~".*quorum.*"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Logs on {{ $labels.instance }} cannot be trimmed: {{ $labels.alarm }}."
+          runbook: docs/operations/troubleshooting.md, "A log grows although its topic has a cleanup policy"
+  - name: quorum-disks
+    rules:
+      - alert: QuorumDiskFull
+        expr: quorum_disk_room{job=~".*quorum.*"} < 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is below its low-water mark."
+          runbook: docs/operations/troubleshooting.md, "STORAGE_FULL"
+      - alert: QuorumDiskFilling
+        expr: |-
+          quorum_disk_free_bytes{job=~".*quorum.*"}
+          / quorum_disk_size_bytes{job=~".*quorum.*"} < 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
+          runbook: docs/operations/troubleshooting.md, "STORAGE_FULL"
+      - alert: QuorumDiskSlow
+        expr: |-
+          histogram_quantile(0.99, rate(quorum_sync_duration_seconds_bucket{job=~".*quorum.*", file="log"}[5m])) > 0.256
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Slow syncs on {{ $labels.instance }} take {{ $value | humanizeDuration }}."
+          runbook: docs/operations/troubleshooting.md, "A disk is slow"
+      - alert: QuorumDiskStalled
+        expr: increase(quorum_disk_stalls_total{job=~".*quorum.*"}[10m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A sync on {{ $labels.instance }} took longer than the fetch timeout."
+          runbook: docs/operations/troubleshooting.md, "A disk is slow"
+      - alert: QuorumWritesStalled
+        expr: rate(quorum_rocksdb_stall_seconds_total{job=~".*quorum.*"}[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes on {{ $labels.instance }} wait for flushes or compactions."
+          runbook: docs/operations/troubleshooting.md, "A disk is slow"
+      - alert: QuorumScrubLags
+        expr: quorum_scrub_lag_seconds{job=~".*quorum.*"} > 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The scrub on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind."
+          runbook: docs/operations/troubleshooting.md, "The scrub is behind"
+  - name: quorum-clients
+    rules:
+      - alert: QuorumAppendsSlow
+        expr: |-
+          histogram_quantile(0.99, rate(quorum_append_duration_seconds_bucket{job=~".*quorum.*", stage="whole"}[5m])) > 1.024
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Slow appends at {{ $labels.instance }} take {{ $value | humanizeDuration }}."
+          runbook: docs/operations/troubleshooting.md, "Appends are slow"
+      - alert: QuorumCallMemoryFull
+        expr: |-
+          quorum_call_memory_bytes{job=~".*quorum.*"}
+          / quorum_call_memory_max_bytes{job=~".*quorum.*"} > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will soon throttle clients."
+          runbook: docs/operations/troubleshooting.md, "THROTTLED"
+      - alert: QuorumConnectionsDropped
+        expr: increase(quorum_dropped_connections_total{job=~".*quorum.*"}[10m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has too few files for its clients."
+          runbook: docs/operations/troubleshooting.md, "Clients are disconnected at once"
+  - name: quorum-security
+    rules:
+      - alert: QuorumCertificateEndsSoon
+        expr: quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time() < 7 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.file }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}."
+          runbook: docs/operations/troubleshooting.md, "A certificate ends"
+      - alert: QuorumCertificateEnds
+        expr: quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time() < 2 * 86400
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.file }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}."
+          runbook: docs/operations/troubleshooting.md, "A certificate ends"
+      - alert: QuorumCredentialsStale
+        expr: quorum_credentials_stale{job=~".*quorum.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused new TLS or JWKS files, and uses the old ones."
+          runbook: docs/operations/troubleshooting.md, "New credentials are not used"

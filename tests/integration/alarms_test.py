@@ -1,0 +1,59 @@
+"""Checks the shipped alarms and dashboard without a cluster."""
+
+import json
+import re
+import subprocess
+import unittest
+from pathlib import Path
+
+import case_report
+import yaml
+from prometheus_server import DASHBOARD, ROOT, RULES, alarms, program, seconds
+
+CASES = [Path(__file__).with_name(name) for name in ("alarms_test.yaml", "alarms_slow_test.yaml")]
+METRIC = r"\b(?:quorum_\w+|process_\w+|up)\b"
+
+
+class AlarmsTest(unittest.TestCase):
+    maxDiff = None
+
+    def test_promtool_takes_the_rules_and_passes_their_cases(self) -> None:
+        promtool = program("promtool")
+        subprocess.run([promtool, "check", "rules", RULES], check=True)
+        subprocess.run([promtool, "test", "rules", *CASES], check=True)
+
+    def test_each_alarm_has_a_case(self) -> None:
+        tested = [case["name"] for path in CASES
+                  for case in yaml.safe_load(path.read_text())["tests"]]
+        self.assertCountEqual(tested, [rule["alert"] for rule in alarms()])
+
+    def test_each_alarm_has_a_threshold_a_duration_and_a_heading(self) -> None:
+        page = "docs/operations/troubleshooting.md"
+        headings = re.findall(r"^#+ (.*)", (ROOT / page).read_text(), re.MULTILINE)
+        for rule in alarms():
+            self.assertRegex(rule["expr"], r" (<|>|==) \d")
+            self.assertGreaterEqual(seconds(rule["for"]), 60)
+            self.assertIn(rule["labels"]["severity"], ("warning", "critical"))
+            self.assertIn(rule["annotations"]["runbook"],
+                          [f'{page}, "{heading}"' for heading in headings])
+
+    def test_each_series_is_of_one_cluster(self) -> None:
+        for rule in alarms():
+            self.assertNotRegex(rule["expr"], METRIC + r'(?!\{job=~"\.\*quorum\.\*")')
+        for panel in json.loads(DASHBOARD.read_text())["panels"]:
+            for target in panel.get("targets", []):
+                self.assertNotRegex(target["expr"], METRIC + r'(?!\{job="\$job")')
+
+    def test_no_panel_covers_another(self) -> None:
+        panels = json.loads(DASHBOARD.read_text())["panels"]
+        cells = [(x, y) for place in (panel["gridPos"] for panel in panels)
+                 for x in range(place["x"], place["x"] + place["w"])
+                 for y in range(place["y"], place["y"] + place["h"])]
+        self.assertEqual(len(cells), len(set(cells)))
+        self.assertLess(max(x for x, _ in cells), 24)
+        self.assertEqual(len({panel["id"] for panel in panels}), len(panels))
+        self.assertEqual(len({panel["title"] for panel in panels}), len(panels))
+
+
+if __name__ == "__main__":
+    case_report.main()
