@@ -48,6 +48,7 @@ LAYERS = {
     "service/transport/runtime/": ["service/base/", "service/transport/runtime/"],
     "service/transport/common/": _COMMON,
     "service/transport/entrance/": _TRANSPORT,
+    "service/transport/gate/": _TRANSPORT + ["service/transport/gate/"],
     "service/transport/routing/": _ROUTING,
     "service/transport/log/": _ROUTING + ["service/transport/log/"],
     "service/transport/admin/": _ROUTING + ["service/transport/log/", "service/transport/admin/"],
@@ -85,7 +86,9 @@ LIBRARIES = {
     ],
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],
     re.compile(r"^(prometheus/|microhttpd)"): ["service/server/"],
-    re.compile(r"^(CLI/|nlohmann/)"): ["service/access/", "service/server/", "client/"],
+    re.compile(r"^(CLI/|nlohmann/)"): [
+        "service/access/", "service/transport/gate/", "service/server/", "client/",
+    ],
     re.compile(r"^gflags/"): ["service/server/", "client/"],
 }
 

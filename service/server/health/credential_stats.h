@@ -1,4 +1,4 @@
-// The state of the certificates and keys of a node with TLS, for its metrics.
+// The state of the certificates and keys of a node with TLS, and how it has judged its callers.
 //
 // Thread: a plain value.
 
@@ -15,6 +15,9 @@ struct CredentialStats {
   bool stale = false;
   // By path: the earliest end of a certificate in the file, in seconds since the Unix epoch.
   std::map<std::string, int64_t> ends;
+  // By the value of their label.
+  std::map<std::string, uint64_t> decisions;
+  std::map<std::string, uint64_t> plaintext_calls;
 };
 
 }  // namespace quorum::server

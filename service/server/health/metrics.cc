@@ -436,6 +436,12 @@ void AddCredentials(const CredentialStats& credentials, Page* page) {
   page->Gauge("quorum_certificate_expiry_seconds",
               "The earliest end of a certificate in use, by file, since the Unix epoch.");
   for (const auto& [path, end] : credentials.ends) page->Row(end, {{"file", text::Escaped(path)}});
+  page->Counter("quorum_access_decisions_total",
+                "Requests of clients, by the check of their rights.");
+  for (const auto& [name, count] : credentials.decisions) page->Row(count, {{"decision", name}});
+  page->Counter("quorum_plaintext_calls_total", "Requests that came without TLS, by their caller.");
+  for (const auto& [name, count] : credentials.plaintext_calls)
+    page->Row(count, {{"caller", name}});
 }
 
 // These names are the same in Prometheus clients of all languages.

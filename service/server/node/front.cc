@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "service/server/health/node_health.h"
+#include "service/server/node/node_gate.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/loop_thread.h"
 #include "service/server/process/memory_limit.h"
@@ -63,13 +64,21 @@ struct Front::Impl {
         admin_service(client_parts),
         health_service(NodeHealth::Names()),
         reflection_v1(transport::ServiceNames()),
-        reflection_v1alpha(transport::ServiceNames()) {}
+        reflection_v1alpha(transport::ServiceNames()),
+        security(parts.security),
+        gate(MakeGate(parts)) {
+    if (gate == nullptr) return;
+    for (transport::Service* service : Services()) gate->Guard(*service);
+  }
+
+  std::vector<transport::Service*> Services() {
+    return {&voter_service, &observer_service, &node_service,  &log_service,
+            &admin_service, &health_service,   &reflection_v1, &reflection_v1alpha};
+  }
 
   std::optional<FatalError> Listen(const transport::GrpcServerOptions& options,
                                    std::unique_ptr<transport::GrpcServer>* listening) {
-    auto started = transport::GrpcServer::Start(
-        options, {&voter_service, &observer_service, &node_service, &log_service, &admin_service,
-                  &health_service, &reflection_v1, &reflection_v1alpha});
+    auto started = transport::GrpcServer::Start(options, Services());
     if (!started.ok()) return ConfigError(kPortInUse, std::string(started.status().message()));
     *listening = *std::move(started);
     return std::nullopt;
@@ -87,6 +96,9 @@ struct Front::Impl {
   transport::CallMeter calls{client_parts.clock, MethodPaths()};
   transport::ReflectionV1 reflection_v1;
   transport::ReflectionV1Alpha reflection_v1alpha;
+  // Both are null without TLS.
+  const NodeSecurity* const security;
+  const std::shared_ptr<transport::Gate> gate;
   std::unique_ptr<transport::GrpcServer> server;
   // Null without TLS.
   std::unique_ptr<transport::GrpcServer> peer_server;
@@ -128,6 +140,13 @@ const transport::ErrorCounts& Front::errors() const { return impl_->errors; }
 const transport::CallMeter& Front::calls() const { return impl_->calls; }
 
 const transport::MemoryBudget& Front::memory() const { return impl_->client_parts.memory; }
+
+std::optional<CredentialStats> Front::credentials() const {
+  if (impl_->gate == nullptr) return std::nullopt;
+  CredentialStats stats = impl_->security->Stats();
+  AddCounts(*impl_->gate, &stats);
+  return stats;
+}
 
 void Front::Drain() { impl_->client_parts.shutting_down = true; }
 

@@ -13,6 +13,7 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/server/health/credential_stats.h"
 #include "service/server/node/node_security.h"
 #include "service/server/node/server_config.h"
 #include "service/shard/api/shard_api.h"
@@ -58,6 +59,8 @@ class Front {
   // The number of calls that were answered with an error.
   const transport::ErrorCounts& errors() const;
   const transport::CallMeter& calls() const;
+  // Absent without TLS.
+  std::optional<CredentialStats> credentials() const;
   // The memory that calls of clients hold.
   const transport::MemoryBudget& memory() const;
 

@@ -16,6 +16,7 @@
 #include "service/controller/api/catalog_api.h"
 #include "service/server/process/exit.h"
 #include "service/transport/common/peer_channels.h"
+#include "service/transport/common/principal_header.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/registration_codec.h"
 
@@ -45,6 +46,7 @@ v1::RegisterBrokerRequest MakeRequest(const storage::NodeIdentity& node) {
 
 Answer Ask(const std::string& address, NodeId callee, const v1::RegisterBrokerRequest& request) {
   grpc::ClientContext context;
+  transport::NamePrincipal({}, &context);
   context.set_deadline(gpr_time_from_nanos(kTimeout.count(), GPR_TIMESPAN));
   v1::RegisterBrokerResponse response;
   const grpc::Status status = v1::ObserverService::NewStub(transport::ConnectAgain(address, callee))

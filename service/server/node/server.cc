@@ -495,6 +495,7 @@ NodeStats Server::Node::Stats() const {
   stats.ready = health.ready();
   if (front != nullptr) {
     stats.errors = front->errors().Counts();
+    stats.credentials = front->credentials();
     stats.calls = front->calls().Read();
     const transport::MemoryBudget& memory = front->memory();
     for (size_t i = 0; i < transport::kMemoryUses; ++i) {
@@ -511,7 +512,6 @@ NodeStats Server::Node::Stats() const {
     stats.draining = node.draining;
     stats.drained = node.drained();
   }
-  if (security != nullptr) stats.credentials = security->Stats();
   stats.dropped_log_lines = DroppedLogLines();
   stats.dropped_connections = transport::DroppedConnections();
   for (const PartitionFacts& facts : shards->facts()) {

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
+#include "service/access/principal.h"
 #include "service/base/format_level.h"
 #include "service/base/topics/topic_config.h"
 #include "service/transport/admin/describe_quorum.h"
@@ -103,8 +104,8 @@ std::optional<CallError> DecodeAlteration(const v1::AlterTopicRequest& request,
 }
 
 // The page token is the last name of the page before.
-void ListPage(const controller::CatalogView& catalog, const v1::ListTopicsRequest& request,
-              v1::ListTopicsResponse* response) {
+void ListPage(const controller::CatalogView& catalog, const Caller* caller,
+              const v1::ListTopicsRequest& request, v1::ListTopicsResponse* response) {
   const int32_t size =
       request.page_size() == 0 ? kPageSizeDefault : std::min(request.page_size(), kPageSizeMax);
   std::string after = request.page_token();
@@ -115,7 +116,7 @@ void ListPage(const controller::CatalogView& catalog, const v1::ListTopicsReques
     for (const auto& topic : topics) {
       after = topic->name;
       if (topic->internal && !request.include_internal()) continue;
-      EncodeTopic(*topic, response->add_topics());
+      if (IsShown(caller, topic->name)) EncodeTopic(*topic, response->add_topics());
     }
     if (topics.size() < wanted) break;
   }
@@ -188,7 +189,7 @@ void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsRespo
       call.parts, call.options, [] { return false; },
       [call] {
         if (!call.parts.catalog.CaughtUp()) return call.Fail(CatalogNotRead());
-        ListPage(call.parts.catalog, call.request, call.response);
+        ListPage(call.parts.catalog, call.options.caller.get(), call.request, call.response);
         call.Finish(grpc::Status::OK);
       });
 }
@@ -231,6 +232,18 @@ void ServeUpgradeCluster(
   ChangeCatalog(call.parts, request, call.options, std::move(steps));
 }
 
+v1::DescribeCallerResponse DescribeCaller(const ClientParts& parts, const Caller* caller) {
+  v1::DescribeCallerResponse response;
+  response.set_principal(access::kAnonymous);
+  response.set_node_id(parts.self.self.id.value());
+  response.set_tls_mode("off");
+  response.set_access_mode("off");
+  // Read before the grants, so that those are at least as new.
+  if (parts.catalog.CaughtUp()) response.set_catalog_position(parts.catalog.Position().value());
+  if (caller != nullptr) caller->Describe(&response);
+  return response;
+}
+
 }  // namespace
 
 AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminService", parts) {
@@ -251,6 +264,9 @@ AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminS
   Add("UpgradeCluster", ServeUpgradeCluster);
   Add("RefillReplica", ServeRefillReplica);
   Add("AllocateProducerIds", AllocateProducerIds);
+  AddUnread<v1::DescribeCallerRequest>("DescribeCaller", [&parts](const ServerCall& call) {
+    return DescribeCaller(parts, call.caller().get());
+  });
 }
 
 }  // namespace quorum::transport

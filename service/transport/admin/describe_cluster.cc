@@ -74,7 +74,8 @@ void ServeDescribeCluster(
     return call.Finish(grpc::Status::OK);
   }
   ForwardCall<v1::DescribeClusterResponse>(
-      parts, channel, v1::DescribeClusterRequest(), parts.clock.Now() + left,
+      parts, call.options.caller.get(), channel, v1::DescribeClusterRequest(),
+      parts.clock.Now() + left,
       [call](const grpc::Status& status, v1::DescribeClusterResponse theirs) {
         if (status.ok()) {
           *call.response = std::move(theirs);

@@ -43,7 +43,7 @@ class PartitionChange : public RoutedCall {
       if (!topic.partitions().empty()) continue;
       return call.Fail(InvalidField("topics.partitions", "at least one is required"));
     }
-    const auto forwarder = std::make_shared<Forwarder>(call.parts, call.options.deadline);
+    const auto forwarder = std::make_shared<Forwarder>(call.parts, call.options);
     const auto countdown = std::make_shared<EntryCountdown>(
         [&parts = call.parts, filled = call.Filled()] { parts.workers.Post(filled); });
     // All entries are added to the response before the first one can be filled. Other threads fill

@@ -96,9 +96,10 @@ class Refill : public RoutedCall {
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
     ForwardCall<v1::RefillReplicaResponse>(
-        parts_, channel, request_, options().deadline,
+        parts_, options().caller.get(), channel, request_, options().deadline,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           const v1::RefillReplicaResponse&) {
+          if (LeaveWrongPort(RpcStatusOf(status))) return Ended(AttemptResult::kNotSent);
           const bool older = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
           End(older ? StatusOfVerdict(shard::RefillVerdict::kLevelTooLow, request_) : status);
         });

@@ -6,6 +6,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
+#include "service/transport/common/principal_header.h"
 #include "service/transport/common/unary_client.h"
 
 namespace quorum::transport {
@@ -30,6 +31,7 @@ class KeptStreams::Pool : public std::enable_shared_from_this<Pool> {
     }
     const auto context = std::make_shared<grpc::ClientContext>();
     if (!call->calls.Add(context)) return call->done(ShuttingDownStatus(), {}, "");
+    NamePrincipal({}, context.get());
     KeptStream::Open(
         channel_, path_ + "Stream", context,
         [&calls = call->calls, context] { calls.Remove(context); },

@@ -3,6 +3,7 @@
 #include <grpc/support/time.h>
 #include <grpcpp/generic/generic_stub.h>
 
+#include "service/transport/common/principal_header.h"
 #include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {
@@ -40,8 +41,10 @@ grpc::Status NoAddressStatus() {
 void StartUnaryBytes(OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel,
                      const std::string& path, const grpc::ByteBuffer& request, Duration timeout,
                      UnaryDone<grpc::ByteBuffer> done,
-                     const std::shared_ptr<grpc::ClientContext>& context) {
+                     const std::shared_ptr<grpc::ClientContext>& context,
+                     absl::string_view principal) {
   if (channel == nullptr) return done(NoAddressStatus(), {});
+  NamePrincipal(principal, context.get());
   context->set_deadline(gpr_time_from_nanos(timeout.count(), GPR_TIMESPAN));
   if (!calls.Add(context)) return done(ShuttingDownStatus(), {});
   auto* started = new StartedCall(calls, context, std::move(done));

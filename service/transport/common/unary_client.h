@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "service/base/time.h"
 #include "service/transport/common/outstanding_calls.h"
@@ -45,22 +46,26 @@ grpc::Status NoAddressStatus();
 void StartUnaryBytes(OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel,
                      const std::string& path, const grpc::ByteBuffer& request, Duration timeout,
                      UnaryDone<grpc::ByteBuffer> done,
-                     const std::shared_ptr<grpc::ClientContext>& context);
+                     const std::shared_ptr<grpc::ClientContext>& context,
+                     absl::string_view principal = {});
 
 // `calls` must outlive the call. If `channel` is
 // null, the call fails with UNAVAILABLE and nothing is sent. `context` must not have been used
 // before; a caller that passes its own can ask it for the address of the peer in `done`.
+// `principal` is the client for whom the call is forwarded, and empty for the node's own call.
 template <typename Response, typename Request>
 void StartUnary(
     OutstandingCalls& calls, const std::shared_ptr<grpc::Channel>& channel, const Request& request,
     Duration timeout, UnaryDone<Response> done,
-    const std::shared_ptr<grpc::ClientContext>& context = std::make_shared<grpc::ClientContext>()) {
+    const std::shared_ptr<grpc::ClientContext>& context = std::make_shared<grpc::ClientContext>(),
+    absl::string_view principal = {}) {
   const auto parse = [done = std::move(done)](grpc::Status status, grpc::ByteBuffer bytes) {
     Response response;
     if (status.ok()) status = grpc::SerializationTraits<Response>::Deserialize(&bytes, &response);
     done(status, std::move(response));
   };
-  StartUnaryBytes(calls, channel, PathOf<Request>(), Serialized(request), timeout, parse, context);
+  StartUnaryBytes(calls, channel, PathOf<Request>(), Serialized(request), timeout, parse, context,
+                  principal);
 }
 
 }  // namespace quorum::transport

@@ -18,55 +18,126 @@ constexpr RequestBudget kLists{size_t{64} << 20, false};
 // As kLists, with records in the entries. Records are not parsed (log/wire_records.h).
 constexpr RequestBudget kRecords{kLists.parsed_bytes_max, true};
 
+// A field may be excused for these reasons:
+//   - An id of a topic, and the one in a resume token, is only compared with the id of the topic
+//     that the request names. It never selects a topic.
+//   - A page token is a place in a list that is filtered, or in the request itself.
+//   - The names of headers belong to the records.
+//   - A node, and an administrator, has every right on every topic.
+constexpr Rights kAppend = Needs(Right::kWrite)
+                               .On("topic")
+                               .RaisedBy("producer.producer_id", Right::kFence)
+                               .Excusing("topic_id records.headers.name text_records.headers.name")
+                               .Unaudited();
+constexpr Rights kAppendBatch =
+    Needs(Right::kWrite)
+        .OnEntries("topics.topic")
+        .RaisedBy("topics.partitions.producer.producer_id", Right::kFence)
+        .Excusing(
+            "topics.topic_id topics.partitions.records.headers.name "
+            "topics.partitions.text_records.headers.name")
+        .Unaudited();
+constexpr Rights kReading = Needs(Right::kRead).On("topic").Excusing("topic_id resume_token");
+constexpr Rights kInitProducer = Needs(Right::kWrite)
+                                     .On("topic", Rights::Naming::kOptional)
+                                     .RaisedBy("name", Right::kFence)
+                                     .Excusing("topic_id");
+constexpr Rights kUpload = Needs(Right::kFence)
+                               .On("header.topic")
+                               .RaisedBy("header.restore", Right::kManage)
+                               .Excusing("header.topic_id")
+                               .SentBy("header.forwarded_by");
+constexpr Rights kDescribing = Needs(Right::kDescribe).OnEntries("topics.topic");
+constexpr Rights kManaging = Needs(Right::kManage).On("name").Excusing("topic_id");
+constexpr Rights kTrim =
+    Needs(Right::kManage).OnEntries("topics.topic").Excusing("topics.partitions.topic_id");
+constexpr Rights kOperating = Needs(Right::kOperate);
+constexpr Rights kAlterAccess = Needs(Right::kAdmin)
+                                    .Excusing(
+                                        "put_grants.topic delete_grants.topic put_tokens.name "
+                                        "delete_tokens put_topic_quotas.topic delete_topic_quotas")
+                                    .ChangingAccess()
+                                    .Free();
+// Only here does an id select a topic. The handler filters those topics as it filters the list.
+constexpr Rights kMetadata =
+    Needs(Right::kDescribe).OnEntries("topics.name").Excusing("topics.topic_id all_topics");
+constexpr Rights kOfNodes = Needs(Right::kNode).Excusing("topics.topic_id");
+constexpr Rights kRegistration = Needs(Right::kNode)
+                                     .Excusing(
+                                         "unnamed_directory_id recovery.partitions.topic_id "
+                                         "recovery_report.partitions.topic_id");
+constexpr Rights kPlanReport =
+    Needs(Right::kNode)
+        .Excusing(
+            "finished.topic_id wanted_lead.topic_id plans_finished.plans.topic_id "
+            "stranded.topic_id lead.topic_id")
+        .SentBy("node_id");
+constexpr Rights kHealth = Needs(Right::kAnyGrant).OnlyAtTheStart().Free();
+constexpr Rights kReflection =
+    Needs(Right::kAnyGrant).Excusing("file_by_filename").OnlyAtTheStart();
+
 constexpr Method kMethods[] = {
-    {"/quorum.v1.LogService/Append", Audience::kTopicWriter, kRecords, Repeat::kIfMarked},
-    {"/quorum.v1.LogService/AppendBatch", Audience::kTopicWriter, kRecords, Repeat::kIfMarked},
-    {"/quorum.v1.LogService/AppendStream", Audience::kTopicWriter, kRecords, Repeat::kNever},
-    {"/quorum.v1.LogService/Tail", Audience::kTopicReader, kPlain, Repeat::kAlways},
-    {"/quorum.v1.LogService/Read", Audience::kTopicReader, kPlain, Repeat::kAlways},
-    {"/quorum.v1.LogService/ListOffsets", Audience::kTopicUser, kLists, Repeat::kAlways},
-    {"/quorum.v1.LogService/InitProducer", Audience::kTopicWriter, kPlain, Repeat::kNever},
-    {"/quorum.v1.LogService/UploadSnapshot", Audience::kTopicOwner, kPlain, Repeat::kAlways},
+    {"/quorum.v1.LogService/Append", kAppend, kRecords, Repeat::kIfMarked},
+    {"/quorum.v1.LogService/AppendBatch", kAppendBatch, kRecords, Repeat::kIfMarked},
+    {"/quorum.v1.LogService/AppendStream", kAppendBatch, kRecords, Repeat::kNever},
+    {"/quorum.v1.LogService/Tail", kReading, kPlain, Repeat::kAlways},
+    {"/quorum.v1.LogService/Read", kReading, kPlain, Repeat::kAlways},
+    {"/quorum.v1.LogService/ListOffsets", kDescribing.Excusing("topics.topic_id"), kLists,
+     Repeat::kAlways},
+    {"/quorum.v1.LogService/InitProducer", kInitProducer, kPlain, Repeat::kNever},
+    {"/quorum.v1.LogService/UploadSnapshot", kUpload, kPlain, Repeat::kAlways},
 
-    {"/quorum.v1.AdminService/CreateTopic", Audience::kTopicManager, kLists, Repeat::kNever},
-    {"/quorum.v1.AdminService/DeleteTopic", Audience::kTopicManager, kPlain, Repeat::kNever},
-    {"/quorum.v1.AdminService/AlterTopic", Audience::kTopicManager, kPlain, Repeat::kNever},
-    {"/quorum.v1.AdminService/TrimTopic", Audience::kTopicManager, kLists, Repeat::kAlways},
-    {"/quorum.v1.AdminService/ListTopics", Audience::kAnyUser, kPlain, Repeat::kAlways},
-    {"/quorum.v1.AdminService/DescribeTopic", Audience::kTopicUser, kPlain, Repeat::kAlways},
-    {"/quorum.v1.AdminService/DescribeQuorum", Audience::kTopicUser, kLists, Repeat::kAlways},
-    {"/quorum.v1.AdminService/AlterQuorum", Audience::kOperator, kLists, Repeat::kIfMarked},
-    {"/quorum.v1.AdminService/AddVoter", Audience::kOperator, kLists, Repeat::kIfMarked},
-    {"/quorum.v1.AdminService/RemoveVoter", Audience::kOperator, kLists, Repeat::kIfMarked},
-    {"/quorum.v1.AdminService/DrainNode", Audience::kOperator, kPlain, Repeat::kAlways},
-    {"/quorum.v1.AdminService/RemoveNode", Audience::kOperator, kPlain, Repeat::kNever},
-    {"/quorum.v1.AdminService/ElectLeader", Audience::kOperator, kLists, Repeat::kAlways},
-    {"/quorum.v1.AdminService/DescribeCluster", Audience::kAnyUser, kPlain, Repeat::kAlways},
-    {"/quorum.v1.AdminService/UpgradeCluster", Audience::kOperator, kPlain, Repeat::kNever},
-    {"/quorum.v1.AdminService/RefillReplica", Audience::kOperator, kPlain, Repeat::kNever},
-    {"/quorum.v1.AdminService/AllocateProducerIds", Audience::kOperator, kPlain, Repeat::kAlways},
+    {"/quorum.v1.AdminService/CreateTopic", kManaging.Excusing("replace_topic_id"), kLists,
+     Repeat::kNever},
+    {"/quorum.v1.AdminService/DeleteTopic", kManaging, kPlain, Repeat::kNever},
+    {"/quorum.v1.AdminService/AlterTopic", kManaging, kPlain, Repeat::kNever},
+    {"/quorum.v1.AdminService/TrimTopic", kTrim, kLists, Repeat::kAlways},
+    {"/quorum.v1.AdminService/ListTopics", Needs(Right::kAnyGrant).Excusing("page_token"), kPlain,
+     Repeat::kAlways},
+    {"/quorum.v1.AdminService/DescribeTopic", Needs(Right::kDescribe).On("name"), kPlain,
+     Repeat::kAlways},
+    {"/quorum.v1.AdminService/DescribeQuorum", kDescribing.Excusing("page_token"), kLists,
+     Repeat::kAlways},
+    {"/quorum.v1.AdminService/AlterQuorum", kOperating.On("topics.topic"), kLists,
+     Repeat::kIfMarked},
+    {"/quorum.v1.AdminService/AddVoter", kOperating.On("topic changes.topic"), kLists,
+     Repeat::kIfMarked},
+    {"/quorum.v1.AdminService/RemoveVoter", kOperating.On("topic changes.topic"), kLists,
+     Repeat::kIfMarked},
+    {"/quorum.v1.AdminService/DrainNode", kOperating, kPlain, Repeat::kAlways},
+    {"/quorum.v1.AdminService/RemoveNode", kOperating, kPlain, Repeat::kNever},
+    {"/quorum.v1.AdminService/ElectLeader", kOperating.On("topics.topic"), kLists, Repeat::kAlways},
+    {"/quorum.v1.AdminService/DescribeCluster", Needs(Right::kAnyGrant), kPlain, Repeat::kAlways},
+    {"/quorum.v1.AdminService/UpgradeCluster", kOperating, kPlain, Repeat::kNever},
+    {"/quorum.v1.AdminService/RefillReplica", kOperating.On("topic"), kPlain, Repeat::kNever},
+    {"/quorum.v1.AdminService/AllocateProducerIds", kOperating, kPlain, Repeat::kAlways},
+    {"/quorum.v1.AdminService/AlterAccess", kAlterAccess, kPlain, Repeat::kAlways},
+    {"/quorum.v1.AdminService/DescribeAccess", Needs(Right::kAdmin).Excusing("page_token"), kPlain,
+     Repeat::kAlways},
+    {"/quorum.v1.AdminService/DescribeCaller", Needs(Right::kNothing).Free(), kName,
+     Repeat::kAlways},
 
-    {"/quorum.v1.VoterService/Vote", Audience::kNode, kLists, Repeat::kAlways},
-    {"/quorum.v1.VoterService/BeginQuorumEpoch", Audience::kNode, kLists, Repeat::kAlways},
-    {"/quorum.v1.VoterService/EndQuorumEpoch", Audience::kNode, kLists, Repeat::kAlways},
-    {"/quorum.v1.VoterService/UpdateVoter", Audience::kNode, kLists, Repeat::kAlways},
+    {"/quorum.v1.VoterService/Vote", kOfNodes, kLists, Repeat::kAlways},
+    {"/quorum.v1.VoterService/BeginQuorumEpoch", kOfNodes, kLists, Repeat::kAlways},
+    {"/quorum.v1.VoterService/EndQuorumEpoch", kOfNodes, kLists, Repeat::kAlways},
+    {"/quorum.v1.VoterService/UpdateVoter", kOfNodes, kLists, Repeat::kAlways},
 
     // A repeated request ends its fetch session.
-    {"/quorum.v1.ObserverService/Fetch", Audience::kNode, kLists, Repeat::kNever},
-    {"/quorum.v1.ObserverService/FetchStream", Audience::kNode, kLists, Repeat::kNever},
-    {"/quorum.v1.ObserverService/FetchSnapshot", Audience::kNode, kLists, Repeat::kAlways},
-    {"/quorum.v1.ObserverService/Metadata", Audience::kAnyUser, kLists, Repeat::kAlways},
-    {"/quorum.v1.ObserverService/DiscoverBrokers", Audience::kNode, kLists, Repeat::kAlways},
-    {"/quorum.v1.ObserverService/RegisterBroker", Audience::kNode, kLists, Repeat::kAlways},
+    {"/quorum.v1.ObserverService/Fetch", kOfNodes, kLists, Repeat::kNever},
+    {"/quorum.v1.ObserverService/FetchStream", kOfNodes, kLists, Repeat::kNever},
+    {"/quorum.v1.ObserverService/FetchSnapshot", kOfNodes, kLists, Repeat::kAlways},
+    {"/quorum.v1.ObserverService/Metadata", kMetadata, kLists, Repeat::kAlways},
+    {"/quorum.v1.ObserverService/DiscoverBrokers", kOfNodes, kLists, Repeat::kAlways},
+    {"/quorum.v1.ObserverService/RegisterBroker", kRegistration, kLists, Repeat::kAlways},
 
-    {"/quorum.v1.NodeService/DescribeVoterMargin", Audience::kNode, kPlain, Repeat::kAlways},
-    {"/quorum.v1.NodeService/ReportPlans", Audience::kNode, kPlain, Repeat::kAlways},
+    {"/quorum.v1.NodeService/DescribeVoterMargin", Needs(Right::kNode), kPlain, Repeat::kAlways},
+    {"/quorum.v1.NodeService/ReportPlans", kPlanReport, kPlain, Repeat::kAlways},
 
-    {"/grpc.health.v1.Health/Check", Audience::kAnyUser, kName, Repeat::kAlways},
-    {"/grpc.health.v1.Health/Watch", Audience::kAnyUser, kName, Repeat::kAlways},
-    {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Audience::kAnyUser, kName,
+    {"/grpc.health.v1.Health/Check", kHealth, kName, Repeat::kAlways},
+    {"/grpc.health.v1.Health/Watch", kHealth, kName, Repeat::kAlways},
+    {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", kReflection, kName,
      Repeat::kAlways},
-    {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", Audience::kAnyUser, kName,
+    {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", kReflection, kName,
      Repeat::kAlways},
 };
 

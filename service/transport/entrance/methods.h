@@ -10,28 +10,9 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "service/transport/entrance/rights.h"
 
 namespace quorum::transport {
-
-// The callers for whom a method is meant. A connection without TLS does not prove who is calling,
-// so a node serves every method to every caller. Nodes call the methods of every audience, when
-// they forward a call or act for a client.
-enum class Audience {
-  // Everybody who uses the cluster.
-  kAnyUser,
-  // Everybody who uses or watches the topics that the request names.
-  kTopicUser,
-  kTopicReader,
-  kTopicWriter,
-  // Writers who may take over the name of a producer.
-  kTopicOwner,
-  // Callers who create, change and delete topics.
-  kTopicManager,
-  // Callers who move replicas and change the set of nodes.
-  kOperator,
-  // The other nodes of the cluster.
-  kNode,
-};
 
 // The memory that one request may take.
 struct RequestBudget {
@@ -52,7 +33,7 @@ enum class Repeat {
 struct Method {
   // "/package.Service/Method", as on the wire.
   const char* path;
-  Audience audience;
+  Rights rights;
   RequestBudget budget;
   Repeat repeat;
 };

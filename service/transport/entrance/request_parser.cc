@@ -11,7 +11,7 @@ namespace {
 // One part of `memory_max` is for the bytes on the wire, which take a quarter of the least
 // --memory-max. The requests of nodes are not copied, and a node could not send a shorter one.
 size_t ParsedBytesMax(const Method& method, size_t memory_max) {
-  const size_t parts = method.audience == Audience::kNode ? 2 : kRequestCopies + 1;
+  const size_t parts = method.rights.right == Right::kNode ? 2 : kRequestCopies + 1;
   return std::min(method.budget.parsed_bytes_max, memory_max / parts);
 }
 
@@ -34,14 +34,6 @@ std::optional<CallError> RequestParser::Parse(absl::string_view wire,
   if (!request->ParseFromArray(wire.data(), static_cast<int>(wire.size()))) return Unparsable();
   if (parsed_bytes != nullptr) *parsed_bytes += estimate->bytes;
   return std::nullopt;
-}
-
-std::optional<CallError> RequestParser::Parse(grpc::ByteBuffer* wire,
-                                              google::protobuf::Message* request,
-                                              size_t* parsed_bytes) const {
-  FlatMessage flat;
-  if (auto error = flat.Take(wire)) return error;
-  return Parse(flat.bytes(), request, parsed_bytes);
 }
 
 CallError RequestParser::TooMuchMemory(int field_number) const {

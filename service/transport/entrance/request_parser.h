@@ -51,9 +51,6 @@ class RequestParser {
   // error is INVALID_REQUEST, with the promise "refused".
   std::optional<CallError> Parse(absl::string_view wire, google::protobuf::Message* request,
                                  size_t* parsed_bytes = nullptr) const;
-  // The same for bytes from gRPC. Empties `wire`.
-  std::optional<CallError> Parse(grpc::ByteBuffer* wire, google::protobuf::Message* request,
-                                 size_t* parsed_bytes = nullptr) const;
 
   const Method& method() const { return method_; }
 

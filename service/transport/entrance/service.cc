@@ -21,8 +21,18 @@ const RequestParser& Service::ReadsAtOnce(const RequestParser& parser) {
   return parser;
 }
 
-void Service::Register(const RequestParser& parser, std::function<void(ServerCall&)> handler) {
-  CHECK(handlers_.emplace(parser.method().path, std::move(handler)).second);
+void Service::Register(const RequestParser& parser, Handler handler) {
+  const auto admitted = [serve = std::move(handler)](ServerCall& call) {
+    if (call.origin().port == Port::kShared || call.caller() != nullptr) return serve(call);
+    call.Finish(CallError(v1::ERROR_REASON_INTERNAL, "this service has no check of rights")
+                    .Refused()
+                    .ToGrpc());
+  };
+  CHECK(handlers_.emplace(parser.method().path, admitted).second);
+}
+
+void Service::WrapHandlers(const std::function<Handler(const Method&, Handler)>& wrap) {
+  for (auto& [path, handler] : handlers_) handler = wrap(MethodAt(path), std::move(handler));
 }
 
 }  // namespace quorum::transport

@@ -11,8 +11,9 @@
 // Guarantees:
 //   1. Each method that is added has a row in methods.cc, and its handler has the type of request
 //      that the schema names. Otherwise the process ends.
-//   2. No handler gets a request that RequestParser has refused. A handler of a stream of requests
-//      gets bytes, and the parser for them.
+//   2. No handler gets a request that RequestReader has refused. A handler of a stream of requests
+//      gets bytes, and the reader for them.
+//   3. On the two ports of a node with TLS, no handler gets a call that the gate has not admitted.
 //
 // Thread: methods are added before the server starts. Handlers run on a poller.
 
@@ -35,6 +36,7 @@
 #include "service/transport/entrance/exchange.h"
 #include "service/transport/entrance/methods.h"
 #include "service/transport/entrance/request_parser.h"
+#include "service/transport/entrance/request_reader.h"
 #include "service/transport/runtime/messages.h"
 #include "service/transport/runtime/server_call.h"
 
@@ -72,7 +74,8 @@ struct ServedCall {
 
 class Service {
  public:
-  using Handlers = std::map<std::string, std::function<void(ServerCall&)>>;
+  using Handler = std::function<void(ServerCall&)>;
+  using Handlers = std::map<std::string, Handler>;
 
   virtual ~Service() = default;
   Service(const Service&) = delete;
@@ -80,6 +83,9 @@ class Service {
 
   // By "/package.Service/Method".
   const Handlers& handlers() const { return handlers_; }
+
+  // Replaces each handler by the one that `wrap` returns for it.
+  void WrapHandlers(const std::function<Handler(const Method&, Handler)>& wrap);
 
  protected:
   // `name` is the full name of the service. `memory_max` is the value of --memory-max.
@@ -121,29 +127,43 @@ class Service {
       ReadRequest(call, [&parser, &call, serve](grpc::ByteBuffer* wire) {
         const auto arrival = std::make_shared<Arrival<Request>>();
         call.Keep(arrival);
-        const auto error = parser.Parse(wire, &arrival->request, &arrival->parsed_bytes);
+        const RequestReader reader(parser, call.caller().get());
+        const auto error = reader.Parse(wire, &arrival->request, &arrival->parsed_bytes);
         error.has_value() ? call.Finish(error->ToGrpc()) : serve(call, *arrival);
       });
     });
   }
 
   // A method with a stream of requests, or any other method whose handler decides when a request
-  // is read. `serve` is called as `serve(ServerCall&, const RequestParser&)`, and makes a reactor.
+  // is read. `serve` is called as `serve(ServerCall&, const RequestReader&)`, and makes a reactor.
   template <typename Request, typename Serve>
   void AddRequestStream(const char* name, Serve serve) {
     const RequestParser& parser = ParserFor(name, *Request::descriptor());
-    Register(parser, [&parser, serve](ServerCall& call) { serve(call, parser); });
+    Register(parser, [&parser, serve](ServerCall& call) {
+      serve(call, RequestReader(parser, call.caller().get()));
+    });
+  }
+
+  // A method that is answered without its request. `serve` is called as `serve(ServerCall&)`, and
+  // returns the response.
+  template <typename Request, typename Serve>
+  void AddUnread(const char* name, Serve serve) {
+    Register(ParserFor(name, *Request::descriptor()), [serve](ServerCall& call) {
+      grpc::ByteBuffer response = Serialized(serve(call));
+      call.Close(&response, grpc::Status::OK);
+    });
   }
 
  private:
-  template <typename Request, typename Response, typename Handler>
+  template <typename Request, typename Response, typename Function>
   class ParsedExchange final : public Exchange {
    public:
-    ParsedExchange(const RequestParser& parser, const Handler& serve)
+    ParsedExchange(const RequestParser& parser, const Function& serve)
         : parser_(parser), serve_(serve) {}
 
     void Serve(ServerCall& call, grpc::ByteBuffer* wire, UnaryAnswer* answer) override {
-      const auto error = parser_.Parse(wire, &arrival_.request, &arrival_.parsed_bytes);
+      reader_.emplace(parser_, call.caller().get());
+      const auto error = reader_->Parse(wire, &arrival_.request, &arrival_.parsed_bytes);
       if (error.has_value()) return answer->Finish(error->ToGrpc());
       serve_(ServedCall<Request, Response>{call, arrival_.request, &response_, answer},
              arrival_.parsed_bytes);
@@ -155,13 +175,15 @@ class Service {
         taken.Swap(&response_);
         return taken;
       } else {
+        reader_->Complete(&response_);
         return Serialized(response_);
       }
     }
 
    private:
     const RequestParser& parser_;
-    const Handler& serve_;
+    const Function& serve_;
+    std::optional<RequestReader> reader_;
     Arrival<Request> arrival_;
     Response response_;
   };
@@ -181,7 +203,7 @@ class Service {
   const RequestParser& ParserFor(const char* name, const google::protobuf::Descriptor& request);
   // Checks that the requests of the method may be read without a wait for memory.
   static const RequestParser& ReadsAtOnce(const RequestParser& parser);
-  void Register(const RequestParser& parser, std::function<void(ServerCall&)> handler);
+  void Register(const RequestParser& parser, Handler handler);
 
   const std::string name_;
   const size_t memory_max_;

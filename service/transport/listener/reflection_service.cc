@@ -120,15 +120,15 @@ template <typename Request, typename Response>
 class Reflector final : public Reactor {
  public:
   static void Start(const std::vector<std::string>& services, ServerCall& call,
-                    const RequestParser& parser) {
-    call.Read(&(new Reflector(services, call, parser))->wire_);
+                    const RequestReader& reader) {
+    call.Read(&(new Reflector(services, call, reader))->wire_);
   }
 
   void OnReadDone(bool ok) override {
     ServerCall& call = server_call();
     if (!ok) return call.Finish(grpc::Status::OK);
     Request request;
-    if (const auto error = parser_.Parse(&wire_, &request)) return call.Finish(error->ToGrpc());
+    if (const auto error = reader_.Parse(&wire_, &request)) return call.Finish(error->ToGrpc());
     Response response;
     Answer(services_, request, &response);
     grpc::ByteBuffer bytes = Serialized(response);
@@ -137,11 +137,11 @@ class Reflector final : public Reactor {
   void OnDone() override { delete this; }
 
  private:
-  Reflector(const std::vector<std::string>& services, ServerCall& call, const RequestParser& parser)
-      : Reactor(call), services_(services), parser_(parser) {}
+  Reflector(const std::vector<std::string>& services, ServerCall& call, const RequestReader& reader)
+      : Reactor(call), services_(services), reader_(reader) {}
 
   const std::vector<std::string>& services_;
-  const RequestParser& parser_;
+  const RequestReader reader_;
   grpc::ByteBuffer wire_;
 };
 
@@ -153,8 +153,8 @@ ReflectionV1::ReflectionV1(std::vector<std::string> services)
   using Response = grpc::reflection::v1::ServerReflectionResponse;
   AddRequestStream<Request>(
       "ServerReflectionInfo",
-      [names = Share(std::move(services))](ServerCall& call, const RequestParser& parser) {
-        Reflector<Request, Response>::Start(*names, call, parser);
+      [names = Share(std::move(services))](ServerCall& call, const RequestReader& reader) {
+        Reflector<Request, Response>::Start(*names, call, reader);
       });
 }
 
@@ -164,8 +164,8 @@ ReflectionV1Alpha::ReflectionV1Alpha(std::vector<std::string> services)
   using Response = grpc::reflection::v1alpha::ServerReflectionResponse;
   AddRequestStream<Request>(
       "ServerReflectionInfo",
-      [names = Share(std::move(services))](ServerCall& call, const RequestParser& parser) {
-        Reflector<Request, Response>::Start(*names, call, parser);
+      [names = Share(std::move(services))](ServerCall& call, const RequestReader& reader) {
+        Reflector<Request, Response>::Start(*names, call, reader);
       });
 }
 

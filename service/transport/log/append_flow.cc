@@ -71,8 +71,7 @@ void AppendFlow::OnAppended(const shard::AppendResult& result) {
 void AppendFlow::TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) {
   // A single append is forwarded as a batch too, but has no other entries to wait for.
   const bool alone = forwarder_ == nullptr;
-  const auto forwarder =
-      alone ? std::make_shared<AppendForwarder>(parts_, options().deadline) : forwarder_;
+  const auto forwarder = alone ? std::make_shared<AppendForwarder>(parts_, options()) : forwarder_;
   forwarder->Add(
       target, channel, entry_.topic,
       [this](v1::AppendBatchRequest::Topic* topic) { AddTo(entry_, topic); },

@@ -94,7 +94,7 @@ class NamedInit : public RoutedCall {
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
     ForwardCall<v1::InitProducerResponse>(
-        parts_, channel, request_, options().deadline,
+        parts_, options().caller.get(), channel, request_, options().deadline,
         [this, self = shared_from_this()](const grpc::Status& status,
                                           v1::InitProducerResponse response) {
           status_ = status;
@@ -123,8 +123,11 @@ void InitAnonymous(ClientParts& parts, const v1::InitProducerRequest& request,
   v1::AllocateProducerIdsRequest block;
   block.set_count(kBlockSize);
   block.set_no_forward(request.no_forward());
+  // The block belongs to the node, so the client needs no right to allocate one.
+  CallOptions own = options;
+  own.caller = nullptr;
   AllocateProducerIds(
-      parts, block, options,
+      parts, block, own,
       [&parts, done = std::move(done)](const grpc::Status& status,
                                        const v1::AllocateProducerIdsResponse& given) {
         if (!status.ok() || given.count() == 0) {

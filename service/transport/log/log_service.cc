@@ -122,7 +122,7 @@ void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
   const std::vector<BatchEntry> entries = MirrorEntries(request, response);
   const auto named = CountNames(request.message);
   const bool warns = WantsWarnings(*options.context);
-  const auto forwarder = std::make_shared<AppendForwarder>(parts, options.deadline);
+  const auto forwarder = std::make_shared<AppendForwarder>(parts, options);
   const auto countdown = std::make_shared<EntryCountdown>([&parts, count = entries.size(), answer] {
     parts.workers.Run(count, [answer] { answer(grpc::Status::OK); });
   });
@@ -184,9 +184,9 @@ class AppendCall final : public BudgetedRequest {
  public:
   static std::unique_ptr<BudgetedRequest> Make() { return std::make_unique<AppendCall>(); }
 
-  std::optional<CallError> Parse(const RequestParser& parser, absl::string_view wire,
+  std::optional<CallError> Parse(const RequestReader& reader, absl::string_view wire,
                                  size_t* parsed_bytes) override {
-    return ParseAppend(parser, wire, &request_.message, &request_.records, parsed_bytes);
+    return ParseAppend(reader, wire, &request_.message, &request_.records, parsed_bytes);
   }
 
   void Serve(ClientParts& parts, ServerCall& call, const Answer& answer) override {
@@ -196,7 +196,7 @@ class AppendCall final : public BudgetedRequest {
     kServe(parts, request_, options, &response_, answer);
   }
 
-  const google::protobuf::MessageLite& response() const override { return response_; }
+  google::protobuf::Message& response() override { return response_; }
 
  private:
   WithRecords<Request> request_;
@@ -211,8 +211,8 @@ void LogService::AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*
   // An AppendBatch may be larger, but most are smaller, above all single appends that another node
   // has forwarded. If each one held room for the largest, a small node would take one at a time.
   const BudgetedMethod method{make, parts_.limits.batch_bytes_max + kRequestBesideRecords, kept};
-  AddRequestStream<Request>(name, [this, method](ServerCall& call, const RequestParser& parser) {
-    ServeBudgeted(parts_, call, parser, method);
+  AddRequestStream<Request>(name, [this, method](ServerCall& call, const RequestReader& reader) {
+    ServeBudgeted(parts_, call, reader, method);
   });
 }
 
@@ -231,8 +231,8 @@ LogService::LogService(ClientParts& parts, size_t shards)
   Add("ListOffsets", ServeListOffsets);
   Add("InitProducer", InitProducer);
   AddRequestStream<v1::UploadSnapshotRequest>(
-      "UploadSnapshot", [this](ServerCall& call, const RequestParser& parser) {
-        ServeUpload(parts_, restore_checks_, call, parser);
+      "UploadSnapshot", [this](ServerCall& call, const RequestReader& reader) {
+        ServeUpload(parts_, restore_checks_, call, reader);
       });
 }
 

@@ -471,7 +471,7 @@ void PartitionTail::RelayOr(const CallError& error, shard::Stall stall) {
   }
   plan_->Resume(&request_);
   const auto relay = std::make_shared<TailRelay>(
-      parts_, request_, stall,
+      parts_, entered_.caller, request_, stall,
       [self = shared_from_this()](const grpc::ByteBuffer& message) { self->Send(message); },
       [self = shared_from_this()](const grpc::Status& status) { self->OnRelayEnded(status); });
   {

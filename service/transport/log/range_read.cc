@@ -280,7 +280,7 @@ class RangeRead : public RoutedCall {
     // The attempt is short, so that time is left for another one if the node hangs.
     const MonoTime deadline = std::min(options().deadline, parts_.clock.Now() + 2 * kReadMax);
     ForwardCall<v1::ReadResponse>(
-        parts_, channel, std::move(request), deadline,
+        parts_, options().caller.get(), channel, std::move(request), deadline,
         [this, self = shared_from_this()](const grpc::Status& status, v1::ReadResponse response) {
           status_ = status;
           call_.response = std::move(response);

@@ -9,6 +9,7 @@
 
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/common/principal_header.h"
 #include "service/transport/log/stall_error.h"
 #include "service/transport/log/tail_plan.h"
 #include "service/transport/routing/topic_ids.h"
@@ -78,6 +79,7 @@ class TailRelay::Call {
 
   void Start(const std::shared_ptr<Call>& self, const std::shared_ptr<grpc::Channel>& channel) {
     self_ = self;
+    NamePrincipal(PrincipalOf(relay_->options().caller.get()), &context_);
     // Sends the headers together with the request, so StartCall has no event of its own.
     context_.set_initial_metadata_corked(true);
     stream_ = grpc::GenericStub(channel).PrepareCall(&context_, "/quorum.v1.LogService/Tail",
@@ -157,12 +159,14 @@ class TailRelay::Call {
   bool released_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-TailRelay::TailRelay(ClientParts& parts, v1::TailRequest request, shard::Stall stall,
-                     OnMessage on_message, OnEnd on_end)
+TailRelay::TailRelay(ClientParts& parts, std::shared_ptr<const Caller> caller,
+                     v1::TailRequest request, shard::Stall stall, OnMessage on_message,
+                     OnEnd on_end)
     : RoutedCall(
           parts,
           CallOptions{true, false, parts.clock.Now() + parts.limits.wait_max,
-                      [this] { return IsCancelled() || parts_.clock.Now() >= search_until_; }},
+                      [this] { return IsCancelled() || parts_.clock.Now() >= search_until_; },
+                      /*catalog_current=*/false, kNever, /*context=*/nullptr, std::move(caller)},
           {/*may_wait=*/true, /*may_repeat=*/true, /*any_replica=*/true}),
       request_(std::move(request)),
       progress_interval_(ProgressIntervalOf(request_)),

@@ -49,9 +49,9 @@ class TailRelay : public RoutedCall {
   // The status has a rest (RestIn) if the stream can go on.
   using OnEnd = std::function<void(const grpc::Status&)>;
 
-  // `request` is the client's request, and `stall` that of this node's replica.
-  TailRelay(ClientParts& parts, v1::TailRequest request, shard::Stall stall, OnMessage on_message,
-            OnEnd on_end);
+  // `caller` and `request` are the client's, and `stall` that of this node's replica.
+  TailRelay(ClientParts& parts, std::shared_ptr<const Caller> caller, v1::TailRequest request,
+            shard::Stall stall, OnMessage on_message, OnEnd on_end);
 
   void Next();
   void Cancel();

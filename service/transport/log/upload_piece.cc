@@ -129,7 +129,8 @@ class PieceUpload : public RoutedCall {
           response_ = std::move(response);
           if (status.ok()) return Ended(AttemptResult::kDone);
           Ended(ResultOfRepeatable(RpcStatusOf(status)));
-        });
+        },
+        std::make_shared<grpc::ClientContext>(), PrincipalOf(options().caller.get()));
   }
 
   void Answer() override { done_(status_, response_); }

@@ -72,8 +72,8 @@ std::optional<CallError> CheckHeader(const Header& header) {
 class UploadStream final : public Reactor, public std::enable_shared_from_this<UploadStream> {
  public:
   UploadStream(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
-               const RequestParser& parser)
-      : Reactor(context), parts_(parts), checks_(checks), parser_(parser) {}
+               const RequestReader& reader)
+      : Reactor(context), parts_(parts), checks_(checks), reader_(reader) {}
 
   void Start() {
     self_ = shared_from_this();
@@ -154,7 +154,7 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
   }
 
   void OnMessage() {
-    std::optional<CallError> error = parser_.Parse(&wire_, &message_);
+    std::optional<CallError> error = reader_.Parse(&wire_, &message_);
     if (!error.has_value()) error = CheckMessage();
     if (error.has_value()) return Fail(*error);
     const bool first = message_.has_header();
@@ -236,7 +236,7 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
 
   ClientParts& parts_;
   RestoreChecks& checks_;
-  const RequestParser& parser_;
+  const RequestReader reader_;
   // The last answer of the leader.
   v1::UploadSnapshotResponse response_;
   std::shared_ptr<UploadStream> self_;
@@ -262,8 +262,8 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
 }  // namespace
 
 void ServeUpload(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
-                 const RequestParser& parser) {
-  std::make_shared<UploadStream>(parts, checks, context, parser)->Start();
+                 const RequestReader& reader) {
+  std::make_shared<UploadStream>(parts, checks, context, reader)->Start();
 }
 
 }  // namespace quorum::transport

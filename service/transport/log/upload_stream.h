@@ -14,7 +14,7 @@
 #include <cstddef>
 
 #include "quorum/v1/log.pb.h"
-#include "service/transport/entrance/request_parser.h"
+#include "service/transport/entrance/request_reader.h"
 #include "service/transport/log/restore_checks.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/runtime/server_call.h"
@@ -26,6 +26,6 @@ inline constexpr size_t kUploadPieceBytesMax = size_t{1} << 20;
 
 // The arguments live until the call is done.
 void ServeUpload(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
-                 const RequestParser& parser);
+                 const RequestReader& reader);
 
 }  // namespace quorum::transport

@@ -191,7 +191,7 @@ google::protobuf::RepeatedPtrField<v1::Record> WireRecords::ParseIfShort() const
   return records;
 }
 
-std::optional<CallError> ParseAppend(const RequestParser& parser, absl::string_view wire,
+std::optional<CallError> ParseAppend(const RequestReader& reader, absl::string_view wire,
                                      google::protobuf::Message* request,
                                      std::vector<WireRecords>* records, size_t* parsed_bytes) {
   const bool batch = request->GetDescriptor() == v1::AppendBatchRequest::descriptor();
@@ -199,7 +199,7 @@ std::optional<CallError> ParseAppend(const RequestParser& parser, absl::string_v
   const WireRecords::Numbers numbers = batch ? kInPartition : kInAppend;
   std::string rest;
   if (!CopyWithoutRecords(wire, way, numbers, &rest)) return Unparsable();
-  if (auto error = parser.Parse(rest, request, parsed_bytes)) return error;
+  if (auto error = reader.Parse(rest, request, parsed_bytes)) return error;
   // The batches are collected last, because only the parser has limited their number.
   CollectRecords(wire, way, numbers, records);
   return std::nullopt;

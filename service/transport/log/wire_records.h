@@ -21,7 +21,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/base/record_codec.h"
 #include "service/transport/common/call_error.h"
-#include "service/transport/entrance/request_parser.h"
+#include "service/transport/entrance/request_reader.h"
 #include "service/transport/routing/client_parts.h"
 
 namespace quorum::transport {
@@ -61,9 +61,9 @@ class WireRecords {
   size_t text_count_ = 0;
 };
 
-// Parses all fields of `wire` except the records, like RequestParser::Parse. Fills `records` with
+// Parses all fields of `wire` except the records, like RequestReader::Parse. Fills `records` with
 // one element for each batch, in the order of `request`: an AppendRequest or an AppendBatchRequest.
-std::optional<CallError> ParseAppend(const RequestParser& parser, absl::string_view wire,
+std::optional<CallError> ParseAppend(const RequestReader& reader, absl::string_view wire,
                                      google::protobuf::Message* request,
                                      std::vector<WireRecords>* records, size_t* parsed_bytes);
 

@@ -14,6 +14,7 @@
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/endpoint_codec.h"
+#include "service/transport/entrance/caller.h"
 #include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/fetch_answer_codec.h"
@@ -49,12 +50,12 @@ void EncodeTopic(const controller::TopicView& topic, const LeaderHints& hints,
 
 // Writes the requested topic into `message`.
 void EncodeAskedTopic(const controller::CatalogView& catalog, const LeaderHints& hints,
-                      const v1::MetadataRequest::Topic& asked,
+                      const Caller* caller, const v1::MetadataRequest::Topic& asked,
                       v1::MetadataResponse::Topic* message) {
   const std::shared_ptr<const controller::TopicView> topic =
       asked.has_topic_id() ? catalog.FindTopic(TopicId(asked.topic_id()))
                            : catalog.FindTopic(asked.name());
-  if (topic != nullptr) {
+  if (topic != nullptr && IsShown(caller, topic->name)) {
     EncodeTopic(*topic, hints, message);
     return;
   }
@@ -65,22 +66,33 @@ void EncodeAskedTopic(const controller::CatalogView& catalog, const LeaderHints&
   message->set_name(asked.name());
 }
 
-// Returns false if there are more topics or partitions than one answer may hold.
-bool EncodeMetadataTopics(const controller::CatalogView& catalog, const LeaderHints& hints,
-                          const v1::MetadataRequest& request, v1::MetadataResponse* response) {
+// Both functions return false if there are more topics or partitions than one answer may hold.
+bool EncodeAllTopics(const controller::CatalogView& catalog, const LeaderHints& hints,
+                     const Caller* caller, v1::MetadataResponse* response) {
   size_t partitions = 0;
-  if (request.all_topics()) {
-    for (const auto& topic : catalog.ListTopics("", kMetadataTopicsMax + 1)) {
+  for (std::string after;;) {
+    const auto topics = catalog.ListTopics(after, kMetadataTopicsMax + 1);
+    for (const auto& topic : topics) {
+      if (!IsShown(caller, topic->name)) continue;
       partitions += topic->partitions.size();
       if (partitions > kMetadataPartitionsMax) return false;
+      if (static_cast<size_t>(response->topics_size()) == kMetadataTopicsMax) return false;
       EncodeTopic(*topic, hints, response->add_topics());
     }
-    return static_cast<size_t>(response->topics_size()) <= kMetadataTopicsMax;
+    if (topics.size() <= kMetadataTopicsMax) return true;
+    after = topics.back()->name;
   }
+}
+
+bool EncodeMetadataTopics(const controller::CatalogView& catalog, const LeaderHints& hints,
+                          const Caller* caller, const v1::MetadataRequest& request,
+                          v1::MetadataResponse* response) {
+  if (request.all_topics()) return EncodeAllTopics(catalog, hints, caller, response);
+  size_t partitions = 0;
   if (static_cast<size_t>(request.topics_size()) > kMetadataTopicsMax) return false;
   for (const v1::MetadataRequest::Topic& asked : request.topics()) {
     v1::MetadataResponse::Topic* topic = response->add_topics();
-    EncodeAskedTopic(catalog, hints, asked, topic);
+    EncodeAskedTopic(catalog, hints, caller, asked, topic);
     partitions += static_cast<size_t>(topic->partitions_size());
     if (partitions > kMetadataPartitionsMax) return false;
   }
@@ -163,7 +175,8 @@ void ObserverService::Metadata(const ServedCall<v1::MetadataRequest, v1::Metadat
   EncodeBrokers(parts_.catalog, call.response);
   // One topic may have thousands of partitions. Not `workers_`, for which Fetches wait.
   slow_workers_.Post([this, call] {
-    if (!EncodeMetadataTopics(parts_.catalog, parts_.hints, call.request, call.response)) {
+    if (!EncodeMetadataTopics(parts_.catalog, parts_.hints, call.context.caller().get(),
+                              call.request, call.response)) {
       return call.Fail(InvalidField("topics", "too many for one answer: name fewer"));
     }
     call.Finish(grpc::Status::OK);

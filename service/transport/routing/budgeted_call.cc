@@ -23,9 +23,9 @@ constexpr size_t kPollerBytesMax = size_t{2} << 20;
 // touch nothing else unless they are that thread.
 class BudgetedCall final : public Reactor, public std::enable_shared_from_this<BudgetedCall> {
  public:
-  BudgetedCall(ClientParts& parts, ServerCall& call, const RequestParser& parser,
+  BudgetedCall(ClientParts& parts, ServerCall& call, const RequestReader& reader,
                const BudgetedMethod& method)
-      : Reactor(call), parts_(parts), parser_(parser), method_(method) {}
+      : Reactor(call), parts_(parts), reader_(reader), method_(method) {}
 
   void Start() {
     self_ = shared_from_this();
@@ -49,7 +49,7 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
     if (!EndReading()) return;
     if (!ok && method_.kept) return Close(nullptr, grpc::Status::OK);
     if (!ok) return End(grpc::Status(grpc::StatusCode::CANCELLED, "the client has gone"));
-    if (const auto unread = flat_.Take(&wire_)) return Fail(*unread);
+    if (const auto unread = reader_.Take(&wire_, &flat_)) return Fail(*unread);
     if (flat_.bytes().size() <= kPollerBytesMax) return Serve();
     parts_.workers.Post([this] { Serve(); });
   }
@@ -90,7 +90,7 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
   void Serve() {
     size_t bytes = flat_.bytes().size();
     request_ = method_.make();
-    const std::optional<CallError> error = request_->Parse(parser_, flat_.bytes(), &bytes);
+    const std::optional<CallError> error = request_->Parse(reader_, flat_.bytes(), &bytes);
     if (error.has_value()) return Fail(*error);
     if (!ChargeFor(kRequestCopies * bytes)) return Fail(NoMemory());
     request_->Serve(parts_, server_call(), [this](const grpc::Status& status) { Answer(status); });
@@ -150,6 +150,7 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
 
   void Answer(const grpc::Status& status) {
     if (!status.ok()) return End(status);
+    reader_.Complete(&request_->response());
     grpc::ByteBuffer response = Serialized(request_->response());
     if (!method_.kept) return Close(&response, status);
     request_.reset();
@@ -247,7 +248,7 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
   }
 
   ClientParts& parts_;
-  const RequestParser& parser_;
+  const RequestReader reader_;
   const BudgetedMethod method_;
   std::shared_ptr<BudgetedCall> self_;
   MemoryBudget::Charge unread_;
@@ -268,9 +269,9 @@ class BudgetedCall final : public Reactor, public std::enable_shared_from_this<B
 
 }  // namespace
 
-void ServeBudgeted(ClientParts& parts, ServerCall& call, const RequestParser& parser,
+void ServeBudgeted(ClientParts& parts, ServerCall& call, const RequestReader& reader,
                    const BudgetedMethod& method) {
-  std::make_shared<BudgetedCall>(parts, call, parser, method)->Start();
+  std::make_shared<BudgetedCall>(parts, call, reader, method)->Start();
 }
 
 }  // namespace quorum::transport

@@ -27,7 +27,7 @@
 #include "service/base/time.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/wire_limits.h"
-#include "service/transport/entrance/request_parser.h"
+#include "service/transport/entrance/request_reader.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/runtime/server_call.h"
 
@@ -50,12 +50,12 @@ class BudgetedRequest {
   using Answer = std::function<void(const grpc::Status&)>;
 
   virtual ~BudgetedRequest() = default;
-  // As RequestParser::Parse. The object may refer to `wire`.
-  virtual std::optional<CallError> Parse(const RequestParser& parser, absl::string_view wire,
+  // As RequestReader::Parse. The object may refer to `wire`.
+  virtual std::optional<CallError> Parse(const RequestReader& reader, absl::string_view wire,
                                          size_t* parsed_bytes) = 0;
   // Fills the response, then calls `answer` once. That may destroy this object.
   virtual void Serve(ClientParts& parts, ServerCall& call, const Answer& answer) = 0;
-  virtual const google::protobuf::MessageLite& response() const = 0;
+  virtual google::protobuf::Message& response() = 0;
 };
 
 struct BudgetedMethod {
@@ -67,7 +67,7 @@ struct BudgetedMethod {
   bool kept;
 };
 
-void ServeBudgeted(ClientParts& parts, ServerCall& call, const RequestParser& parser,
+void ServeBudgeted(ClientParts& parts, ServerCall& call, const RequestReader& reader,
                    const BudgetedMethod& method);
 
 }  // namespace quorum::transport

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -14,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/entrance/caller.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/partition_lookup.h"
 #include "service/transport/runtime/server_call.h"
@@ -37,6 +39,9 @@ struct CallOptions {
   MonoTime caller_deadline = kNever;
   // The call with its metadata. Null in options that may outlive their call.
   ServerCall* context = nullptr;
+  // The principal for whom the call is forwarded. Null on a node without TLS, and for a call that
+  // the node makes with its own rights.
+  std::shared_ptr<const Caller> caller = nullptr;
 };
 
 // Returns the end of a wait that begins now, and that the request's time-out does not limit.
@@ -81,6 +86,7 @@ std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& conte
     options->may_forward = !request.no_forward() && !options->forwarded;
   }
   options->context = &context;
+  options->caller = context.caller();
   options->cancelled = [&parts, &context] {
     return parts.shutting_down.load() || context.IsCancelled();
   };

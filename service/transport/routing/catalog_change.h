@@ -112,7 +112,7 @@ class CatalogChange : public RoutedCall {
     }
     const auto context = std::make_shared<grpc::ClientContext>();
     ForwardCall<Response>(
-        parts_, channel, request_, options().deadline,
+        parts_, options().caller.get(), channel, request_, options().deadline,
         [this, self = shared_from_this(), context](const grpc::Status& status, Response response) {
           OnForwarded(*context, status, std::move(response));
         },

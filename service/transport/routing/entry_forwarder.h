@@ -5,7 +5,7 @@
 // gets its own outcome.
 //
 //   using Forwarder = EntryForwarder<v1::AppendBatchRequest, v1::AppendBatchResponse>;
-//   auto forwarder = std::make_shared<Forwarder>(parts, deadline);
+//   auto forwarder = std::make_shared<Forwarder>(parts, options);
 //   forwarder->Add(...);      // Any number of entries.
 //   forwarder->Flush();       // They are sent.
 //
@@ -55,9 +55,13 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   // `parts` must outlive every call. `common` holds the fields that every call carries in addition
   // to its entries. No call takes longer than `hop_max`, so that time is left for another attempt
   // if a node hangs.
-  EntryForwarder(ClientParts& parts, MonoTime deadline, Request common = {},
+  EntryForwarder(ClientParts& parts, const CallOptions& options, Request common = {},
                  Duration hop_max = std::chrono::hours(1))
-      : parts_(parts), deadline_(deadline), common_(std::move(common)), hop_max_(hop_max) {}
+      : parts_(parts),
+        caller_(options.caller),
+        deadline_(options.deadline),
+        common_(std::move(common)),
+        hop_max_(hop_max) {}
 
   // `channel` leads to `target` and is connected. `add` adds one partition to the message; it runs
   // before this returns.
@@ -107,7 +111,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       topic->set_topic(name);
     }
     const auto topics = std::make_shared<Topics>(std::move(group.topics));
-    ForwardCall<Response>(parts_, group.channel, std::move(request),
+    ForwardCall<Response>(parts_, caller_.get(), group.channel, std::move(request),
                           std::min(deadline_, parts_.clock.Now() + hop_max_),
                           [self = this->shared_from_this(), topics](const grpc::Status& status,
                                                                     const Response& response) {
@@ -145,6 +149,7 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   static constexpr Duration kGatherTime = std::chrono::milliseconds(1);
 
   ClientParts& parts_;
+  const std::shared_ptr<const Caller> caller_;
   const MonoTime deadline_;
   const Request common_;
   const Duration hop_max_;

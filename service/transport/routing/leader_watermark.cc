@@ -54,6 +54,7 @@ class WatermarkQuestion : public RoutedCall {
     PostOrRefuse(std::move(call));
   }
 
+  // The node asks with its own rights, because most clients may not describe the catalog.
   void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
     v1::ListOffsetsRequest request;
     request.set_linearizable(true);
@@ -62,7 +63,7 @@ class WatermarkQuestion : public RoutedCall {
     topic->set_topic_id(id_.topic.value());
     topic->add_partitions(id_.index);
     ForwardCall<v1::ListOffsetsResponse>(
-        parts_, channel, std::move(request), AttemptDeadline(),
+        parts_, /*caller=*/nullptr, channel, std::move(request), AttemptDeadline(),
         [this, self = shared_from_this()](const grpc::Status& status,
                                           const v1::ListOffsetsResponse& response) {
           OnForwarded(status, response);
@@ -71,6 +72,7 @@ class WatermarkQuestion : public RoutedCall {
 
   // No failure is final here. If the topic is gone, this node's own catalog says so soon.
   void OnForwarded(const grpc::Status& status, const v1::ListOffsetsResponse& response) {
+    LeaveWrongPort(RpcStatusOf(status));
     if (!status.ok() || response.topics_size() != 1 || response.topics(0).partitions_size() != 1) {
       return Ended(AttemptResult::kElsewhere);
     }

@@ -182,7 +182,7 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
   // The answer needs at most a few reads or one round trip, so a node that takes longer hangs.
   constexpr Duration kHopMax = std::chrono::seconds(2);
   const typename Read::Shared shared{
-      std::make_shared<Forwarder>(parts, options.deadline, Traits::Forwarded(request), kHopMax),
+      std::make_shared<Forwarder>(parts, options, Traits::Forwarded(request), kHopMax),
       std::make_shared<EntryCountdown>([&parts, response, done = std::move(done)] {
         // The last entry may have been filled on the thread of a shard, which must not do the rest.
         parts.workers.Post([&parts, response, done] {

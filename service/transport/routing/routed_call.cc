@@ -54,7 +54,10 @@ void RoutedCall::Do(const CallRoute::Next& next) {
 }
 
 void RoutedCall::Forward(NodeId target) {
-  const std::shared_ptr<grpc::Channel> channel = parts_.channels.Get(target, ChannelUse::kForward);
+  target_ = target;
+  answers_before_ = parts_.channels.addresses().Answers(target);
+  way_ = parts_.channels.Find(target, ChannelUse::kForward);
+  const std::shared_ptr<grpc::Channel> channel = way_ == nullptr ? nullptr : way_->channel;
   // A request that is given to a broken connection fails in the same way as one that was lost after
   // it was sent, and then nobody knows whether it was executed. So nothing is sent until the
   // connection is ready.
@@ -96,7 +99,14 @@ void RoutedCall::NoteAnswered(NodeId leader, Epoch epoch) {
   if (key.has_value()) Note({*key, epoch});
 }
 
+bool RoutedCall::LeaveWrongPort(const google::rpc::Status& status) {
+  if (way_ == nullptr || !HasReason(status, v1::ERROR_REASON_WRONG_PORT)) return false;
+  parts_.channels.addresses().Failed(target_, way_->address, answers_before_);
+  return true;
+}
+
 AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool proven) {
+  if (LeaveWrongPort(status)) return AttemptResult::kNotSent;
   if (!proven) return AttemptResult::kUnknown;
   const std::optional<shard::LeaderHint> hint = HintIn(parts_, status);
   if (hint.has_value()) Note(*hint);

@@ -22,6 +22,7 @@
 #include <google/rpc/status.pb.h>
 #include <grpcpp/channel.h>
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <variant>
@@ -90,7 +91,10 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // Returns the result of a forwarded attempt that failed with `status`, and remembers the leader
   // that the status names. `proven` is true if the status proves that the attempt was not executed.
   AttemptResult ResultOf(const google::rpc::Status& status, bool proven);
-  // The same for a call that is safe to repeat. THROTTLED is not final then: a node that has too
+  // Returns true if a forwarded attempt has reached the client port of the other node, which has
+  // not read it. Later attempts use the next address. ResultOf calls this too.
+  bool LeaveWrongPort(const google::rpc::Status& status);
+  // ResultOf for a call that is safe to repeat. THROTTLED is not final then: a node that has too
   // much to do now may have time later.
   AttemptResult ResultOfRepeatable(const google::rpc::Status& status);
 
@@ -116,6 +120,10 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   const RouteRules rules_;
   FoundPartition partition_;
   std::optional<CallRoute> route_;
+  // The last attempt that was forwarded: its node, its way, and the node's answers before it.
+  NodeId target_;
+  std::shared_ptr<PeerRoute> way_;
+  uint64_t answers_before_ = 0;
 };
 
 }  // namespace quorum::transport

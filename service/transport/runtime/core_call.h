@@ -62,6 +62,8 @@ class CoreCall final : public ServerCall {
   void Finish(const grpc::Status& status) override;
   void Close(grpc::ByteBuffer* last, const grpc::Status& status) override;
   void Cancel() override;
+  void Hold() override { ++open_; }
+  void Release() override;
 
  private:
   class Batch;
@@ -77,7 +79,6 @@ class CoreCall final : public ServerCall {
   void OnWritten(bool ok);
   void OnClosed(bool ok);
   void OnEnded(bool ok);
-  void Release();
 
   Host& host_;
   grpc_call* call_ = nullptr;

@@ -91,6 +91,11 @@ class ServerCall {
   // Makes all operations end at once. It does not replace Finish or Close.
   virtual void Cancel() = 0;
 
+  // Hold begins an operation that does nothing but delay OnDone. Release ends it, and may destroy
+  // the call. Release must run on the call's poller, and not inside a hook.
+  virtual void Hold() = 0;
+  virtual void Release() = 0;
+
  private:
   std::shared_ptr<Caller> caller_;
 };

@@ -19,7 +19,7 @@ class WireRecordsTest : public testing::Test {
   std::optional<CallError> Parse(const std::string& wire) {
     wire_ = wire;
     records_.clear();
-    return ParseAppend(parser_, wire_, &parsed_, &records_, nullptr);
+    return ParseAppend(RequestReader(parser_, nullptr), wire_, &parsed_, &records_, nullptr);
   }
 
   // Decodes the records of one batch into `decoded_`.

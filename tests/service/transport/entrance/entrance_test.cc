@@ -116,7 +116,7 @@ TEST(MethodsTest, OnlyMethodsForNodesTakeAnEnvelope) {
     // Clients call Metadata too, and name only the cluster in its envelope.
     if (method->name() == "Metadata") continue;
     const std::string path = absl::StrCat("/", method->service()->full_name(), "/", method->name());
-    EXPECT_TRUE(MethodAt(path).audience == Audience::kNode) << path;
+    EXPECT_TRUE(MethodAt(path).rights.right == Right::kNode) << path;
   }
 }
 

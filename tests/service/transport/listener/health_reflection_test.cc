@@ -144,6 +144,8 @@ class WatchStream : public ServerCall {
   void WriteAndRead(grpc::ByteBuffer*, grpc::ByteBuffer*) override { calls += "write read "; }
   void Finish(const grpc::Status&) override { calls += "finish "; }
   void Close(grpc::ByteBuffer*, const grpc::Status&) override { calls += "close "; }
+  void Hold() override {}
+  void Release() override {}
   void Cancel() override { calls += "cancel "; }
 
   // The caller cancels after the watcher has decided to write, and before gRPC gets the write.

@@ -1,0 +1,57 @@
+// Caller is the principal of one call on a node with TLS, as the gate (service/transport/gate) has
+// judged it. A handler needs it only to filter a list, because the entrance does all other checks.
+//
+// Lifecycle: `principal` and `is_node` are valid after the end of the call too. Thread: any.
+
+#pragma once
+
+#include <google/protobuf/message.h>
+
+#include <cstddef>
+#include <optional>
+#include <string>
+
+#include "absl/strings/string_view.h"
+#include "service/transport/common/call_error.h"
+
+namespace quorum::v1 {
+class DescribeCallerResponse;
+}  // namespace quorum::v1
+
+namespace quorum::transport {
+
+class Caller {
+ public:
+  virtual ~Caller() = default;
+
+  virtual const std::string& principal() const = 0;
+  // The principal is `node`, which may do everything.
+  virtual bool is_node() const = 0;
+  // Whether a list may show this topic to the caller.
+  virtual bool Sees(absl::string_view topic) const = 0;
+  // Fills the fields that a node without TLS has no value for.
+  virtual void Describe(v1::DescribeCallerResponse* response) const = 0;
+
+  // The functions below are for RequestReader. One request follows the other.
+
+  // A request of this size has arrived.
+  virtual void NoteRequest(size_t bytes) = 0;
+  // Checks each topic that the request names, and returns the error that refuses all of it. In a
+  // batch it clears the name of each denied topic and the number of each denied partition instead,
+  // so that no handler can execute these entries.
+  virtual std::optional<CallError> Judge(google::protobuf::Message* request) = 0;
+  // Writes the denials of that batch over the handler's answers to the cleared entries.
+  virtual void AddDenials(google::protobuf::Message* response) const = 0;
+};
+
+// Whether a list may show the topic. `caller` is null on a node without TLS.
+inline bool IsShown(const Caller* caller, absl::string_view topic) {
+  return caller == nullptr || caller->Sees(topic);
+}
+
+// The principal for whom a call is forwarded (common/principal_header.h).
+inline absl::string_view PrincipalOf(const Caller* caller) {
+  return caller == nullptr ? absl::string_view() : caller->principal();
+}
+
+}  // namespace quorum::transport

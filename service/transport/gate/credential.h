@@ -1,0 +1,52 @@
+// Credential is what one call shows to say who its caller is: its port, its certificate and its
+// headers. A token is kept, because an open stream is judged again when the keys or tokens change.
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "service/access/jwt.h"
+#include "service/access/principal.h"
+#include "service/access/table.h"
+#include "service/transport/common/security_config.h"
+#include "service/transport/entrance/rights.h"
+#include "service/transport/runtime/server_call.h"
+
+namespace quorum::transport {
+
+struct Credential {
+  enum class Kind {
+    // A node that names itself in the header, or that uses plaintext.
+    kNode,
+    // A holder of a node's key who has sent no header, such as `quorumctl --direct`.
+    kKeyHolder,
+    // `text` is the principal for whom a node calls.
+    kForwarded,
+    // `text` is the header `authorization`.
+    kBearer,
+    // `text` is the principal of the certificate, or `anonymous`.
+    kConnection,
+    // `text` says what is wrong. kStranger is a caller of the peer port who is no node.
+    kFaulty,
+    kStranger,
+    // A node has called the client port.
+    kWrongPort,
+  };
+
+  // `right` is the one that the method needs.
+  static Credential Of(const ServerCall& call, const SecurityConfig& config, Right right);
+
+  bool is_node() const { return kind == Kind::kNode || kind == Kind::kKeyHolder; }
+  // The errors are those of access::IdentifyBearer, and so is the meaning of null.
+  absl::StatusOr<access::Identity> Identify(const access::Table* table,
+                                            const access::JwtVerifier* jwts, int64_t now_ms) const;
+
+  Kind kind = Kind::kStranger;
+  std::string text = {};
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,101 @@
+#include "service/transport/gate/denial.h"
+
+#include <optional>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "service/access/principal.h"
+#include "service/access/role.h"
+
+namespace quorum::transport {
+namespace {
+
+using access::Role;
+
+// Absent if no role meets the need.
+std::optional<Role> LeastRole(const Need& need) {
+  const bool of_system = need.topic.has_value() && absl::StartsWith(*need.topic, "__");
+  switch (need.right) {
+    case Right::kNothing:
+    case Right::kAnyGrant:
+      return Role::kObserve;
+    case Right::kDescribe:
+      return need.topic.has_value() && !of_system ? Role::kRead : Role::kObserve;
+    case Right::kRead:
+      return of_system ? Role::kAdmin : Role::kRead;
+    case Right::kWrite:
+      return of_system ? Role::kAdmin : Role::kWrite;
+    case Right::kFence:
+      return of_system ? Role::kAdmin : Role::kFence;
+    case Right::kManage:
+      return of_system ? Role::kAdmin : Role::kManage;
+    case Right::kOperate:
+      return Role::kOperate;
+    case Right::kAdmin:
+      return Role::kAdmin;
+    case Right::kNode:
+      break;
+  }
+  return std::nullopt;
+}
+
+// Continues a sentence that begins with the principal.
+std::string ExplainLack(const std::string& principal, const Need& need) {
+  const std::optional<Role> role = LeastRole(need);
+  if (!role.has_value()) {
+    return "may not make this call: it is only for nodes, on the port of --peer-listen-address";
+  }
+  const char* name = access::NameOf(*role);
+  const bool on_topic = access::IsTopicRole(*role);
+  if (on_topic && need.topic == "")
+    return absl::StrCat("needs ", name, " on a topic, and names none");
+  std::string lack = absl::StrCat("lacks the role ", name);
+  if (on_topic) absl::StrAppend(&lack, " on ", need.topic.value_or("any topic"));
+  if (need.right == Right::kAnyGrant || need.right == Right::kDescribe) {
+    lack = need.topic.has_value() ? "has no role on " + *need.topic : "has no grant";
+  }
+  return absl::StrCat(lack, ": an administrator can run `quorumctl access grant ", principal, " ",
+                      name, on_topic ? " " + need.topic.value_or("TOPIC") : "", "`");
+}
+
+}  // namespace
+
+bool Meets(const access::Table& table, const std::string& principal, const Need& need) {
+  if (need.right == Right::kNothing) return true;
+  if (need.right == Right::kAnyGrant || need.right == Right::kDescribe) {
+    return need.topic.has_value() ? table.Shows(principal, *need.topic)
+                                  : table.HasAnyGrant(principal);
+  }
+  const std::optional<Role> role = LeastRole(need);
+  if (!role.has_value()) return false;
+  return need.topic.has_value() ? table.Allows(principal, *role, *need.topic)
+                                : table.HasAnywhere(principal, *role);
+}
+
+const char* RoleFor(const Need& need) {
+  const std::optional<Role> role = LeastRole(need);
+  return role.has_value() ? access::NameOf(*role) : access::kNode;
+}
+
+bool IsWorthAnAuditLine(const Need& need) {
+  const std::optional<Role> role = LeastRole(need);
+  return role == Role::kFence || role == Role::kManage || role == Role::kOperate ||
+         role == Role::kAdmin;
+}
+
+CallError DenialOf(const std::string& principal, bool has_a_grant, const Need& need) {
+  CallError error =
+      principal == access::kAnonymous && !has_a_grant
+          ? CallError(
+                v1::ERROR_REASON_UNAUTHENTICATED,
+                absl::StrCat("the call has neither a token nor a certificate, and anonymous "
+                             "has no grant: send the credentials of a principal with the role ",
+                             RoleFor(need)))
+          : CallError(v1::ERROR_REASON_ACCESS_DENIED,
+                      absl::StrCat(principal, " ", ExplainLack(principal, need)));
+  error.With("principal", principal).With("role", RoleFor(need)).Refused();
+  if (need.topic.has_value()) error.With("topic", *need.topic);
+  return error;
+}
+
+}  // namespace quorum::transport

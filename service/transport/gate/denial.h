@@ -1,0 +1,27 @@
+// Whether a table of grants meets a need, and the error if it does not.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <string>
+
+#include "service/access/table.h"
+#include "service/transport/common/call_error.h"
+#include "service/transport/gate/method_rules.h"
+
+namespace quorum::transport {
+
+bool Meets(const access::Table& table, const std::string& principal, const Need& need);
+
+// The least role that meets the need, or "node".
+const char* RoleFor(const Need& need);
+
+// Whether the need belongs to the rows `fence`, `manage`, `operate` or `admin`.
+bool IsWorthAnAuditLine(const Need& need);
+
+// ACCESS_DENIED, or UNAUTHENTICATED for `anonymous` without any grant. It depends only on
+// the arguments, so it cannot tell whether the topic exists.
+CallError DenialOf(const std::string& principal, bool has_a_grant, const Need& need);
+
+}  // namespace quorum::transport

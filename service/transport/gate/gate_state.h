@@ -1,0 +1,70 @@
+// GateState: what all calls of a node share in the gate.
+//
+// Thread: any.
+
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "service/access/current_table.h"
+#include "service/access/jwt.h"
+#include "service/base/ids.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/base/tls/certificate.h"
+#include "service/transport/common/security_config.h"
+#include "service/transport/gate/audit_log.h"
+#include "service/transport/gate/quota_ledger.h"
+
+namespace quorum::transport {
+
+// The references must outlive the gate.
+struct GateParts {
+  const SecurityConfig& config;
+  NodeId node;
+  const access::CurrentTable& tables;
+  const Clock& clock;
+  // The validity that ends first among the node's certificates.
+  std::function<tls::Validity()> first_to_end;
+  std::function<void(const std::string&)> write_audit_line;
+};
+
+class GateState : public GateParts {
+ public:
+  explicit GateState(GateParts parts)
+      : GateParts(std::move(parts)), audit(node, clock, write_audit_line) {}
+
+  // Null on a node that takes no JWTs.
+  std::shared_ptr<const access::JwtVerifier> Jwts() const {
+    MutexLock lock(&mutex_);
+    return jwts_;
+  }
+  void SetJwts(std::shared_ptr<const access::JwtVerifier> jwts) {
+    MutexLock lock(&mutex_);
+    jwts_.swap(jwts);
+  }
+
+  void Count(Decision decision) { ++decisions.at(static_cast<size_t>(decision)); }
+
+  AuditLog audit;
+  QuotaLedger quotas;
+  // By Decision.
+  std::array<std::atomic<uint64_t>, 3> decisions{};
+  // Each request of a stream counts, because a node may keep one stream for hours.
+  std::atomic<uint64_t> plaintext_of_nodes{0};
+  std::atomic<uint64_t> plaintext_of_clients{0};
+
+ private:
+  mutable Mutex mutex_;
+  std::shared_ptr<const access::JwtVerifier> jwts_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,129 @@
+// GuardedCall stands between a call and its handler, which takes it for the call itself. So it sees
+// each message and the end of every call, and no handler needs code for a right or a quota.
+//
+// It can *interrupt* the call: the client gets the error at once, and the handler finds its call
+// cancelled. A stream of requests is interrupted only while it waits for a request. So the error
+// can promise "refused", and a request that has passed its checks gets its true outcome.
+//
+// It can *slow* a Tail or an upload that is above its quota: the handler learns of the end of its
+// read or write only when the debt is paid.
+//
+// Lifecycle: the call keeps it. Thread: as ServerCall.
+
+#pragma once
+
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/status.h>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/transport/common/call_error.h"
+#include "service/transport/gate/judged_caller.h"
+#include "service/transport/runtime/poller.h"
+#include "service/transport/runtime/server_call.h"
+
+namespace quorum::transport {
+
+// How often open streams are looked at. A bucket holds a second, so a slowed stream loses nothing.
+inline constexpr Duration kStreamRoundPause = std::chrono::milliseconds(200);
+
+class GuardedCall;
+
+// The open streams of one poller. Thread: that poller.
+class StreamRound : public std::enable_shared_from_this<StreamRound> {
+ public:
+  void Add(GuardedCall* stream);
+  void Remove(GuardedCall* stream) { streams_.erase(stream); }
+
+ private:
+  void Schedule();
+
+  std::set<GuardedCall*> streams_;
+  bool scheduled_ = false;
+};
+
+class GuardedCall final : public ServerCall, private Reactor {
+ public:
+  // On the call's poller. `caller` is admitted. `round` is null for a unary call.
+  GuardedCall(ServerCall& call, const std::shared_ptr<JudgedCaller>& caller, const Clock& clock,
+              StreamRound* round);
+
+  // Interrupts the stream if it has lost its right, and lets it go on if its debt is paid.
+  void Review();
+
+  gpr_timespec deadline() const override { return call_.deadline(); }
+  std::optional<absl::string_view> Header(absl::string_view key) const override {
+    return call_.Header(key);
+  }
+  size_t HeaderCount(absl::string_view key) const override { return call_.HeaderCount(key); }
+  const CallOrigin& origin() const override { return call_.origin(); }
+  std::string RemoteAddress() const override { return call_.RemoteAddress(); }
+  bool IsCancelled() const override;
+  bool IsStopping() const override { return call_.IsStopping(); }
+  void AddTrailer(const char* key, const std::string& value) override;
+  void Keep(std::shared_ptr<void> object) override { call_.Keep(std::move(object)); }
+  void Bind(Reactor* reactor) override { handler_ = reactor; }
+  void Read(grpc::ByteBuffer* into) override;
+  void Write(grpc::ByteBuffer* message) override;
+  void WriteAndRead(grpc::ByteBuffer* message, grpc::ByteBuffer* into) override;
+  void Finish(const grpc::Status& status) override;
+  void Close(grpc::ByteBuffer* last, const grpc::Status& status) override;
+  void Cancel() override { call_.Cancel(); }
+  void Hold() override { call_.Hold(); }
+  void Release() override { call_.Release(); }
+
+ private:
+  enum class Operation { kRead, kWrite };
+  // An operation that has ended, and of which the handler does not know yet.
+  struct Delay {
+    Operation operation = Operation::kRead;
+    MonoTime until;
+  };
+
+  void OnReadDone(bool ok) override;
+  void OnWriteDone(bool ok) override;
+  void OnCancel() override;
+  void OnStop() override;
+  void OnDone() override;
+
+  // Returns true if the handler must wait for the end of the operation.
+  bool Slow(Operation operation);
+  void EndDelay();
+  void Deliver(Operation operation, bool ok);
+  void Interrupt(CallError error);
+  // Returns false if the handler must not end the call, because it has been interrupted.
+  bool MarkEnded() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Runs on the poller, outside of any hook and before OnDone.
+  void Later(std::function<void()> run);
+
+  ServerCall& call_;
+  JudgedCaller& judged_;
+  const Clock& clock_;
+  StreamRound* const round_;
+  Poller& poller_ = Poller::Near();
+  // Only the poller uses these two.
+  Reactor* handler_ = nullptr;
+  int64_t requests_ = 0;
+
+  // Held while an operation begins, so that none begins during or after an interruption.
+  mutable Mutex mutex_;
+  bool reading_ ABSL_GUARDED_BY(mutex_) = false;
+  bool interrupted_ ABSL_GUARDED_BY(mutex_) = false;
+  // By the handler.
+  bool ended_ ABSL_GUARDED_BY(mutex_) = false;
+  // A delay holds the call.
+  std::optional<Delay> delay_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorum::transport

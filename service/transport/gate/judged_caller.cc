@@ -1,0 +1,416 @@
+#include "service/transport/gate/judged_caller.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "google/protobuf/util/time_util.h"
+#include "google/rpc/code.pb.h"
+#include "quorum/v1/admin.pb.h"
+#include "service/access/bucket.h"
+#include "service/access/entries.h"
+#include "service/transport/gate/denial.h"
+
+namespace quorum::transport {
+namespace {
+
+// The audit log shows less of a name.
+constexpr size_t kKeptNameBytesMax = 512;
+
+std::string OutcomeOf(const grpc::Status& status) {
+  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(RpcStatusOf(status));
+  if (info.has_value()) return info->reason();
+  return google::rpc::Code_Name(static_cast<google::rpc::Code>(status.error_code()));
+}
+
+google::protobuf::Timestamp TimestampAt(int64_t ms) {
+  return google::protobuf::util::TimeUtil::MillisecondsToTimestamp(ms);
+}
+
+void EncodeOwnQuota(const access::Quota& quota, v1::PrincipalQuota* message) {
+  message->set_principal(quota.principal);
+  if (const auto rate = quota.write_bytes_per_second) message->set_write_bytes_per_second(*rate);
+  if (const auto rate = quota.read_bytes_per_second) message->set_read_bytes_per_second(*rate);
+  if (const auto calls = quota.calls_max) message->set_calls_max(*calls);
+}
+
+}  // namespace
+
+JudgedCaller::JudgedCaller(GateState& gate, const MethodRules& rules, const ServerCall& call)
+    : gate_(gate),
+      rules_(rules),
+      call_(call),
+      credential_(Credential::Of(call, gate.config, rules.rights().right)) {}
+
+bool JudgedCaller::MayWaive() const {
+  return gate_.config.access == AccessMode::kAudit && rules_.rights().right != Right::kNode &&
+         !rules_.rights().changes_access && credential_.kind != Credential::Kind::kStranger;
+}
+
+Meter JudgedCaller::meter() const {
+  const Right right = rules_.rights().right;
+  const bool reads =
+      right == Right::kAnyGrant || right == Right::kDescribe || right == Right::kRead;
+  return reads ? Meter::kReads : Meter::kWrites;
+}
+
+void JudgedCaller::CountPlaintext() const {
+  if (call_.origin().tls) return;
+  const bool of_node = is_node() || call_.origin().port == Port::kPeer ||
+                       credential_.kind == Credential::Kind::kWrongPort;
+  ++(of_node ? gate_.plaintext_of_nodes : gate_.plaintext_of_clients);
+}
+
+CallError JudgedCaller::Unauthenticated(absl::string_view why) const {
+  return CallError(v1::ERROR_REASON_UNAUTHENTICATED, std::string(why))
+      .With("principal", principal_)
+      .With("role", RoleFor({rules_.rights().right}))
+      .Refused();
+}
+
+std::optional<CallError> JudgedCaller::Admit() {
+  MutexLock lock(&mutex_);
+  CountPlaintext();
+  if (credential_.kind == Credential::Kind::kWrongPort) {
+    return CallError(v1::ERROR_REASON_WRONG_PORT,
+                     "a call with the header quorum-principal belongs on the port for nodes, and "
+                     "this is the port for clients")
+        .Refused();
+  }
+  if (is_node()) principal_ = access::kNode;
+  if (const auto& names = call_.origin().certificate;
+      names.has_value() && credential_.kind == Credential::Kind::kStranger) {
+    principal_ = access::PrincipalOfCertificate(names->uris, names->common_name, names->dns_names)
+                     .value_or(access::kAnonymous);
+  }
+  if (auto error = Check()) return error;
+  const Need need{rules_.rights().right};
+  if (rules_.rights().changes_access && !call_.origin().tls) {
+    return Deny(Unauthenticated("a change of the access needs TLS on every hop: use TLS, and run "
+                                "all nodes with --tls-mode=dial or a later step"),
+                need, /*may_waive=*/false);
+  }
+  if (auto error = OpenQuota()) return error;
+  admitted_ = true;
+  NoteNeed(need);
+  if (!rules_.rights().checked_again) {
+    // Such a stream may stay open for days, and would keep an old table in memory.
+    waived_ = true;
+    table_.reset();
+    jwts_.reset();
+  }
+  return std::nullopt;
+}
+
+std::optional<CallError> JudgedCaller::RecheckRequest() {
+  MutexLock lock(&mutex_);
+  // Each request of a kept stream is like a call of its own.
+  const bool is_next = requests_ > 0 && rules_.streams_responses();
+  if (is_next) counted_ = false;
+  if (rules_.rights().checked_again &&
+      ((is_next && std::exchange(waived_, false)) || IsOutdated())) {
+    if (auto error = Check()) return error;
+  }
+  // The later pieces of an upload wait instead (guarded_call.h).
+  return requests_ == 0 || is_next ? CheckDebt() : std::nullopt;
+}
+
+std::optional<CallError> JudgedCaller::RecheckStream() {
+  MutexLock lock(&mutex_);
+  if (!rules_.rights().checked_again || !IsOutdated()) return std::nullopt;
+  const bool expired = expires_ms_.has_value() && gate_.clock.WallTimeMs() >= *expires_ms_;
+  return expired || gate_.tables.Get() != nullptr ? Check() : std::nullopt;
+}
+
+bool JudgedCaller::IsOutdated() const {
+  if (is_node()) return false;
+  return table_ != gate_.tables.Get() ||
+         (credential_.kind == Credential::Kind::kBearer && jwts_ != gate_.Jwts()) ||
+         (expires_ms_.has_value() && gate_.clock.WallTimeMs() >= *expires_ms_);
+}
+
+std::optional<CallError> JudgedCaller::Check() {
+  if (is_node()) return std::nullopt;
+  table_ = gate_.tables.Get();
+  if (credential_.kind == Credential::Kind::kBearer) jwts_ = gate_.Jwts();
+  rate_.reset();
+  if (auto error = CheckIdentity()) return error;
+  const bool metered = table_ != nullptr && comes_in_here() && rules_.rights().metered;
+  if (const access::Quota* quota = metered ? table_->QuotaOf(principal_) : nullptr) {
+    rate_ = meter() == Meter::kReads ? quota->read_bytes_per_second : quota->write_bytes_per_second;
+    calls_max_ = quota->calls_max;
+  }
+  const Right right = rules_.rights().right;
+  if (right == Right::kNothing) return std::nullopt;
+  if (table_ == nullptr && right != Right::kNode) return Postpone();
+  for (const Need& need : kept_needs_) {
+    if (auto error = CheckNeed(need)) return error;
+  }
+  return CheckNeed({right});
+}
+
+std::optional<CallError> JudgedCaller::CheckIdentity() {
+  const int64_t now_ms = gate_.clock.WallTimeMs();
+  const Need need{rules_.rights().right};
+  absl::StatusOr<access::Identity> identity =
+      credential_.Identify(table_.get(), jwts_.get(), now_ms);
+  if (identity.ok() && !admitted_) principal_ = identity->principal;
+  if (identity.ok() && identity->principal == principal_ && !unnamed_) {
+    // A forwarded token keeps its expiry while there is no table.
+    if (table_ != nullptr || identity->expires_ms.has_value()) expires_ms_ = identity->expires_ms;
+    if (now_ms < expires_ms_.value_or(INT64_MAX)) return std::nullopt;
+  }
+  if (now_ms >= expires_ms_.value_or(INT64_MAX)) {
+    return CallError(v1::ERROR_REASON_CREDENTIAL_EXPIRED,
+                     "the token of this call has expired: go on in a new call with a new token")
+        .With("principal", principal_)
+        .Refused();
+  }
+  unnamed_ = unnamed_ || !admitted_;
+  if (absl::IsUnavailable(identity.status())) return Postpone();
+  if (identity.ok() && unnamed_) {
+    waived_ = true;
+    return std::nullopt;
+  }
+  const absl::string_view why =
+      identity.ok() ? "the token has got another name" : identity.status().message();
+  return Deny(Unauthenticated(why), need, MayWaive());
+}
+
+std::optional<CallError> JudgedCaller::Postpone() {
+  if (MayWaive()) {
+    waived_ = true;
+    return std::nullopt;
+  }
+  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                   "this node has not read the whole catalog yet, so it does not know the grants: "
+                   "ask again, or ask another node")
+      .WithRetryAfter(std::chrono::milliseconds(100))
+      .Refused();
+}
+
+bool JudgedCaller::Holds(const Need& need) const {
+  return is_node() || waived_ || (table_ != nullptr && Meets(*table_, principal_, need));
+}
+
+CallError JudgedCaller::DenialFor(const Need& need) const {
+  return DenialOf(principal_, table_ != nullptr && table_->HasAnyGrant(principal_), need);
+}
+
+std::optional<CallError> JudgedCaller::CheckNeed(const Need& need) {
+  return Holds(need) ? std::nullopt : Deny(DenialFor(need), need, MayWaive());
+}
+
+std::optional<CallError> JudgedCaller::Deny(const CallError& error, const Need& need,
+                                            bool may_waive) {
+  if (may_waive && std::exchange(waived_, true)) return std::nullopt;
+  // The node that has forwarded the call has logged it.
+  if (may_waive && !comes_in_here()) return std::nullopt;
+  const Decision decision = may_waive ? Decision::kWouldDeny : Decision::kDeny;
+  gate_.Count(decision);
+  counted_ = true;
+  if (may_waive) {
+    waived_role_ = RoleFor(need);
+    // A change gets exactly one line, with its outcome.
+    if (rules_.rights().audited && IsWorthAnAuditLine(need) && !has_written_) return std::nullopt;
+  }
+  AuditEntry entry = EntryOf(decision, ReasonName(error.reason()));
+  if (need.topic.has_value()) entry.topics = {need.topic->substr(0, kKeptNameBytesMax)};
+  entry.role = RoleFor(need);
+  gate_.audit.NoteRefusal(entry);
+  if (may_waive) return std::nullopt;
+  line_.reset();
+  return error;
+}
+
+void JudgedCaller::NoteRequest(size_t bytes) {
+  MutexLock lock(&mutex_);
+  if (requests_++ > 0) CountPlaintext();
+  const uint64_t cost = access::CostOfCall(bytes);
+  prepaid_ = cost - bytes;
+  Charge(cost);
+}
+
+std::optional<CallError> JudgedCaller::Judge(google::protobuf::Message* request) {
+  MutexLock lock(&mutex_);
+  denied_.clear();
+  if (auto error = CheckSenders(*request)) return error;
+  if (is_between_nodes()) return std::nullopt;
+  if (rules_.rights().naming == Rights::Naming::kEntries) {
+    JudgeEntries(request);
+  } else if (auto error = JudgeWhole(*request)) {
+    return error;
+  }
+  const bool is_piece = requests_ > 1 && !rules_.streams_responses();
+  if (!counted_ && !is_piece && comes_in_here()) gate_.Count(Decision::kAllow);
+  if (!line_.has_value()) return std::nullopt;
+  if (const auto* change = dynamic_cast<const v1::AlterAccessRequest*>(request)) {
+    line_->changes = DescribeChanges(*change);
+    line_->changes.resize(std::min(line_->changes.size(), access::kChangeEntriesMax));
+    line_->validate_only = change->validate_only();
+  }
+  // The end of such a stream may be days away.
+  if (rules_.streams_responses()) WriteLine("STARTED");
+  return std::nullopt;
+}
+
+std::optional<CallError> JudgedCaller::CheckSenders(const google::protobuf::Message& request) {
+  const std::optional<tls::NodeRight>& right = call_.origin().node;
+  if (!right.has_value() || right->every_node) return std::nullopt;
+  for (const int32_t sender : rules_.SendersOf(request)) {
+    if (right->Fits(NodeId(sender))) continue;
+    CallError error(v1::ERROR_REASON_ACCESS_DENIED,
+                    absl::StrCat("the request says that it comes from node ", sender,
+                                 ", but its certificate is that of another node"));
+    error.With("principal", principal_).With("role", access::kNode).Refused();
+    return Deny(error, {Right::kNode}, /*may_waive=*/false);
+  }
+  return std::nullopt;
+}
+
+std::optional<CallError> JudgedCaller::JudgeWhole(const google::protobuf::Message& request) {
+  for (Need& need : rules_.NeedsOf(request)) {
+    if (auto error = CheckNeed(need)) return error;
+    NoteNeed(need);
+    const bool is_stream = rules_.streams_requests() || rules_.streams_responses();
+    if (is_stream && need.topic.has_value()) kept_needs_.push_back(std::move(need));
+  }
+  return std::nullopt;
+}
+
+void JudgedCaller::JudgeEntries(google::protobuf::Message* request) {
+  bool runs = false;
+  denied_ = rules_.ClearDenied(request, [&](const Need& need) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    if (!Holds(need) && (!MayWaive() || CheckNeed(need).has_value())) return false;
+    NoteNeed(need);
+    runs = true;
+    return true;
+  });
+  if (denied_.empty()) return;
+  // The entries that run still get their line.
+  std::optional<AuditEntry> line = runs ? std::move(line_) : std::nullopt;
+  (void)Deny(DenialFor(denied_.front().need), denied_.front().need, /*may_waive=*/false);
+  line_ = std::move(line);
+}
+
+void JudgedCaller::AddDenials(google::protobuf::Message* response) const {
+  MutexLock lock(&mutex_);
+  for (const DeniedEntry& denied : denied_) {
+    rules_.WriteDenial(denied, DenialFor(denied.need), response);
+  }
+}
+
+bool JudgedCaller::Sees(absl::string_view topic) const {
+  MutexLock lock(&mutex_);
+  return is_node() || MayWaive() || (table_ != nullptr && table_->Shows(principal_, topic));
+}
+
+void JudgedCaller::Describe(v1::DescribeCallerResponse* response) const {
+  response->set_principal(principal_);
+  response->set_tls_mode(Name(gate_.config.tls_mode));
+  response->set_access_mode(Name(gate_.config.access));
+  const tls::Validity validity = gate_.first_to_end();
+  *response->mutable_certificate_start_time() = TimestampAt(validity.start_ms);
+  *response->mutable_certificate_expire_time() = TimestampAt(validity.end_ms);
+  MutexLock lock(&mutex_);
+  if (expires_ms_.has_value()) *response->mutable_token_expire_time() = TimestampAt(*expires_ms_);
+  const std::shared_ptr<const access::Table> table = gate_.tables.Get();
+  if (table == nullptr || is_node()) return;
+  for (const access::Grant& grant : table->GrantsOf(principal_)) {
+    v1::AccessGrant* message = response->add_grants();
+    message->set_principal(grant.principal);
+    message->set_role(static_cast<v1::AccessRole>(grant.role));
+    message->set_topic(grant.topic);
+  }
+  if (const access::Quota* quota = table->QuotaOf(principal_)) {
+    EncodeOwnQuota(*quota, response->mutable_quota());
+  }
+}
+
+// All open calls are counted, so that a quota that is set later knows of them.
+std::optional<CallError> JudgedCaller::OpenQuota() {
+  if (is_node() || !comes_in_here() || !rules_.rights().metered) return std::nullopt;
+  if (auto error = CheckDebt()) return error;
+  is_open_in_ledger_ = gate_.quotas.Open(principal_, calls_max_, gate_.clock.Now());
+  if (is_open_in_ledger_) return std::nullopt;
+  return Throttled(absl::StrCat(principal_, " has ", calls_max_.value_or(0),
+                                " open calls on this node, which is the calls_max of its quota: "
+                                "end some, or have the quota raised"))
+      .With("principal", principal_)
+      .With("limit", calls_max_.value_or(0))
+      .Refused();
+}
+
+std::optional<CallError> JudgedCaller::CheckDebt() const {
+  // A Tail waits instead (guarded_call.h).
+  if (rules_.streams_responses() && !rules_.streams_requests()) return std::nullopt;
+  const Duration wait = Debt();
+  if (wait == Duration::zero()) return std::nullopt;
+  const uint64_t rate = rate_.value_or(0);
+  return Throttled(absl::StrCat(principal_, " is above its quota of ", rate,
+                                meter() == Meter::kReads ? " read" : " written",
+                                " bytes a second on this node: wait, or have the quota raised"))
+      .WithRetryAfter(wait)
+      .With("principal", principal_)
+      .With("limit", absl::StrCat(rate))
+      .Refused();
+}
+
+Duration JudgedCaller::Debt() const {
+  if (!rate_.has_value()) return Duration::zero();
+  return gate_.quotas.Wait(principal_, meter(), *rate_, gate_.clock.Now());
+}
+
+Duration JudgedCaller::QuotaWait() const {
+  MutexLock lock(&mutex_);
+  return Debt();
+}
+
+void JudgedCaller::Charge(uint64_t bytes) {
+  if (rate_.has_value()) gate_.quotas.Charge(principal_, meter(), bytes, *rate_, gate_.clock.Now());
+}
+
+void JudgedCaller::NoteResponse(size_t bytes) {
+  if (meter() != Meter::kReads) return;
+  MutexLock lock(&mutex_);
+  const uint64_t paid = std::min<uint64_t>(prepaid_, bytes);
+  prepaid_ -= paid;
+  Charge(bytes - paid);
+}
+
+void JudgedCaller::NoteNeed(const Need& need) {
+  if (!comes_in_here() || has_written_) return;
+  if (!line_.has_value()) {
+    if (!is_key_holders_call() && !(rules_.rights().audited && IsWorthAnAuditLine(need))) return;
+    line_ = EntryOf(Decision::kAllow, "");
+  }
+  std::vector<std::string>& topics = line_->topics;
+  if (!need.topic.has_value() || topics.size() == kAuditTopicsMax) return;
+  std::string topic = need.topic->substr(0, kKeptNameBytesMax);
+  if (std::count(topics.begin(), topics.end(), topic) == 0) topics.push_back(std::move(topic));
+}
+
+AuditEntry JudgedCaller::EntryOf(Decision decision, std::string outcome) const {
+  return {principal_, call_.RemoteAddress(), rules_.name(), {}, decision, std::move(outcome)};
+}
+
+void JudgedCaller::WriteLine(std::string outcome) {
+  if (!line_.has_value()) return;
+  line_->outcome = std::move(outcome);
+  if (waived_role_ != nullptr) {
+    line_->decision = Decision::kWouldDeny;
+    line_->role = waived_role_;
+  }
+  gate_.audit.Write(*line_);
+  line_.reset();
+  has_written_ = true;
+}
+
+void JudgedCaller::End(const grpc::Status& status) {
+  MutexLock lock(&mutex_);
+  if (std::exchange(is_open_in_ledger_, false)) gate_.quotas.Close(principal_);
+  if (line_.has_value()) WriteLine(OutcomeOf(status));
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,142 @@
+// JudgedCaller makes all decisions about one call, and counts and logs them.
+//
+//   Admit      the headers have come: who calls, and does the caller hold the right on any topic?
+//   Recheck    a request has come, or a stream is open: does all that still hold?
+//   Judge      the request is parsed: does the caller hold the right on each of its topics?
+//   End        the audit line gets its outcome.
+//
+// Under --access=audit a denial is *waived*: it is logged as `would_deny`, and the request goes on
+// without further checks, because under `enforce` it would have ended there.
+//
+// Lifecycle: as Caller. Thread: any.
+
+#pragma once
+
+#include <grpcpp/support/status.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "service/access/jwt.h"
+#include "service/access/table.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/transport/common/call_error.h"
+#include "service/transport/entrance/caller.h"
+#include "service/transport/gate/credential.h"
+#include "service/transport/gate/gate_state.h"
+#include "service/transport/gate/method_rules.h"
+#include "service/transport/runtime/server_call.h"
+
+namespace quorum::transport {
+
+class JudgedCaller final : public Caller {
+ public:
+  JudgedCaller(GateState& gate, const MethodRules& rules, const ServerCall& call);
+
+  // The first check. If it returns an error, no other function may be called.
+  std::optional<CallError> Admit();
+  // For a request that has arrived. Returns the error that a new call would get.
+  std::optional<CallError> RecheckRequest();
+  // For an open stream. It goes on while the node loads the catalog, as on a node that is cut off.
+  std::optional<CallError> RecheckStream();
+  // The time until the quota lets the next message pass.
+  Duration QuotaWait() const;
+  void NoteResponse(size_t bytes);
+  // Only the first call counts.
+  void End(const grpc::Status& status);
+
+  // The call needs only Admit and Judge.
+  bool is_between_nodes() const { return is_node() && !is_key_holders_call(); }
+  const MethodRules& rules() const { return rules_; }
+
+  const std::string& principal() const override { return principal_; }
+  bool is_node() const override { return credential_.is_node(); }
+  bool Sees(absl::string_view topic) const override;
+  void Describe(v1::DescribeCallerResponse* response) const override;
+  void NoteRequest(size_t bytes) override;
+  std::optional<CallError> Judge(google::protobuf::Message* request) override;
+  void AddDenials(google::protobuf::Message* response) const override;
+
+ private:
+  bool is_key_holders_call() const {
+    return credential_.kind == Credential::Kind::kKeyHolder && rules_.is_for_clients();
+  }
+  // The call has come in at this node, which therefore counts it, logs it and holds its quota.
+  bool comes_in_here() const {
+    return credential_.kind != Credential::Kind::kForwarded && !is_between_nodes();
+  }
+  bool MayWaive() const;
+  Meter meter() const;
+  void CountPlaintext() const;
+  CallError Unauthenticated(absl::string_view why) const;
+
+  std::optional<CallError> Check() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<CallError> CheckIdentity() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsOutdated() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<CallError> CheckNeed(const Need& need) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<CallError> CheckSenders(const google::protobuf::Message& request)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<CallError> JudgeWhole(const google::protobuf::Message& request)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void JudgeEntries(google::protobuf::Message* request) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool Holds(const Need& need) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  CallError DenialFor(const Need& need) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Counts and logs a denial. Returns the error unless it is waived.
+  std::optional<CallError> Deny(const CallError& error, const Need& need, bool may_waive)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The node has not read the catalog yet.
+  std::optional<CallError> Postpone() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  std::optional<CallError> OpenQuota() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<CallError> CheckDebt() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  Duration Debt() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Charge(uint64_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  // Notes a need that the call goes on with, for its audit line.
+  void NoteNeed(const Need& need) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  AuditEntry EntryOf(Decision decision, std::string outcome) const;
+  void WriteLine(std::string outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  GateState& gate_;
+  const MethodRules& rules_;
+  const ServerCall& call_;
+  const Credential credential_;
+  // Constant after Admit.
+  std::string principal_ = access::kAnonymous;
+
+  mutable Mutex mutex_;
+  // The table and the keys of the last check. The table is null if there was none.
+  std::shared_ptr<const access::Table> table_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<const access::JwtVerifier> jwts_ ABSL_GUARDED_BY(mutex_);
+  // The limits of the principal's quota that hold for this call.
+  std::optional<uint64_t> rate_ ABSL_GUARDED_BY(mutex_);
+  std::optional<uint32_t> calls_max_ ABSL_GUARDED_BY(mutex_);
+  std::optional<int64_t> expires_ms_ ABSL_GUARDED_BY(mutex_);
+  bool admitted_ ABSL_GUARDED_BY(mutex_) = false;
+  // The credential could not be judged at the start, which only --access=audit lets pass.
+  bool unnamed_ ABSL_GUARDED_BY(mutex_) = false;
+  // No check applies to the present request any more.
+  bool waived_ ABSL_GUARDED_BY(mutex_) = false;
+  // The present request has been counted as denied.
+  bool counted_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_open_in_ledger_ ABSL_GUARDED_BY(mutex_) = false;
+  uint64_t requests_ ABSL_GUARDED_BY(mutex_) = 0;
+  // The bytes of responses that the least cost of the call has paid for.
+  uint64_t prepaid_ ABSL_GUARDED_BY(mutex_) = 0;
+  // The needs on topics that an open stream must keep meeting.
+  std::vector<Need> kept_needs_ ABSL_GUARDED_BY(mutex_);
+  std::vector<DeniedEntry> denied_ ABSL_GUARDED_BY(mutex_);
+  // The audit line that is still to be written. Its decision, topics and changes grow.
+  std::optional<AuditEntry> line_ ABSL_GUARDED_BY(mutex_);
+  bool has_written_ ABSL_GUARDED_BY(mutex_) = false;
+  // The role of a denial that was waived.
+  const char* waived_role_ ABSL_GUARDED_BY(mutex_) = nullptr;
+};
+
+}  // namespace quorum::transport

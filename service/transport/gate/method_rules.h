@@ -1,0 +1,75 @@
+// MethodRules is one row of the table of methods, with its paths resolved against the schema. It
+// finds in a parsed request what the row speaks of, through protobuf's reflection. So the gate
+// judges the very object that the handler executes, and needs no code for any single method.
+//
+// Thread: any; an object is constant after its construction.
+
+#pragma once
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/transport/common/call_error.h"
+#include "service/transport/entrance/methods.h"
+
+namespace quorum::transport {
+
+// A right on a topic. The topic is absent if the right on any topic is enough.
+struct Need {
+  Right right = Right::kNode;
+  std::optional<std::string> topic = std::nullopt;
+};
+
+// An entry of a batch that the handler must not execute.
+struct DeniedEntry {
+  Need need;
+  int topic_index = 0;
+  // Absent if the whole topic is denied.
+  std::optional<int> partition_index = std::nullopt;
+  std::optional<uint32_t> partition = std::nullopt;
+};
+
+class MethodRules {
+ public:
+  // CHECK-fails if the schema lacks the method, or a field that the row names.
+  explicit MethodRules(const Method& method);
+
+  const Rights& rights() const { return method_.rights; }
+  // Such as "quorum.v1.LogService/Tail".
+  const char* name() const { return method_.path + 1; }
+  bool streams_requests() const { return declared_.client_streaming(); }
+  bool streams_responses() const { return declared_.server_streaming(); }
+  // The method belongs to LogService or AdminService.
+  bool is_for_clients() const { return is_for_clients_; }
+
+  // Returns the nodes that the request names as its sender.
+  std::vector<int32_t> SendersOf(const google::protobuf::Message& request) const;
+  // For a request that is no batch.
+  std::vector<Need> NeedsOf(const google::protobuf::Message& request) const;
+
+  // Clears the entries of a batch that `allows` refuses, as Caller::Judge says, and returns them.
+  std::vector<DeniedEntry> ClearDenied(google::protobuf::Message* request,
+                                       const std::function<bool(const Need&)>& allows) const;
+  // Writes `error` into the answer to the entry, and restores what was cleared.
+  void WriteDenial(const DeniedEntry& denied, const CallError& error,
+                   google::protobuf::Message* response) const;
+
+ private:
+  using Path = std::vector<const google::protobuf::FieldDescriptor*>;
+
+  const Method& method_;
+  const google::protobuf::MethodDescriptor& declared_;
+  const bool is_for_clients_;
+  std::vector<Path> topics_;
+  // Empty if the row has none.
+  Path raised_by_;
+  std::vector<Path> senders_;
+};
+
+}  // namespace quorum::transport
