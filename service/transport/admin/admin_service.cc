@@ -263,6 +263,8 @@ AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminS
   Add("DescribeCluster", ServeDescribeCluster);
   Add("UpgradeCluster", ServeUpgradeCluster);
   Add("RefillReplica", ServeRefillReplica);
+  Add("AlterAccess", ServeAlterAccess);
+  Add("DescribeAccess", ServeDescribeAccess);
   Add("AllocateProducerIds", AllocateProducerIds);
   AddUnread<v1::DescribeCallerRequest>("DescribeCaller", [&parts](const ServerCall& call) {
     return DescribeCaller(parts, call.caller().get());

@@ -19,6 +19,9 @@ void ServeRemoveNode(const ClientCall<v1::RemoveNodeRequest, v1::RemoveNodeRespo
 void ServeDescribeQuorum(
     const ClientCall<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>& call);
 // Each in the file of its name.
+void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessResponse>& call);
+void ServeDescribeAccess(
+    const ClientCall<v1::DescribeAccessRequest, v1::DescribeAccessResponse>& call);
 void ServeDescribeCluster(
     const ClientCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>& call);
 void ServeElectLeader(const ClientCall<v1::ElectLeaderRequest, v1::ElectLeaderResponse>& call);
