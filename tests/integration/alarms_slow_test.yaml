@@ -30,3 +30,12 @@ tests:
     promql_expr_test:
       - {eval_time: 5h, expr: &DrainUnfinished 'count by (job, instance) (ALERTS{alertname="QuorumDrainUnfinished",alertstate="firing"})'}
       - {eval_time: 6h, expr: *DrainUnfinished, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumNodesCallInPlaintext
+    interval: 1m
+    input_series:
+      - {series: 'quorum_plaintext_calls_total{job="quorum",instance="bad",caller="node"}', values: 0+5x1500}
+      - {series: 'quorum_plaintext_calls_total{job="quorum",instance="good",caller="node"}', values: 0+5x1500}
+      - {series: 'quorum_credentials_stale{job="quorum",instance="bad"}', values: 0+0x1500}
+    promql_expr_test:
+      - {eval_time: 24h, expr: &NodesCallInPlaintext 'count by (job, instance) (ALERTS{alertname="QuorumNodesCallInPlaintext",alertstate="firing"})'}
+      - {eval_time: 25h, expr: *NodesCallInPlaintext, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}

@@ -250,3 +250,12 @@ tests:
     promql_expr_test:
       - {eval_time: 4m, expr: &CredentialsStale 'count by (job, instance) (ALERTS{alertname="QuorumCredentialsStale",alertstate="firing"})'}
       - {eval_time: 5m, expr: *CredentialsStale, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumCallsDenied
+    interval: 1m
+    input_series:
+      - {series: 'quorum_access_decisions_total{job="quorum",instance="bad",decision="deny"}', values: 0+70x40}
+      - {series: 'quorum_access_decisions_total{job="quorum",instance="good",decision="deny"}', values: 0+50x40}
+      - {series: 'quorum_access_decisions_total{job="quorum",instance="good",decision="allow"}', values: 0+700x40}
+    promql_expr_test:
+      - {eval_time: 15m, expr: &CallsDenied 'count by (job, instance) (ALERTS{alertname="QuorumCallsDenied",alertstate="firing"})'}
+      - {eval_time: 20m, expr: *CallsDenied, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}

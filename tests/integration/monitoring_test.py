@@ -270,6 +270,7 @@ class MonitoringTest(unittest.TestCase):
             self.assertLessEqual({"time", "level", "source", "message"}, set(line))
         for start in ("serving node=1", "[p=orders:0 ", "grpc: ", "stopped"):
             self.assertTrue(any(line["message"].startswith(start) for line in lines), start)
+        self.assertIn("cn:admin", [line["audit"]["principal"] for line in lines if "audit" in line])
         missing = os.fsdecode(os.fsencode(self.cluster.folder) + b"/\xff")
         words = [QUORUMD, "--log-format=json", f"--data-dir={missing}", "--cluster-id=a"]
         refused = subprocess.run(words, capture_output=True, check=False)

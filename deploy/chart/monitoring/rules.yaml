@@ -245,3 +245,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has refused new TLS or JWKS files, and uses the old ones."
           runbook: docs/operations/troubleshooting.md, "New credentials are not used"
+      - alert: QuorumCallsDenied
+        expr: rate(quorum_access_decisions_total{job=~".*quorum.*", decision="deny"}[5m]) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} denies {{ $value | humanize }} calls a second."
+          runbook: docs/operations/troubleshooting.md, "Many calls are denied"
+      - alert: QuorumNodesCallInPlaintext
+        expr: |-
+          rate(quorum_plaintext_calls_total{job=~".*quorum.*", caller="node"}[5m]) > 0
+          and on (job, instance) quorum_credentials_stale{job=~".*quorum.*"}
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has certificates, but other nodes call it without TLS."
+          runbook: docs/operations/troubleshooting.md, "Nodes call in plaintext"
