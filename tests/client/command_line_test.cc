@@ -177,7 +177,7 @@ std::vector<std::string> Offered(std::vector<std::string> words) {
 }
 
 TEST_F(CommandLineTest, Suggestions_AreTheWordsThatCanComeNext) {
-  EXPECT_THAT(Offered({"t"}), ElementsAre("topic", "tail", "table"));
+  EXPECT_THAT(Offered({"t"}), ElementsAre("topic", "tail", "table", "token"));
   EXPECT_THAT(Offered({"topic", ""}),
               ElementsAre("create", "apply", "delete", "list", "describe", "alter", "trim"));
   EXPECT_THAT(Offered({"--timeout", "5s", "topic", "cr"}), ElementsAre("create"));

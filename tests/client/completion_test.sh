@@ -25,7 +25,7 @@ expect() {
 
 # shellcheck disable=SC1090
 source <(quorumctl completion bash)
-expect "topic tail table" "quorumctl t"
+expect "topic tail table token" "quorumctl t"
 expect "--replicas= --replace --replace-id=" "quorumctl restore --rep"
 expect "status" "quorumctl sta"
 expect "create apply delete list describe alter trim" "quorumctl topic "

@@ -49,7 +49,7 @@ class RightsTest(QuorumctlCase):
     @classmethod
     def follow(cls) -> tuple[list[str], list[str], float]:
         """Appends and reads with short tokens while the other tests run. Returns the written
-        lines, the read ones, and the longest time for which the file had the same token."""
+        lines, the read ones or the writer's failure, and the longest time between two tokens."""
         path = str(cls.folder / "short.jwt")
         replace_file(path, cls.cluster.issuer.token("follower", TOKEN_SECONDS).encode())
         began = last = time.monotonic()
@@ -67,8 +67,9 @@ class RightsTest(QuorumctlCase):
             stall, last = max(stall, time.monotonic() - last), time.monotonic()
         # The last records may take any time.
         replace_file(path, cls.cluster.issuer.token("follower").encode())
-        failure = writer.communicate(timeout=WAIT_SECONDS)[1]
-        return written, [reader.stdout.readline() for _ in written] + failure.splitlines(), stall
+        said = writer.communicate(timeout=WAIT_SECONDS)[1]
+        read = [said] if writer.returncode else [reader.stdout.readline() for _ in written]
+        return written, read, stall
 
     def test_z_a_writer_and_a_reader_outlast_their_tokens(self) -> None:
         """Case 13. It is the last test, because it waits for `follow`."""
@@ -88,7 +89,7 @@ class RightsTest(QuorumctlCase):
             with self.subTest(line):
                 self.ctl(f"certs client user{number} --dir=own")
                 line += f" --tls-dir=own/user{number}"
-                advice = self.ctl(line, 7).stderr.split("do:  quorumctl ")[1]
+                advice = self.ctl(line, 7).stderr.split("do:  quorumctl ")[1].split("\n")[0]
                 self.assertIn(f"access grant cn:user{number} ", advice)
                 self.ctl(" ".join(shlex.split(advice.replace("TOPIC", "applied"))))
                 self.assertIn(self.ctl(line, None).returncode, (0, 10))
