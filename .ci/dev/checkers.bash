@@ -24,6 +24,16 @@ check_mypy() {
   return "${code}"
 }
 
+# The package is checked as a whole, with the types of its libraries.
+check_python_client() {
+  local tools python
+  tools="$(.ci/dev/install_python_tools.sh)" || return 1
+  python="$(.ci/dev/install_python_client_tools.sh)" || return 1
+  PYTHONPATH="${tools}" /usr/bin/python3 -B -m mypy --cache-dir="${tools}/cache-client" \
+    --config-file=client/python/pyproject.toml --python-executable="${python}" \
+    client/python/quorum_client client/python/generate.py
+}
+
 check_eslint() {
   local modules
   modules="$(.ci/dev/install_npm_tools.sh)/node_modules" || return 1

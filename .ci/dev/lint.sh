@@ -113,7 +113,8 @@ check_new_files() {
   fi
   ((code == 0)) || die "git could not list the new files"
   check_new ruff check_ruff '\.py$'
-  check_new mypy check_mypy '\.py$' '^tests/|_test\.py$'
+  check_new mypy check_mypy '\.py$' '^tests/|_test\.py$|^client/python/'
+  check "mypy, the Python client" check_python_client
   check_new "go vet and staticcheck" check_go '\.go$' '\.pb\.go$'
   check_new eslint check_eslint '\.[cm]?js$'
   check_new clang-tidy check_clang_tidy '\.(cc|h)$'

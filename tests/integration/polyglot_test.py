@@ -26,6 +26,7 @@ import generated_stubs
 import scripted_log
 from controller_scenario import ControllerScenario
 from local_cluster import WAIT_SECONDS, LocalCluster
+from python_client_cases import PythonClientTest  # noqa: F401 (case_report runs it)
 
 QUORUMD, GRPCURL, BUF = (os.path.abspath(path) for path in sys.argv[1:4])
 ROOT = generated_stubs.ROOT

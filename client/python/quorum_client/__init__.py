@@ -1,0 +1,55 @@
+"""The client of Quorum, a service of replicated logs.
+
+    with quorum_client.connect("127.0.0.1:7101") as client:
+        client.create_topic("orders", exist_ok=True)
+        with client.producer() as producer:
+            producer.append("orders", "paid", key="order-1")
+        for record in client.tail("orders", 0, follow=False):
+            print(record.key, record.value)
+
+`quorum_client.aio` has the same for asyncio, and `quorum_client.testing` starts a node for tests.
+"""
+
+from . import aio
+from ._errors import FencedError, QuorumError, RecordsGoneError, RefusedError, UnknownOutcomeError
+from ._partitioner import partition_of_key
+from ._plain import Client, Producer, Table, Tail, connect
+from ._values import (
+    Committed,
+    Event,
+    NewRecord,
+    Position,
+    Record,
+    Reset,
+    SnapshotEnd,
+    SnapshotPiece,
+    TableState,
+    Topic,
+)
+from ._version import __version__
+
+__all__ = [
+    "Client",
+    "Committed",
+    "Event",
+    "FencedError",
+    "NewRecord",
+    "Position",
+    "Producer",
+    "QuorumError",
+    "Record",
+    "RecordsGoneError",
+    "RefusedError",
+    "Reset",
+    "SnapshotEnd",
+    "SnapshotPiece",
+    "Table",
+    "TableState",
+    "Tail",
+    "Topic",
+    "UnknownOutcomeError",
+    "__version__",
+    "aio",
+    "connect",
+    "partition_of_key",
+]

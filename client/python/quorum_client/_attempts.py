@@ -1,0 +1,125 @@
+"""Decides whether a failed attempt is repeated, and what a call's attempts prove together."""
+
+import enum
+import random
+import time
+from collections.abc import Callable
+
+import grpc
+
+from ._errors import Failure, QuorumError, refused, unknown
+
+# The time for which a call waits for one node before it asks another one.
+ATTEMPT_SECONDS = 5.0
+# A node waits at most 30 s for anything.
+_ATTEMPT_SECONDS_MAX = 35.0
+_BACKOFF_FIRST = 0.02
+_BACKOFF_MAX = 1.0
+
+
+class Kind(enum.Enum):
+    # The call changes nothing.
+    READ = enum.auto()
+    # The call is repeated only if it has certainly changed nothing.
+    CHANGE = enum.auto()
+    # The call may arrive twice, such as an append with a producer's stamp.
+    IDEMPOTENT = enum.auto()
+
+
+_LOST = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED}
+_WAITING = {"THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED"}
+_ELSEWHERE = {"NOT_LEADER", "LEADER_NOT_AVAILABLE", "SHUTTING_DOWN", "INCONSISTENT_CLUSTER_ID"}
+_UNREADABLE = {"REPLICA_BEHIND", "STORAGE_FAILED"}
+_UNDECIDED = {"REQUEST_TIMED_OUT", "COMMIT_UNKNOWN", "INTERNAL"}
+_PASSING = {
+    Kind.READ: _WAITING | _ELSEWHERE | _UNREADABLE,
+    Kind.CHANGE: _WAITING | _ELSEWHERE,
+    Kind.IDEMPOTENT: _WAITING | _ELSEWHERE | _UNDECIDED,
+}
+
+
+def may_pass(kind: Kind, error: QuorumError) -> bool:
+    """Whether the error may disappear later, or at another node."""
+    return error.reason in _PASSING[kind] if error.reason else error.code in _LOST
+
+
+def blames_node(failure: Failure) -> bool:
+    """Whether another node may do better."""
+    if failure.reason:
+        return failure.reason in _ELSEWHERE | _UNREADABLE | _UNDECIDED
+    return failure.code in _LOST
+
+
+def send_seconds_min(timeout: float) -> float:
+    """A change is not sent with less time left. Its answer would probably come too late, and its
+    outcome would be unknown instead of a certain refusal."""
+    return min(0.2, timeout / 2)
+
+
+class Attempts:
+    """The attempts of one call."""
+
+    def __init__(
+        self,
+        kind: Kind,
+        timeout: float,
+        deadline: float | None = None,
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._kind = kind
+        self._clock = clock
+        self._deadline = clock() + timeout if deadline is None else deadline
+        self._margin = 0 if kind is Kind.READ else send_seconds_min(timeout)
+        self._backoff = _BACKOFF_FIRST
+        self._attempt_seconds = _ATTEMPT_SECONDS_MAX if kind is Kind.CHANGE else ATTEMPT_SECONDS
+        self._tried_new_token = False
+        self._unproven = False
+        self._judged: Failure | None = None
+        self.failures = 0
+        # True while an attempt is on its way.
+        self.sending = False
+
+    def restart(self, timeout: float) -> None:
+        self._deadline = self._clock() + timeout
+
+    def left(self) -> float:
+        return self._deadline - self._clock()
+
+    def left_to_send(self) -> float:
+        return self.left() - self._margin
+
+    def attempt_seconds(self) -> float:
+        return max(0.0, min(self._attempt_seconds, self.left()))
+
+    def after(self, failure: Failure, renew_token: Callable[[], bool]) -> float:
+        """Returns the wait before the next attempt, or raises the outcome of the call."""
+        self.sending = False
+        self.failures += 1
+        self._unproven |= not self._proves_no_change(failure)
+        if failure.reason:
+            self._judged = failure
+        if failure.code is grpc.StatusCode.DEADLINE_EXCEEDED:
+            # A cluster that is merely slow must get the time to answer.
+            self._attempt_seconds = min(2 * self._attempt_seconds, _ATTEMPT_SECONDS_MAX)
+        again = may_pass(self._kind, failure) and not (self._kind is Kind.CHANGE and self._unproven)
+        if failure.reason == "CREDENTIAL_EXPIRED":
+            renew_token()
+        elif failure.reason == "UNAUTHENTICATED" and not self._tried_new_token:
+            again = self._tried_new_token = renew_token()
+        left = self.left_to_send()
+        if not again or left <= max(0.005, failure.retry_delay):
+            # "No node could be reached" would hide the reason that a node has given before.
+            raise self.outcome(failure if failure.sent else self._judged or failure) from None
+        backoff = random.uniform(self._backoff / 2, self._backoff)
+        self._backoff = min(2 * self._backoff, _BACKOFF_MAX)
+        return max(min(backoff, left / 2), failure.retry_delay)
+
+    def outcome(self, cause: QuorumError) -> QuorumError:
+        """The error of the call if it ends now. One attempt without a proof makes it unknown."""
+        unproven = self._kind is not Kind.READ and (self._unproven or self.sending)
+        return unknown(cause) if unproven else refused(cause)
+
+    def _proves_no_change(self, failure: Failure) -> bool:
+        if self._kind is Kind.CHANGE and failure.reason:
+            return failure.reason not in _UNDECIDED
+        return failure.proves_refusal

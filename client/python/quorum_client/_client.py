@@ -1,0 +1,184 @@
+"""The client behind both interfaces. It runs in one event loop."""
+
+import asyncio
+from collections.abc import Iterable, Mapping
+
+from ._attempts import Attempts, Kind
+from ._credentials import Credentials
+from ._cursor import Cursor
+from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
+from ._link import CREATE_TOPIC, DELETE_TOPIC, DESCRIBE_TOPIC
+from ._nodes import Nodes, parse_bootstrap
+from ._producer import ProducerCore
+from ._reader import Reader
+from ._table import Rows, TableCore
+from ._v1 import admin_pb2
+from ._values import (
+    OnChange,
+    Position,
+    Start,
+    TableState,
+    Topic,
+    check_int,
+    check_text,
+    check_timeout,
+)
+
+TIMEOUT_SECONDS = 30.0
+_TAIL_HEARTBEAT_SECONDS = 5
+
+
+def is_interrupt(kind: type[BaseException] | None) -> bool:
+    """Whether a `with` block that ends with this exception must not wait for the cluster."""
+    return kind is not None and issubclass(kind, KeyboardInterrupt | asyncio.CancelledError)
+
+
+async def _ended(tasks: list[asyncio.Task[None]]) -> None:
+    if tasks:
+        await asyncio.wait(tasks)
+
+
+def _topic_of(answer: admin_pb2.CreateTopicResponse | admin_pb2.DescribeTopicResponse) -> Topic:
+    topic = answer.topic
+    config = dict(topic.config)
+    return Topic(topic.name, topic.topic_id, topic.partition_count, topic.replica_count, config)
+
+
+class ClientCore:
+    """Any thread may make producers, readers and tables."""
+
+    def __init__(
+        self, bootstrap: str | Iterable[str], credentials: Credentials, direct: bool, timeout: float
+    ) -> None:
+        self.timeout = check_timeout(timeout)
+        self._nodes = Nodes(parse_bootstrap(bootstrap), credentials, direct)
+        self._producers: set[ProducerCore] = set()
+        self._readers: set[Reader | TableCore] = set()
+
+    async def open(self) -> None:
+        try:
+            await self._nodes.open(self.timeout)
+        except BaseException:
+            await self.abort()
+            raise
+
+    async def close(self, check: bool) -> None:
+        failures: list[QuorumError] = []
+        try:
+            for producer in list(self._producers):
+                try:
+                    await self.close_producer(producer, check)
+                except QuorumError as error:
+                    failures.append(error)
+        finally:
+            await self.abort()
+        if failures:
+            raise max(failures, key=lambda error: isinstance(error, UnknownOutcomeError))
+
+    async def abort(self) -> None:
+        tasks = [task for producer in list(self._producers) for task in producer.stop()]
+        for reader in list(self._readers):
+            tasks += reader.stop(closed("client"))
+        await self._nodes.close()
+        await _ended(tasks)
+
+    async def create_topic(
+        self,
+        name: str,
+        partitions: int,
+        replicas: int | None,
+        config: Mapping[str, str | int] | None,
+        exist_ok: bool,
+    ) -> Topic:
+        request = admin_pb2.CreateTopicRequest(
+            name=check_text("name", name),
+            partitions=check_int("partitions", partitions, 1, 2**32 - 1),
+            replicas=None if replicas is None else check_int("replicas", replicas, 1, 2**32 - 1),
+            config={key: str(value) for key, value in (config or {}).items()},
+        )
+        attempts = Attempts(Kind.IDEMPOTENT if exist_ok else Kind.CHANGE, self.timeout)
+        try:
+            return await self._nodes.call(CREATE_TOPIC, request, attempts, _topic_of)
+        except QuorumError as error:
+            if not exist_ok or error.reason != "TOPIC_ALREADY_EXISTS":
+                raise
+        # This node may show the topic a moment later than the controller.
+        while True:
+            try:
+                return await self.describe_topic(name)
+            except RefusedError as error:
+                if error.reason != "UNKNOWN_TOPIC_OR_PARTITION" or attempts.left() <= 0:
+                    raise
+            await asyncio.sleep(0.05)
+
+    async def describe_topic(self, name: str) -> Topic:
+        request = admin_pb2.DescribeTopicRequest(name=check_text("name", name))
+        attempts = Attempts(Kind.READ, self.timeout)
+        return await self._nodes.call(DESCRIBE_TOPIC, request, attempts, _topic_of)
+
+    async def delete_topic(self, name: str) -> None:
+        request = admin_pb2.DeleteTopicRequest(name=check_text("name", name))
+        attempts = Attempts(Kind.CHANGE, self.timeout)
+        await self._nodes.call(DELETE_TOPIC, request, attempts, lambda answer: None)
+
+    def producer(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        name: str | None,
+        timeout: float | None,
+        buffer_bytes_max: int,
+        batch_bytes_max: int,
+        topic_ids: Mapping[str, int] | None,
+    ) -> ProducerCore:
+        self._check_open()
+        seconds = self.timeout if timeout is None else timeout
+        producer = ProducerCore(
+            self._nodes, loop, name, seconds, buffer_bytes_max, batch_bytes_max, topic_ids
+        )
+        self._producers.add(producer)
+        return producer
+
+    def reader(
+        self, topic: str, partition: int, start: Start, follow: bool
+    ) -> tuple[Reader, Position | None]:
+        self._check_open()
+        cursor = Cursor(topic, partition, start, follow)
+        reader = Reader(self._nodes, cursor, self.timeout, _TAIL_HEARTBEAT_SECONDS)
+        self._readers.add(reader)
+        return reader, cursor.position
+
+    def table(
+        self, topic: str, partition: int, saved: TableState | None, on_change: OnChange | None
+    ) -> TableCore:
+        self._check_open()
+        table = TableCore(self._nodes, topic, partition, Rows(saved, on_change))
+        self._readers.add(table)
+        return table
+
+    async def close_producer(self, producer: ProducerCore, check: bool) -> None:
+        try:
+            await producer.drain(check)
+        finally:
+            await self.abort_producer(producer)
+
+    async def abort_producer(self, producer: ProducerCore) -> None:
+        self._producers.discard(producer)
+        await _ended(producer.stop())
+
+    async def open_reader(self, reader: Reader | TableCore, timeout: float) -> None:
+        try:
+            await (reader.open() if isinstance(reader, Reader) else reader.open(timeout))
+        except BaseException:
+            await self.close_reader(reader)
+            raise
+
+    def stop_reader(self, reader: Reader | TableCore) -> list[asyncio.Task[None]]:
+        self._readers.discard(reader)
+        return reader.stop()
+
+    async def close_reader(self, reader: Reader | TableCore) -> None:
+        await _ended(self.stop_reader(reader))
+
+    def _check_open(self) -> None:
+        if self._nodes.closed:
+            raise closed("client")

@@ -1,0 +1,175 @@
+"""Turns the messages of Tail into events, and knows where the next stream must begin."""
+
+from collections.abc import Iterator
+from datetime import datetime
+
+from ._errors import Failure
+from ._v1 import log_pb2, record_pb2
+from ._values import (
+    Event,
+    Position,
+    Record,
+    Reset,
+    SnapshotEnd,
+    SnapshotPiece,
+    Start,
+    check_int,
+    check_offset,
+    check_partition,
+    check_text,
+)
+
+
+def _record_of(batch: record_pb2.RecordBatch, record: record_pb2.Record) -> Record:
+    has = record.HasField
+    return Record(
+        batch.base_offset + record.offset_delta,
+        record.key if has("key") else None,
+        record.value if has("value") else None,
+        tuple([(h.name, h.value if h.HasField("value") else None) for h in record.headers]),
+        record.timestamp_ms if has("timestamp_ms") else batch.base_timestamp_ms,
+        batch.leader_epoch,
+    )
+
+
+class Cursor:
+    """Has no stream and no clock. A Position follows the events that lead up to it."""
+
+    def __init__(self, topic: str, partition: int, start: Start, follow: bool) -> None:
+        self._start = log_pb2.TailRequest(
+            topic=check_text("topic", topic), partition=check_partition(partition)
+        )
+        self._follow = follow
+        self._topic_id: int | None = None
+        # None until a node has named the start. Inside a snapshot, the position before it.
+        self.position: Position | None = None
+        # The position behind the last record. The log also holds records of the system.
+        self._delivered: Position | None = None
+        self._snapshot: Position | None = None
+        self._resume_token = b""
+        self._end: int | None = None
+        if isinstance(start, datetime):
+            self._start.timestamp_ms = max(0, round(start.timestamp() * 1000))
+        elif isinstance(start, str):
+            if start not in ("earliest", "latest"):
+                raise ValueError(f'start must be "earliest" or "latest" as text, not {start!r}')
+            setattr(self._start, start, True)
+        else:
+            position = start if isinstance(start, Position) else Position(start)
+            check_offset("start", position.offset)
+            check_offset("last_epoch", position.last_epoch or 0)
+            check_int("topic_id", position.topic_id or 0, 0, 2**64 - 1)
+            self._topic_id = position.topic_id
+            self.position = self._delivered = position
+
+    @property
+    def done(self) -> bool:
+        if self._end is None or self.position is None or self._snapshot is not None:
+            return False
+        return self.position.offset >= self._end
+
+    def request(self) -> log_pb2.TailRequest:
+        request = log_pb2.TailRequest(topic_id=self._topic_id)
+        request.MergeFrom(self._start)
+        position = self._snapshot or self.position
+        if self._snapshot is not None:
+            request.resume_token = self._resume_token
+        elif position is not None:
+            request.offset = position.offset
+        if position is not None and position.last_epoch:
+            request.last_epoch = position.last_epoch
+        if not self._follow:
+            request.until_high_watermark = True
+        if self._end is not None:
+            # This stream needs no leader, because the first one has told how far its node must be.
+            request.min_offset = self._end
+        elif not self._follow or request.latest:
+            # Otherwise a node that lags would miss the caller's own appends, or repeat them.
+            request.linearizable = True
+        return request
+
+    def step_back(self) -> bool:
+        """After RECORDS_LOST, returns True if the lost records may all be those of the system."""
+        if self._snapshot is not None or self._delivered is None or self.position is None:
+            return False
+        if self._delivered.offset >= self.position.offset:
+            return False
+        self.position = self._delivered
+        # The recovered log may be shorter.
+        self._end = None
+        return True
+
+    def accept(self, message: log_pb2.TailResponse) -> list[Event | Position]:
+        kind = message.WhichOneof("message")
+        epoch = message.last_epoch or None
+        if message.resume_token:
+            self._resume_token = message.resume_token
+        events: list[Event | Position] = []
+        if kind == "records":
+            self._note_end(message.records)
+            events += self._records(message.records)
+            if message.records.HasField("next_offset") and not self.done:
+                self._advance(message.records.next_offset, epoch)
+        elif kind == "progress":
+            self._topic_id = self._topic_id or message.progress.topic_id or None
+            # A node that names no position may still be catching up.
+            if message.progress.HasField("next_offset"):
+                self._note_end(message.progress)
+                self._advance(message.progress.next_offset, epoch)
+        elif kind == "reset":
+            events.append(self._reset(message.reset, epoch))
+        elif kind == "snapshot_piece":
+            events.append(SnapshotPiece(message.snapshot_piece.data))
+        elif kind == "snapshot_end" and self._snapshot is not None:
+            self.position = self._delivered = self._snapshot
+            self._snapshot = None
+            events.append(SnapshotEnd(self.position.offset))
+        if self.position is not None and self._snapshot is None:
+            self.position = Position(self.position.offset, self.position.last_epoch, self._topic_id)
+            events.append(self.position)
+        return events
+
+    def _records(self, message: log_pb2.TailResponse.Records) -> Iterator[Record]:
+        records = (_record_of(batch, one) for batch in message.batches for one in batch.records)
+        if self._snapshot is not None:
+            # A snapshot comes whole, because a part of it is the state at no offset.
+            yield from records
+            return
+        first = 0 if self.position is None else self.position.offset
+        last = None
+        for record in records:
+            if self._end is not None and record.offset >= self._end:
+                break
+            if record.offset >= first:
+                last = record
+                yield record
+        if last is not None:
+            self.position = Position(last.offset + 1, last.leader_epoch, self._topic_id)
+            self._delivered = self.position
+        if self._end is not None and message.next_offset > self._end:
+            # The node's position lies behind records that were dropped here, so it must not count.
+            self._end = min(self._end, first if last is None else last.offset + 1)
+
+    def _reset(self, reset: log_pb2.TailResponse.Reset, epoch: int | None) -> Reset:
+        if reset.HasField("snapshot"):
+            self._snapshot = Position(reset.snapshot.end_offset, epoch, self._topic_id)
+            return Reset(self._snapshot.offset, snapshot=True)
+        if not reset.HasField("start_offset"):
+            raise Failure("the node has sent a reset of an unknown kind; update this client")
+        self._snapshot = None
+        self.position = self._delivered = Position(reset.start_offset, epoch, self._topic_id)
+        return Reset(reset.start_offset, snapshot=False)
+
+    def _note_end(self, part: log_pb2.TailResponse.Records | log_pb2.TailResponse.Progress) -> None:
+        if not self._follow and self._end is None and part.HasField("high_watermark"):
+            self._end = part.high_watermark
+
+    def _advance(self, offset: int, epoch: int | None) -> None:
+        if self._snapshot is not None:
+            return
+        # An epoch is right only with its own offset, so a step without one forgets the old one.
+        old = self.position
+        if old is None or offset > old.offset or (offset == old.offset and epoch is not None):
+            self.position = Position(offset, epoch, self._topic_id)
+        if self._delivered is None or self._delivered.offset == offset:
+            self._delivered = self.position

@@ -1,0 +1,120 @@
+"""The exceptions of the package, and the failure of a single attempt."""
+
+from collections.abc import Mapping
+from typing import Self
+
+import grpc
+from google.protobuf.message import DecodeError
+from google.rpc import error_details_pb2, status_pb2
+
+_DOMAIN = "quorum.v1"
+_CODES = {code.value[0]: code for code in grpc.StatusCode}
+
+
+class QuorumError(Exception):
+    """A call has failed. Each error is a RefusedError or an UnknownOutcomeError.
+
+    Attributes:
+        message: The text for people.
+        code: The status code of gRPC.
+        reason: The reason that a node gave, such as "OFFSET_MISMATCH", or "" if none did.
+        metadata: The facts that belong to the reason, such as "log_end" (see error.proto).
+    """
+
+    def __init__(
+        self,
+        message: str,
+        code: grpc.StatusCode = grpc.StatusCode.UNKNOWN,
+        reason: str = "",
+        metadata: Mapping[str, str] | None = None,
+    ) -> None:
+        super().__init__(message)
+        self.message = message
+        self.code = code
+        self.reason = reason
+        self.metadata = dict(metadata or {})
+
+    def __str__(self) -> str:
+        return f"{self.reason or self.code.name}: {self.message}"
+
+
+class RefusedError(QuorumError):
+    """The call has changed nothing, and never will. A refused append is not in the log."""
+
+
+class UnknownOutcomeError(QuorumError):
+    """The change may have been made, or may still be made. Read before you try it again."""
+
+    def __str__(self) -> str:
+        return f"the outcome is unknown, after {super().__str__()}"
+
+
+class FencedError(RefusedError):
+    """A newer producer has taken the name, so this one can never append to the partition again."""
+
+
+class RecordsGoneError(RefusedError):
+    """The log no longer has the records at a reader's position."""
+
+
+def refused(error: QuorumError) -> RefusedError:
+    kind = FencedError if error.reason == "PRODUCER_FENCED" else RefusedError
+    return kind(error.message, error.code, error.reason, error.metadata)
+
+
+def unknown(error: QuorumError) -> UnknownOutcomeError:
+    return UnknownOutcomeError(error.message, error.code, error.reason, error.metadata)
+
+
+def closed(what: str) -> RefusedError:
+    return RefusedError(f"the {what} is closed", grpc.StatusCode.CANCELLED)
+
+
+class Failure(QuorumError):
+    """One attempt has failed. Users never see this class, because the outcome of a call depends on
+    all its attempts."""
+
+    # False if nothing has left this process.
+    sent = True
+    # The wait that the node asks for, in seconds.
+    retry_delay = 0.0
+
+    @classmethod
+    def not_sent(cls, message: str) -> Self:
+        failure = cls(message, grpc.StatusCode.UNAVAILABLE)
+        failure.sent = False
+        return failure
+
+    @classmethod
+    def lost(cls, message: str) -> Self:
+        return cls(message, grpc.StatusCode.UNAVAILABLE)
+
+    @classmethod
+    def of_status(cls, status: status_pb2.Status) -> Self:
+        failure = cls(status.message, _CODES.get(status.code, grpc.StatusCode.UNKNOWN))
+        for detail in status.details:
+            info, retry = error_details_pb2.ErrorInfo(), error_details_pb2.RetryInfo()
+            try:
+                if detail.Unpack(info) and info.domain == _DOMAIN:
+                    failure.reason, failure.metadata = info.reason, dict(info.metadata)
+                elif detail.Unpack(retry):
+                    failure.retry_delay = retry.retry_delay.seconds + retry.retry_delay.nanos / 1e9
+            except DecodeError:
+                continue
+        return failure
+
+    @classmethod
+    def of_call(cls, error: grpc.aio.AioRpcError) -> Self:
+        details = dict(iter(error.trailing_metadata() or ())).get("grpc-status-details-bin")
+        try:
+            status = status_pb2.Status.FromString(details if isinstance(details, bytes) else b"")
+        except DecodeError:
+            status = status_pb2.Status()
+        status.code, status.message = error.code().value[0], error.details() or ""
+        return cls.of_status(status)
+
+    @property
+    def proves_refusal(self) -> bool:
+        """Whether this attempt of an append is not in the log, and never will be. A status code
+        proves nothing, because a proxy may have sent it."""
+        return not self.sent or self.metadata.get("outcome") == "refused"

@@ -1,0 +1,322 @@
+"""A producer's appends to one partition: their batches, sequence numbers and outcomes.
+
+The log knows a batch by its producer id, epoch and sequence number, and takes it only if no number
+is missing before it. A producer can therefore make two mistakes after a failure:
+
+* It sends a batch that may be in the log again, with other numbers. The records are then in the log
+  twice. So only a batch that is certainly not in the log gets other numbers.
+* It gives the numbers of a batch that may still arrive to other records. The log then takes one
+  batch for the other. So after an unknown outcome the lane takes the next epoch. A producer with a
+  name cannot do that without fencing its successor, so its lane ends.
+
+One batch is on its way at a time, so batches cannot overtake each other.
+"""
+
+import asyncio
+import collections
+import concurrent.futures
+import copy
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import grpc
+
+from ._attempts import Attempts, Kind, may_pass, send_seconds_min
+from ._errors import Failure, QuorumError, RefusedError, closed, refused, unknown
+from ._gatherer import Batch, Commit, Gatherer
+from ._link import INIT_PRODUCER
+from ._nodes import Nodes
+from ._v1 import log_pb2, record_pb2
+from ._values import Committed
+
+_EPOCH_MAX = 2**31 - 1
+# The pause before the lane asks for an id again, or sends records under another one.
+_PAUSE_SECONDS = 0.05
+_FORGOTTEN = ("PRODUCER_FENCED", "UNKNOWN_PRODUCER")
+
+
+@dataclass(slots=True)
+class Append:
+    """An append without an outcome. Without records, it only asks for the producer's id."""
+
+    topic: str
+    partition: int | None
+    records: list[record_pb2.Record]
+    size: int
+    expected_offset: int | None
+    deadline: float
+    future: asyncio.Future[Any] | concurrent.futures.Future[Any]
+    # True if the caller waits for the outcome, so that `flush` need not report it.
+    awaited: bool
+    claimed: bool = False
+
+    def claim(self) -> bool:
+        """Returns False if the caller has cancelled the append in time."""
+        if not self.claimed:
+            if isinstance(self.future, asyncio.Future):
+                self.claimed = not self.future.cancelled()
+            else:
+                self.claimed = self.future.set_running_or_notify_cancel()
+        return self.claimed
+
+    def decide(self, outcome: Committed | QuorumError | None) -> None:
+        if self.future.done():
+            return
+        if isinstance(outcome, QuorumError):
+            # A copy, because an exception collects the tracebacks of all who raise it.
+            self.future.set_exception(copy.copy(outcome))
+            # `flush` reports the failure, so asyncio need not log it.
+            self.future.exception()
+        else:
+            self.future.set_result(outcome)
+
+
+@dataclass(frozen=True)
+class Shared:
+    """The parts of a producer that all its lanes use."""
+
+    nodes: Nodes
+    gatherer: Gatherer
+    name: str | None
+    timeout: float
+    batch_bytes_max: int
+    # The first answer that names the id of a topic binds the producer to it.
+    topic_ids: dict[str, int]
+    on_decided: Callable[[Sequence[Append], QuorumError | None], None]
+
+
+def judge(error: QuorumError, sequence: int, expected_offset: int | None) -> QuorumError:
+    """Corrects the outcome of a batch, if the last answer also tells about earlier attempts."""
+    if error.metadata.get("outcome") != "refused":
+        return error
+    if error.reason == "OUT_OF_ORDER_SEQUENCE" and _number(error, "expected_sequence") > sequence:
+        # The log holds records with these numbers, in a batch that it no longer remembers.
+        return unknown(error)
+    if error.reason == "OFFSET_MISMATCH" and expected_offset is not None:
+        # A committed record refuses every attempt that may still arrive. It is not of this batch,
+        # because the log looks for duplicates first. A log that is too short proves nothing.
+        if _number(error, "log_end") > expected_offset:
+            return refused(error)
+    return error
+
+
+def _number(error: QuorumError, key: str) -> int:
+    text = error.metadata.get(key, "")
+    return int(text) if text.isdecimal() else 0
+
+
+class Lane:
+    def __init__(self, shared: Shared, topic: str, partition: int) -> None:
+        self._shared = shared
+        self._topic = topic
+        self._partition = partition
+        self._queue: collections.deque[Append] = collections.deque()
+        self._task: asyncio.Task[None] | None = None
+        self._stamp: log_pb2.ProducerStamp | None = None
+        self._init_error: QuorumError | None = None
+        # The error of all further appends.
+        self._end: RefusedError | None = None
+        self._flying: tuple[list[Append], Attempts] | None = None
+        # A batch shares a request only after a commit, because the other batches wait for it.
+        self._commits = False
+        # Limits the next batch while the lane searches the append that a node has refused.
+        self._appends_max: int | None = None
+        self.added = 0
+        self.decided = 0
+
+    def add(self, append: Append) -> None:
+        self.added += 1
+        self._queue.append(append)
+        if self._end is not None:
+            self._refuse_queue(self._end)
+        elif self._task is None:
+            self._task = asyncio.create_task(self._run())
+
+    def close(self) -> list[asyncio.Task[None]]:
+        """Decides all appends at once. Cancels the lane's task, and returns it."""
+        self._abandon(closed("producer"))
+        return [self._task] if self._task is not None and self._task.cancel() else []
+
+    def _abandon(self, cause: RefusedError) -> None:
+        self._end = cause
+        if self._flying is not None:
+            (appends, attempts), self._flying = self._flying, None
+            self._fail(appends, attempts.outcome(cause))
+        self._refuse_queue(cause)
+
+    async def _run(self) -> None:
+        try:
+            while self._drop_late():
+                if self._stamp is None:
+                    await self._init()
+                elif appends := self._take():
+                    await self._deliver(appends, self._stamp)
+        except BaseException as error:
+            # No future may stay open, for example when the event loop ends.
+            self._abandon(self._end or RefusedError(f"the producer was stopped by {error!r}"))
+            raise
+        finally:
+            self._task = None
+
+    def _drop_late(self) -> bool:
+        """Refuses the appends whose time is over. Returns True if others are left."""
+        limit = time.monotonic() + send_seconds_min(self._shared.timeout)
+        while self._queue and (self._queue[0].deadline <= limit or self._queue[0].future.done()):
+            late = RefusedError(
+                "the append could not be sent in time", grpc.StatusCode.DEADLINE_EXCEEDED
+            )
+            self._refuse(self._queue.popleft(), self._init_error or late)
+        return bool(self._queue)
+
+    async def _init(self) -> None:
+        request = log_pb2.InitProducerRequest()
+        if self._shared.name is not None:
+            request = log_pb2.InitProducerRequest(
+                name=self._shared.name,
+                topic=self._topic,
+                partition=self._partition,
+                topic_id=self._shared.topic_ids.get(self._topic),
+            )
+        attempts = Attempts(Kind.IDEMPOTENT, self._shared.timeout, self._queue[0].deadline)
+        try:
+            await self._shared.nodes.call(INIT_PRODUCER, request, attempts, self._adopt)
+        except QuorumError as error:
+            self._init_error = error
+            if may_pass(Kind.IDEMPOTENT, error) and not self._shared.nodes.closed:
+                # The appends behind the first one have more time.
+                self._refuse(self._queue.popleft(), error)
+                await asyncio.sleep(_PAUSE_SECONDS)
+            else:
+                self._refuse_queue(error)
+
+    def _adopt(self, answer: log_pb2.InitProducerResponse) -> None:
+        if not answer.HasField("producer_id"):
+            raise Failure("the answer has no producer id", grpc.StatusCode.INTERNAL)
+        if answer.HasField("topic_id"):
+            self._shared.topic_ids.setdefault(self._topic, answer.topic_id)
+        self._init_error = None
+        self._stamp = log_pb2.ProducerStamp(
+            producer_id=answer.producer_id, producer_epoch=answer.producer_epoch, base_sequence=0
+        )
+
+    def _take(self) -> list[Append]:
+        """Takes the appends of the next batch from the queue."""
+        taken: list[Append] = []
+        size = 0
+        # The batch fails at the deadline of its first append, which must not cut the others short.
+        latest = self._queue[0].deadline + self._shared.timeout / 10
+        while self._queue and len(taken) != self._appends_max:
+            append = self._queue[0]
+            alone = append.expected_offset is not None or not append.records
+            full = size + append.size > self._shared.batch_bytes_max or append.deadline > latest
+            if taken and (alone or full or append.future.done()):
+                break
+            self._queue.popleft()
+            if not append.claim() or not append.records:
+                append.decide(None)
+                self._note([append], None)
+                continue
+            taken.append(append)
+            size += append.size
+            if alone:
+                break
+        return taken
+
+    async def _deliver(self, appends: list[Append], stamp: log_pb2.ProducerStamp) -> None:
+        entry = log_pb2.AppendBatchRequest.Partition(
+            partition=self._partition,
+            records=[record for append in appends for record in append.records],
+            expected_offset=appends[0].expected_offset,
+            producer=stamp,
+        )
+        shared = self._shared
+        attempts = Attempts(Kind.IDEMPOTENT, shared.timeout, appends[0].deadline)
+        size = sum(append.size for append in appends)
+        batch = Batch(self._topic, shared.topic_ids.get(self._topic), entry, size, attempts)
+
+        async def attempt() -> Commit:
+            if self._commits and not attempts.failures:
+                return await shared.gatherer.send(batch)
+            return await shared.gatherer.send_alone(batch)
+
+        self._flying = appends, attempts
+        try:
+            commit = await shared.nodes.repeat(attempts, attempt)
+        except QuorumError as error:
+            self._flying, self._commits = None, False
+            outcome = judge(error, stamp.base_sequence, appends[0].expected_offset)
+            await self._on_failed(appends, stamp, outcome)
+        else:
+            self._flying, self._commits = None, True
+            stamp.base_sequence += len(entry.records)
+            self._on_committed(appends, commit)
+
+    def _on_committed(self, appends: list[Append], commit: Commit) -> None:
+        topic_id = commit.topic_id if commit.HasField("topic_id") else None
+        if topic_id is not None:
+            self._shared.topic_ids.setdefault(self._topic, topic_id)
+        self._appends_max = 2 * len(appends) if len(appends) == self._appends_max else None
+        # Before the callbacks of the futures run, so that there is room if they send again.
+        self._note(appends, None)
+        offset, epoch = commit.base_offset, commit.leader_epoch
+        for append in appends:
+            count = len(append.records)
+            append.decide(Committed(self._topic, self._partition, offset, count, epoch, topic_id))
+            offset += count
+
+    async def _on_failed(
+        self, appends: list[Append], stamp: log_pb2.ProducerStamp, error: QuorumError
+    ) -> None:
+        named = self._shared.name is not None
+        absent = isinstance(error, RefusedError)
+        out_of_step = error.reason in _FORGOTTEN or error.reason == "OUT_OF_ORDER_SEQUENCE"
+        if absent and error.reason in ("INVALID_REQUEST", "RECORD_TOO_LARGE") and len(appends) > 1:
+            # One append may have caused this, and the others must not fail with it.
+            self._appends_max = len(appends) // 2
+            self._queue.extendleft(reversed(appends))
+            return
+        if absent and out_of_step and not named:
+            self._stamp = None
+            self._queue.extendleft(reversed(appends))
+            await asyncio.sleep(_PAUSE_SECONDS)
+            return
+        if error.reason == "TOPIC_REPLACED" or (named and error.reason in _FORGOTTEN):
+            self._end = refused(error)
+        elif named and not absent:
+            self._end = RefusedError(
+                f"producer {self._shared.name} has ended on {self._topic}:{self._partition}, "
+                "because the outcome of one of its appends is unknown; read the log, then make a "
+                "new producer",
+                grpc.StatusCode.FAILED_PRECONDITION,
+            )
+        elif not absent and (error.reason in _FORGOTTEN or stamp.producer_epoch == _EPOCH_MAX):
+            self._stamp = None
+        elif not absent:
+            # The first batch of the next epoch fences the attempts that are still on their way.
+            stamp.producer_epoch += 1
+            stamp.base_sequence = 0
+        self._fail(appends, error)
+        if self._end is not None:
+            self._refuse_queue(self._end)
+
+    def _refuse_queue(self, cause: QuorumError) -> None:
+        while self._queue:
+            self._refuse(self._queue.popleft(), cause)
+
+    def _refuse(self, append: Append, cause: QuorumError) -> None:
+        if append.claim() and not append.future.done():
+            # A request for an id may have fenced others, but records that wait are not in the log.
+            self._fail([append], refused(cause) if append.records else cause)
+        else:
+            self._note([append], None)
+
+    def _fail(self, appends: list[Append], error: QuorumError) -> None:
+        self._note(appends, error)
+        for append in appends:
+            append.decide(error)
+
+    def _note(self, appends: list[Append], error: QuorumError | None) -> None:
+        self.decided += len(appends)
+        self._shared.on_decided(appends, error)

@@ -1,0 +1,421 @@
+"""The plain interface. Each call waits for the same code that the asyncio interface awaits."""
+
+import atexit
+import os
+import sys
+import time
+import weakref
+from collections.abc import Iterable, Iterator, Mapping
+from concurrent.futures import Future
+from types import TracebackType
+from typing import Any, Self
+
+from ._client import TIMEOUT_SECONDS, ClientCore, is_interrupt
+from ._credentials import Credentials, Path
+from ._lane import Append
+from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
+from ._reader import TailBase
+from ._table import TableBase, TableCore
+from ._thread import LoopThread
+from ._values import (
+    Committed,
+    Data,
+    Event,
+    Headers,
+    NewRecord,
+    OnChange,
+    Record,
+    Start,
+    TableState,
+    Topic,
+    check_timeout,
+)
+
+
+def connect(
+    bootstrap: str | Iterable[str],
+    *,
+    tls: bool = False,
+    tls_dir: Path | None = None,
+    tls_server_name: str | None = None,
+    token_file: Path | None = None,
+    direct: bool = False,
+    timeout: float = TIMEOUT_SECONDS,
+) -> "Client":
+    """Connects to a cluster, and waits for its first answer.
+
+    Args:
+        bootstrap: HOST:PORT of some nodes, as a list or with commas.
+        tls: Use TLS even without `tls_dir`, with the CAs of the system.
+        tls_dir: A folder with `ca.crt`, with `tls.crt` and `tls.key`, or with all three. It turns
+            TLS on, and is read again for each new connection.
+        tls_server_name: The DNS name in the nodes' certificates. None: the host of each address.
+        token_file: A file with a static token or a JWT. It needs TLS. It is read again each minute,
+            and when a node has refused the token.
+        direct: Use only the addresses of `bootstrap`, and learn no others.
+        timeout: The seconds for a call with all its attempts, this one included.
+
+    Raises:
+        ValueError, OSError: An option or a file is wrong.
+        RefusedError: No node has answered in time, or a node has refused the credentials.
+    """
+    credentials = Credentials(tls, tls_dir, tls_server_name, token_file)
+    core = ClientCore(bootstrap, credentials, direct, timeout)
+    thread = LoopThread.shared()
+    thread.run(core.open())
+    return Client(core, thread)
+
+
+class Client:
+    """The connection to a cluster, from `connect`. Any thread may use it."""
+
+    def __init__(self, core: ClientCore, thread: LoopThread) -> None:
+        self._core = core
+        self._thread = thread
+        atexit.register(self._at_exit)
+
+    def create_topic(
+        self,
+        name: str,
+        partitions: int = 1,
+        *,
+        replicas: int | None = None,
+        config: Mapping[str, str | int] | None = None,
+        exist_ok: bool = False,
+    ) -> Topic:
+        """Creates a topic. `config` has its settings, such as {"cleanup.policy": "compact"}.
+
+        With `exist_ok`, a topic of that name is returned as it is, even with other settings.
+        """
+        work = self._core.create_topic(name, partitions, replicas, config, exist_ok)
+        return self._thread.run(work)
+
+    def describe_topic(self, name: str) -> Topic:
+        return self._thread.run(self._core.describe_topic(name))
+
+    def delete_topic(self, name: str) -> None:
+        """Deletes a topic with all its records."""
+        self._thread.run(self._core.delete_topic(name))
+
+    def producer(
+        self,
+        name: str | None = None,
+        *,
+        timeout: float | None = None,
+        buffer_bytes_max: int = BUFFER_BYTES,
+        batch_bytes_max: int = BATCH_BYTES,
+        topic_ids: Mapping[str, int] | None = None,
+    ) -> "Producer":
+        """Makes a producer for any topics. This sends nothing.
+
+        Args:
+            name: Fences the earlier producers of this name on a partition, with `init` or with the
+                first append there.
+            timeout: The seconds from `send` to the outcome. None: those of the client.
+            buffer_bytes_max: The memory for appends without an outcome. A single one may be larger.
+            batch_bytes_max: The largest batch of several appends.
+            topic_ids: The ids that topics must have. Name the id from a reader's position if the
+                appends depend on what it has read.
+        """
+        core = self._core.producer(
+            self._thread.loop, name, timeout, buffer_bytes_max, batch_bytes_max, topic_ids
+        )
+        return Producer(self._core, core, self._thread)
+
+    def tail(
+        self, topic: str, partition: int, start: Start = "earliest", *, follow: bool = True
+    ) -> "Tail":
+        """Reads a partition. The start is fixed when this returns.
+
+        Args:
+            start: "earliest", "latest", an offset, a time, or the `position` of an earlier tail.
+            follow: False ends the tail after the appends that were acknowledged before this call.
+        """
+        tail = Tail(self._core, self._thread, topic, partition, start, follow)
+        tail._open()
+        return tail
+
+    def table(
+        self,
+        topic: str,
+        partition: int,
+        *,
+        on_change: OnChange | None = None,
+        saved: TableState | None = None,
+        timeout: float | None = None,
+    ) -> "Table":
+        """Loads the last value of each key of a partition, and keeps it current.
+
+        Args:
+            on_change: Gets each key with its new value, or with None after it was deleted, from the
+                first record on. It runs in the client's thread, and must not block.
+            saved: The `state()` of an earlier table of this partition.
+            timeout: The seconds for the loading, which ends as `Table.sync` does.
+        """
+        seconds = self._core.timeout if timeout is None else check_timeout(timeout)
+        core = self._core.table(topic, partition, saved, on_change)
+        self._thread.run(self._core.open_reader(core, seconds))
+        return Table(self._core, core, self._thread)
+
+    def close(self, *, check: bool = True) -> None:
+        """Closes the producers as `Producer.close` does, and then all else."""
+        atexit.unregister(self._at_exit)
+        self._thread.run(self._core.close(check))
+
+    def abort(self) -> None:
+        """Closes the client without a wait, as `Producer.abort` does."""
+        atexit.unregister(self._at_exit)
+        self._thread.run(self._core.abort())
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
+    ) -> None:
+        if is_interrupt(kind):
+            self.abort()
+        else:
+            self.close(check=kind in (None, SystemExit))
+
+    def _at_exit(self) -> None:
+        """A program that forgets to close its client must not lose its last appends."""
+        if os.getpid() == self._thread.pid:
+            self.__exit__(getattr(sys, "last_type", None), None, None)
+
+
+class Producer:
+    """Appends each record once, through failovers. Any thread may use it.
+
+    The appends to a partition get into the log in the order of their calls. A failed append does
+    not stop those behind it. Only a producer with a name ends on a partition, when it is fenced or
+    when an outcome is unknown. No producer appends to a topic that was replaced under it.
+    """
+
+    def __init__(self, client: ClientCore, core: ProducerCore, thread: LoopThread) -> None:
+        self._client = client
+        self._core = core
+        self._thread = thread
+
+    def send(
+        self,
+        topic: str,
+        value: Data | None,
+        *,
+        key: Data | None = None,
+        partition: int | None = None,
+        headers: Headers = (),
+        timestamp_ms: int | None = None,
+        expected_offset: int | None = None,
+    ) -> Future[Committed]:
+        """Begins an append, and returns the future of its outcome. Waits while the buffer is full.
+
+        The future can be cancelled until the record is sent. Its callbacks run in the client's
+        thread, and must not block.
+
+        Args:
+            value: None is a tombstone, which deletes the key.
+            partition: None: that of the key. Records without a key go to the partitions in turn.
+            expected_offset: Append only if the log reaches this offset, and has no record at or
+                above it. Otherwise the reason is OFFSET_MISMATCH.
+
+        Raises:
+            RefusedError: The producer has not taken the append, for example for lack of room.
+        """
+        future: Future[Committed] = Future()
+        records = [NewRecord(value, key, headers, timestamp_ms)]
+        self._admit(self._core.prepare(topic, partition, records, expected_offset, future, False))
+        return future
+
+    def append(
+        self,
+        topic: str,
+        value: Data | None,
+        *,
+        key: Data | None = None,
+        partition: int | None = None,
+        headers: Headers = (),
+        timestamp_ms: int | None = None,
+        expected_offset: int | None = None,
+    ) -> Committed:
+        """Like `send`, but waits for the outcome. After Ctrl-C, that outcome is unknown.
+
+        Raises:
+            RefusedError: The record is not in the log, and never will be.
+            UnknownOutcomeError: The record may be in the log, now or later.
+        """
+        records = [NewRecord(value, key, headers, timestamp_ms)]
+        committed: Committed = self._wait(topic, partition, records, expected_offset)
+        return committed
+
+    def append_all(
+        self,
+        topic: str,
+        records: Iterable[NewRecord],
+        *,
+        partition: int,
+        expected_offset: int | None = None,
+    ) -> Committed:
+        """Like `append`, for several records. The log gets all of them in a row, or none."""
+        committed: Committed = self._wait(topic, partition, list(records), expected_offset)
+        return committed
+
+    def init(self, topic: str, partition: int) -> None:
+        """Fences the earlier producers of the name now. Their appends that are not in the log yet
+        never get there, so read the log after this call."""
+        self._wait(topic, partition, None, None)
+
+    def flush(self, *, check: bool = True) -> None:
+        """Waits for the outcomes of all earlier appends.
+
+        If a `send` has failed since the last flush, this raises its error, so that no record is
+        lost silently. Pass `check=False` if you look at each future yourself.
+        """
+        self._thread.run(self._core.flush(check))
+
+    def close(self, *, check: bool = True) -> None:
+        """Flushes, and ends the producer. So does a `with` block, except after Ctrl-C."""
+        self._thread.run(self._client.close_producer(self._core, check))
+
+    def abort(self) -> None:
+        """Ends the producer at once. Appends on their way are unknown, and the others refused."""
+        self._thread.run(self._client.abort_producer(self._core))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
+    ) -> None:
+        if is_interrupt(kind):
+            self.abort()
+        else:
+            self.close(check=kind in (None, SystemExit))
+
+    def _admit(self, append: Append) -> None:
+        self._thread.check_process()
+        if not self._core.offer(append):
+            self._thread.run(self._core.admit(append))
+
+    def _wait(
+        self, topic: str, partition: int | None, records: list[NewRecord] | None, offset: int | None
+    ) -> Any:
+        self._thread.check_may_wait()
+        future: Future[Any] = Future()
+        try:
+            self._admit(self._core.prepare(topic, partition, records, offset, future, True))
+            return future.result()
+        finally:
+            future.cancel()
+
+
+class Tail(TailBase):
+    """An iterator over the committed records of a partition, without a gap or a repeat.
+
+    It continues at another node if its node fails, and outlasts any time without a leader. One
+    thread at a time may read it, and any thread may close it, which ends the loop.
+
+    Raises:
+        RecordsGoneError: Retention or compaction has removed the next record.
+        RefusedError: No node has answered for the client's timeout, or the reason is final, such as
+            TOPIC_REPLACED or RECORDS_LOST.
+    """
+
+    def __init__(
+        self,
+        client: ClientCore,
+        thread: LoopThread,
+        topic: str,
+        partition: int,
+        start: Start,
+        follow: bool,
+    ) -> None:
+        reader, position = client.reader(topic, partition, start, follow)
+        super().__init__(reader, f"{topic}:{partition}", position, start == "earliest")
+        self._client = client
+        self._thread = thread
+        # A loop with `break` leaves its tail behind, and the stream must not stay open.
+        weakref.finalize(self, thread.loop.call_soon_threadsafe, client.stop_reader, reader)
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> Record:
+        record = self.poll(None)
+        if record is None:
+            raise StopIteration
+        return record
+
+    def poll(self, timeout: float | None) -> Record | None:
+        """Returns the next record, or None after so many seconds or at the end of the tail."""
+        deadline = None if timeout is None else time.monotonic() + timeout
+        waited = False
+        while (record := self._take_record()) is None and not self._is_over():
+            left = None if deadline is None else deadline - time.monotonic()
+            if waited and left is not None and left <= 0:
+                break
+            self._thread.run(self._reader.fill(left))
+            waited = True
+        return record
+
+    def events(self) -> Iterator[Event]:
+        """Yields the records, and also each Reset with its snapshot instead of an error."""
+        while True:
+            if (event := self._take_event()) is not None:
+                yield event
+            elif self._is_over():
+                return
+            else:
+                self._thread.run(self._reader.fill())
+
+    def close(self) -> None:
+        self._closed = True
+        self._thread.run(self._client.close_reader(self._reader))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *unused: object) -> None:
+        self.close()
+
+    def _open(self) -> None:
+        self._thread.run(self._client.open_reader(self._reader, self._client.timeout))
+        self._settle()
+
+
+class Table(TableBase):
+    """A read-only mapping of the keys of a partition to their last values. Any thread may use it.
+
+    The table follows the log in the background, and outlasts any outage. Its rows may then be old;
+    `sync` proves that they are not. After a final error, such as TOPIC_REPLACED or RECORDS_LOST,
+    each use raises that error: make a new table. Records without a key are ignored.
+    """
+
+    def __init__(self, client: ClientCore, core: TableCore, thread: LoopThread) -> None:
+        super().__init__(core)
+        self._client = client
+        self._thread = thread
+
+    def sync(self, timeout: float | None = None) -> None:
+        """Waits until the table has every append that was acknowledged before this call.
+
+        Raises:
+            RefusedError: No leader has named the end of the log in time.
+            TimeoutError: The table has not reached that end in time.
+        """
+        self._thread.run(self._core.sync(self._client.timeout if timeout is None else timeout))
+
+    def wait_for(self, append: Committed, timeout: float | None = None) -> None:
+        """Waits until the table has this append, or raises TimeoutError. It needs no leader."""
+        seconds = self._client.timeout if timeout is None else timeout
+        self._thread.run(self._core.wait_for(append, seconds))
+
+    def close(self) -> None:
+        """Stops following the log. The rows stay readable."""
+        self._thread.run(self._client.close_reader(self._core))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *unused: object) -> None:
+        self.close()

@@ -1,0 +1,267 @@
+"""The producer behind both interfaces: its memory, its choice of partitions, and its end."""
+
+import asyncio
+import concurrent.futures
+import copy
+import random
+import threading
+import time
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+import grpc
+
+from ._attempts import Attempts, Kind
+from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
+from ._gatherer import Gatherer
+from ._lane import Append, Lane, Shared
+from ._link import DESCRIBE_TOPIC
+from ._nodes import Nodes
+from ._partitioner import partition_of_key
+from ._v1 import admin_pb2, record_pb2
+from ._values import (
+    NewRecord,
+    check_int,
+    check_offset,
+    check_partition,
+    check_text,
+    check_timeout,
+    to_bytes,
+)
+
+BUFFER_BYTES = 32 << 20
+BATCH_BYTES = 512 << 10
+# gRPC refuses a request above 16 MiB without a proof, which would make the outcome unknown.
+_APPEND_BYTES_MAX = (16 << 20) - (64 << 10)
+# The tag and the length of a record in a request.
+_FRAME_BYTES = 5
+# The memory of the objects around an append, such as its future, and around each of its records.
+_APPEND_OVERHEAD_BYTES = 1800
+_RECORD_OVERHEAD_BYTES = 700
+# Records without a key go to one partition until they have this size, so that they share batches.
+_TURN_BYTES = 16 << 10
+
+
+def _encode(new: NewRecord) -> record_pb2.Record:
+    if not isinstance(new, NewRecord):
+        raise TypeError(f"a record must be a NewRecord, not {type(new).__name__}")
+    record = record_pb2.Record()
+    if new.key is not None:
+        record.key = to_bytes("key", new.key)
+    if new.value is not None:
+        record.value = to_bytes("value", new.value)
+    if new.timestamp_ms is not None:
+        record.timestamp_ms = check_int("timestamp_ms", new.timestamp_ms, -(2**63), 2**63 - 1)
+    if new.headers:
+        for name, value in new.headers.items() if isinstance(new.headers, Mapping) else new.headers:
+            record.headers.add(
+                name=name, value=None if value is None else to_bytes("a header's value", value)
+            )
+    return record
+
+
+def _memory_of(append: Append) -> int:
+    return append.size + _APPEND_OVERHEAD_BYTES + _RECORD_OVERHEAD_BYTES * len(append.records)
+
+
+class _Partitions:
+    """Chooses the partitions of one topic."""
+
+    def __init__(self, count: int) -> None:
+        self._count = count
+        self._turn = random.randrange(count)
+        self._turn_bytes = 0
+
+    def choose(self, append: Append) -> int:
+        if append.records[0].HasField("key"):
+            return partition_of_key(append.records[0].key, self._count)
+        if self._turn_bytes >= _TURN_BYTES:
+            self._turn, self._turn_bytes = (self._turn + 1) % self._count, 0
+        self._turn_bytes += append.size
+        return self._turn
+
+
+class ProducerCore:
+    """Any thread may call `prepare` and `offer`. All else runs in the event loop."""
+
+    def __init__(
+        self,
+        nodes: Nodes,
+        loop: asyncio.AbstractEventLoop,
+        name: str | None,
+        timeout: float,
+        buffer_bytes_max: int,
+        batch_bytes_max: int,
+        topic_ids: Mapping[str, int] | None,
+    ) -> None:
+        self._loop = loop
+        self._buffer_bytes_max = check_int("buffer_bytes_max", buffer_bytes_max, 1, 2**62)
+        self._shared = Shared(
+            nodes,
+            Gatherer(nodes),
+            None if name is None else check_text("name", name),
+            check_timeout(timeout),
+            check_int("batch_bytes_max", batch_bytes_max, 1, _APPEND_BYTES_MAX),
+            {
+                topic: check_int("a topic id", topic_id, 1, 2**64 - 1)
+                for topic, topic_id in (topic_ids or {}).items()
+            },
+            self._on_decided,
+        )
+        self._lanes: dict[tuple[str, int], Lane] = {}
+        self._failure: QuorumError | None = None
+        self._stopped = False
+        self._changed = asyncio.Event()
+        # Appends that wait for room take turns, so that they stay in order.
+        self._turn = asyncio.Lock()
+        # Guards the members below.
+        self._lock = threading.Lock()
+        self._partitions: dict[str, _Partitions] = {}
+        self._inbox: list[tuple[int, Append]] = []
+        self._held_bytes = 0
+        self._waiting = 0
+        self._closed = False
+
+    def prepare(
+        self,
+        topic: str,
+        partition: int | None,
+        records: Iterable[NewRecord] | None,
+        expected_offset: int | None,
+        future: asyncio.Future[Any] | concurrent.futures.Future[Any],
+        awaited: bool,
+    ) -> Append:
+        """Checks and encodes an append. Without `records`, it only asks for the producer's id."""
+        check_text("topic", topic)
+        encoded = [] if records is None else [_encode(record) for record in records]
+        if records is not None and not encoded:
+            raise ValueError("an append needs at least one record")
+        if partition is not None:
+            check_partition(partition)
+        elif len(encoded) != 1:
+            raise ValueError("this call needs a partition")
+        if expected_offset is not None:
+            check_offset("expected_offset", expected_offset)
+            if partition is None and not encoded[0].HasField("key"):
+                raise ValueError("expected_offset needs a partition or a key")
+        size = sum(record.ByteSize() + _FRAME_BYTES for record in encoded)
+        if size > _APPEND_BYTES_MAX:
+            raise RefusedError(
+                f"the append has {size} bytes, and no request takes more than {_APPEND_BYTES_MAX}",
+                grpc.StatusCode.INVALID_ARGUMENT,
+                "RECORD_TOO_LARGE",
+                {"limit": str(_APPEND_BYTES_MAX), "size": str(size)},
+            )
+        deadline = time.monotonic() + self._shared.timeout
+        return Append(topic, partition, encoded, size, expected_offset, deadline, future, awaited)
+
+    def offer(self, append: Append, in_turn: bool = False) -> bool:
+        """Takes the append if that needs no wait. Otherwise call `admit`."""
+        memory = _memory_of(append)
+        with self._lock:
+            if self._closed:
+                raise closed("producer")
+            full = self._held_bytes > 0 and self._held_bytes + memory > self._buffer_bytes_max
+            if full or (self._waiting and not in_turn):
+                return False
+            partition = append.partition
+            if partition is None:
+                if append.topic not in self._partitions:
+                    return False
+                partition = self._partitions[append.topic].choose(append)
+            if not self._inbox:
+                self._loop.call_soon_threadsafe(self._distribute)
+            self._held_bytes += memory
+            self._inbox.append((partition, append))
+        return True
+
+    async def admit(self, append: Append) -> None:
+        """Takes the append as soon as there is room, and its topic is known."""
+        with self._lock:
+            self._waiting += 1
+        try:
+            await self._within_deadline(append, self._turn.acquire)
+            try:
+                if append.partition is None and append.topic not in self._partitions:
+                    await self._describe(append)
+                while not self.offer(append, in_turn=True):
+                    await self._within_deadline(append, self._changed.wait)
+            finally:
+                self._turn.release()
+        finally:
+            with self._lock:
+                self._waiting -= 1
+
+    async def flush(self, check: bool) -> None:
+        self._distribute()
+        for lane, added in [(lane, lane.added) for lane in self._lanes.values()]:
+            while lane.decided < added:
+                await self._changed.wait()
+        failure, self._failure = self._failure, None
+        if check and failure is not None:
+            raise copy.copy(failure)
+
+    async def drain(self, check: bool) -> None:
+        """Refuses further appends, and waits for the others."""
+        if not self._stopped:
+            self._refuse_more()
+            await self.flush(check)
+
+    def stop(self) -> list[asyncio.Task[None]]:
+        """Decides all appends at once. Returns the tasks that are about to end."""
+        self._refuse_more()
+        self._distribute()
+        tasks = [task for lane in list(self._lanes.values()) for task in lane.close()]
+        self._stopped = True
+        self._pulse()
+        return tasks + self._shared.gatherer.close()
+
+    def _refuse_more(self) -> None:
+        with self._lock:
+            self._closed = True
+
+    async def _within_deadline(self, append: Append, wait: Callable[[], Awaitable[bool]]) -> None:
+        try:
+            async with asyncio.timeout(append.deadline - time.monotonic()):
+                await wait()
+        except TimeoutError:
+            raise RefusedError(
+                f"the producer had no room for the append within {self._shared.timeout} s",
+                grpc.StatusCode.DEADLINE_EXCEEDED,
+            ) from None
+
+    async def _describe(self, append: Append) -> None:
+        request = admin_pb2.DescribeTopicRequest(name=append.topic)
+        attempts = Attempts(Kind.READ, self._shared.timeout, append.deadline)
+        topic = await self._shared.nodes.call(
+            DESCRIBE_TOPIC, request, attempts, lambda answer: answer.topic
+        )
+        # The number of partitions is valid only for this id.
+        self._shared.topic_ids.setdefault(append.topic, topic.topic_id)
+        with self._lock:
+            self._partitions[append.topic] = _Partitions(topic.partition_count)
+
+    def _distribute(self) -> None:
+        with self._lock:
+            inbox, self._inbox = self._inbox, []
+        for partition, append in inbox:
+            lane = self._lanes.get((append.topic, partition))
+            if lane is None:
+                lane = Lane(self._shared, append.topic, partition)
+                self._lanes[append.topic, partition] = lane
+            lane.add(append)
+
+    def _on_decided(self, appends: Sequence[Append], error: QuorumError | None) -> None:
+        memory = sum(map(_memory_of, appends))
+        with self._lock:
+            self._held_bytes -= memory
+        if error is not None and not all(append.awaited for append in appends):
+            # A refusal must not hide that another append may be in the log.
+            graver = isinstance(error, UnknownOutcomeError)
+            if self._failure is None or (graver and isinstance(self._failure, RefusedError)):
+                self._failure = error
+        self._pulse()
+
+    def _pulse(self) -> None:
+        self._changed.set()
+        self._changed.clear()

@@ -1,0 +1,219 @@
+"""Reads one partition through failovers, and hands its events to a user."""
+
+import asyncio
+import collections
+import copy
+
+import grpc
+from google.protobuf.message import Message
+
+from ._attempts import Attempts, Kind
+from ._cursor import Cursor
+from ._errors import Failure, QuorumError, RecordsGoneError
+from ._link import TAIL, Link, failures
+from ._nodes import Nodes
+from ._v1.log_pb2 import TailResponse
+from ._values import Event, Position, Record, Reset, SnapshotPiece
+
+# A stream counts as dead after this many missing heartbeats.
+_HEARTBEATS_MISSED = 3
+
+
+class Reader:
+    """Reads a message only when `fill` asks for one, so that a slow user slows down the node."""
+
+    def __init__(self, nodes: Nodes, cursor: Cursor, timeout: float, heartbeat: int) -> None:
+        self._nodes = nodes
+        self._cursor = cursor
+        self._timeout = timeout
+        self._heartbeat = heartbeat
+        self._stream: tuple[Link, grpc.aio.UnaryStreamCall[Message, TailResponse]] | None = None
+        self._task: asyncio.Task[None] | None = None
+        self._attempts: Attempts | None = None
+        # Any thread may read the members below. `ended` is set after the last event and `error`.
+        self.pending: collections.deque[Event | Position] = collections.deque()
+        self.error: QuorumError | None = None
+        self.ended = False
+
+    async def open(self) -> None:
+        """Waits until the start is fixed."""
+        while not self.pending and not self.ended:
+            await self.fill()
+        if self.error is not None:
+            raise copy.copy(self.error)
+
+    async def fill(self, seconds: float | None = None) -> None:
+        """Waits for the next message. A cancelled wait loses nothing, because a task reads it."""
+        if self.ended:
+            return
+        if self._task is None or self._task.done():
+            self._task = asyncio.create_task(self._read())
+        task = self._task
+        await asyncio.wait([task], timeout=seconds)
+        if task.done() and not task.cancelled():
+            task.result()
+
+    def stop(self, error: QuorumError | None = None) -> list[asyncio.Task[None]]:
+        """Ends the reader, and returns the task that is about to end."""
+        if not self.ended:
+            self.error = error
+            self.ended = True
+        self._drop_stream()
+        return [self._task] if self._task is not None and self._task.cancel() else []
+
+    async def _read(self) -> None:
+        try:
+            await self._read_message()
+        except QuorumError as error:
+            self.error = error
+        if self.error is not None or self._cursor.done:
+            self.ended = True
+            self._drop_stream()
+
+    async def _read_message(self) -> None:
+        attempts = self._attempts or Attempts(Kind.READ, self._timeout)
+        self._attempts = None
+        while True:
+            try:
+                message = await self._receive(attempts)
+                self.pending.extend(self._cursor.accept(message))
+                if message.progress.HasField("stalled"):
+                    # A tail outlasts any time without a leader, but keeps its back-off meanwhile.
+                    attempts.restart(self._timeout)
+                    self._attempts = attempts
+                return
+            except Failure as failure:
+                if self._stream is not None:
+                    self._nodes.blame(self._stream[0], failure)
+                self._drop_stream()
+                if failure.reason == "RECORDS_LOST" and self._cursor.step_back():
+                    continue
+                if "stalled" in failure.metadata:
+                    attempts.restart(self._timeout)
+                await self._nodes.pause(attempts, failure)
+
+    async def _receive(self, attempts: Attempts) -> TailResponse:
+        seconds: float = _HEARTBEATS_MISSED * self._heartbeat
+        worked = self._stream is not None
+        try:
+            with failures():
+                if self._stream is None:
+                    link = await self._nodes.acquire(attempts.left())
+                    request = self._cursor.request()
+                    request.cluster_id = self._nodes.cluster_id
+                    request.progress_interval.seconds = self._heartbeat
+                    self._stream = link, link.read_stream(TAIL, request)
+                    link.hold()
+                    seconds = attempts.attempt_seconds()
+                async with asyncio.timeout(seconds):
+                    message = await self._stream[1].read()
+            if not isinstance(message, TailResponse):
+                raise Failure.lost("the stream ended too early")
+        except Failure:
+            if worked:
+                # The time to find another node begins now.
+                attempts.restart(self._timeout)
+            raise
+        return message
+
+    def _drop_stream(self) -> None:
+        if self._stream is not None:
+            (link, call), self._stream = self._stream, None
+            call.cancel()
+            link.release()
+
+
+class Place:
+    """The position behind the events that were taken from a reader."""
+
+    def __init__(self, position: Position | None) -> None:
+        self._position = position
+        # The last record. Its position is made on demand, which is rare.
+        self._record: Record | None = None
+        self.in_snapshot = False
+
+    @property
+    def position(self) -> Position | None:
+        if self.in_snapshot or self._record is None:
+            return None if self.in_snapshot else self._position
+        topic_id = None if self._position is None else self._position.topic_id
+        return Position(self._record.offset + 1, self._record.leader_epoch, topic_id)
+
+    def passed(self, event: Event | Position) -> None:
+        if isinstance(event, Record):
+            self._record = event
+        elif isinstance(event, Position):
+            self._position, self._record, self.in_snapshot = event, None, False
+        else:
+            # A position follows a Reset without a snapshot, and the end of a snapshot.
+            self.in_snapshot = True
+
+
+class TailBase:
+    """The part of a tail that needs no wait."""
+
+    def __init__(self, reader: Reader, name: str, start: Position | None, earliest: bool) -> None:
+        self._reader = reader
+        self._name = name
+        self._place = Place(start)
+        # A reader from the earliest record has missed nothing until it has got one.
+        self._may_reset = earliest
+        self._closed = False
+
+    @property
+    def position(self) -> Position | None:
+        """The place behind all that the tail has handed out, as the `start` of a later tail. It is
+        None inside a snapshot, and until a node has named the start."""
+        return self._place.position
+
+    def _settle(self) -> None:
+        pending = self._reader.pending
+        while pending and isinstance(pending[0], Position):
+            self._place.passed(pending.popleft())
+
+    def _take_event(self) -> Event | None:
+        self._settle()
+        if self._closed or not self._reader.pending:
+            return None
+        event = self._reader.pending.popleft()
+        self._place.passed(event)
+        self._settle()
+        if isinstance(event, Position):
+            # It has arrived just now.
+            return self._take_event()
+        if isinstance(event, Record | SnapshotPiece):
+            self._may_reset = False
+        return event
+
+    def _take_record(self) -> Record | None:
+        pending = self._reader.pending
+        while pending and not self._closed:
+            event = pending[0]
+            # The event stays, so that the error repeats, and `events` can go on from here.
+            if isinstance(event, SnapshotPiece):
+                raise self._gone("begins with the snapshot of an application")
+            if isinstance(event, Reset) and not self._may_reset:
+                raise self._gone(f"no longer has the records below offset {event.offset}")
+            self._place.passed(pending.popleft())
+            if isinstance(event, Record):
+                self._may_reset = False
+                self._settle()
+                return event
+        return None
+
+    def _is_over(self) -> bool:
+        """Whether no event will come. Raises the error that has ended the reader."""
+        if self._closed:
+            return True
+        if not self._reader.ended or self._reader.pending:
+            return False
+        if self._reader.error is not None:
+            raise copy.copy(self._reader.error)
+        return True
+
+    def _gone(self, what: str) -> RecordsGoneError:
+        return RecordsGoneError(
+            f"{self._name} {what}; use events() to handle a Reset and its snapshot",
+            grpc.StatusCode.OUT_OF_RANGE,
+            "OFFSET_OUT_OF_RANGE",
+        )

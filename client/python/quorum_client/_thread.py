@@ -1,0 +1,66 @@
+"""The thread in which the plain interface runs the asyncio code.
+
+All plain clients of a process share it, because the event loops of grpc.aio disturb each other.
+"""
+
+import asyncio
+import os
+import threading
+from collections.abc import Coroutine
+from typing import Any, TypeVar
+
+Result = TypeVar("Result")
+
+
+def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    # All event loops wake up for each event of grpc.aio, and fail if it was another one's.
+    if "PollerCompletionQueue" not in context["message"]:
+        loop.default_exception_handler(context)
+
+
+class LoopThread:
+    _lock = threading.Lock()
+    _shared: "LoopThread | None" = None
+
+    @classmethod
+    def shared(cls) -> "LoopThread":
+        with cls._lock:
+            if cls._shared is None:
+                cls._shared = cls()
+        cls._shared.check_process()
+        return cls._shared
+
+    def __init__(self) -> None:
+        self.loop = asyncio.new_event_loop()
+        self.loop.set_exception_handler(_report)
+        self.pid = os.getpid()
+        self._thread = threading.Thread(target=self.loop.run_forever, name="quorum", daemon=True)
+        self._thread.start()
+
+    def check_process(self) -> None:
+        if os.getpid() != self.pid:
+            raise RuntimeError(
+                "a client does not survive fork(); connect only after the fork, or let "
+                'multiprocessing use the start method "spawn"'
+            )
+
+    def check_may_wait(self) -> None:
+        self.check_process()
+        if threading.current_thread() is self._thread:
+            raise RuntimeError(
+                "a callback must not wait for the client, because it runs in the client's thread; "
+                "let it put its work into a queue"
+            )
+
+    def run(self, work: Coroutine[Any, Any, Result]) -> Result:
+        """Waits for the result. An interrupt, such as Ctrl-C, cancels the work."""
+        try:
+            self.check_may_wait()
+        except RuntimeError:
+            work.close()
+            raise
+        future = asyncio.run_coroutine_threadsafe(work, self.loop)
+        try:
+            return future.result()
+        finally:
+            future.cancel()

@@ -1,0 +1,151 @@
+"""The plain values that users give and get."""
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Literal, TypeAlias
+
+# Text is encoded as UTF-8.
+Data: TypeAlias = str | bytes | bytearray | memoryview
+Headers: TypeAlias = Mapping[str, Data | None] | Iterable[tuple[str, Data | None]]
+
+
+@dataclass(frozen=True, slots=True)
+class Topic:
+    """A topic. Its id changes if it is restored or created again."""
+
+    name: str
+    topic_id: int
+    partitions: int
+    replicas: int
+    config: Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class NewRecord:
+    """A record to append. The value None is a tombstone, which deletes the key."""
+
+    value: Data | None
+    key: Data | None = None
+    headers: Headers = ()
+    timestamp_ms: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Committed:
+    """An append that is in the log permanently, and once. Its `count` records begin at `offset`."""
+
+    topic: str
+    partition: int
+    offset: int
+    count: int
+    leader_epoch: int
+    topic_id: int | None
+
+    @property
+    def next_offset(self) -> int:
+        """The offset after the last record, which is the `expected_offset` of the next append."""
+        return self.offset + self.count
+
+
+@dataclass(frozen=True, slots=True)
+class Record:
+    """A committed record. The value None is a tombstone."""
+
+    offset: int
+    key: bytes | None
+    value: bytes | None
+    headers: tuple[tuple[str, bytes | None], ...]
+    timestamp_ms: int
+    leader_epoch: int
+
+
+@dataclass(frozen=True, slots=True)
+class Position:
+    """The place where a reader continues. Save all three members: the last two let a node notice
+    that records were lost in a recovery, or that the topic was replaced."""
+
+    offset: int
+    last_epoch: int | None = None
+    topic_id: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Reset:
+    """The log no longer has the reader's position, and continues at `offset`.
+
+    With `snapshot`, discard all state: the events up to SnapshotEnd stand for the records below
+    `offset`. Another Reset may come before that end.
+    """
+
+    offset: int
+    snapshot: bool
+
+
+@dataclass(frozen=True, slots=True)
+class SnapshotPiece:
+    """The next bytes of a snapshot that an application has uploaded."""
+
+    data: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class SnapshotEnd:
+    """The snapshot is complete, and the log follows from `offset`."""
+
+    offset: int
+
+
+@dataclass(frozen=True, slots=True)
+class TableState:
+    """The rows of a table, which are the result of all records below `position`."""
+
+    rows: Mapping[bytes, bytes]
+    position: Position
+
+
+Event: TypeAlias = Record | Reset | SnapshotPiece | SnapshotEnd
+Start: TypeAlias = Literal["earliest", "latest"] | int | datetime | Position
+OnChange: TypeAlias = Callable[[bytes, bytes | None], object]
+
+
+def to_bytes(name: str, data: Data) -> bytes:
+    if isinstance(data, str):
+        return data.encode()
+    if isinstance(data, bytes | bytearray | memoryview):
+        return bytes(data)
+    raise TypeError(f"{name} must be str or bytes, not {type(data).__name__}")
+
+
+def check_int(name: str, number: int, low: int, high: int) -> int:
+    if not isinstance(number, int) or isinstance(number, bool):
+        raise TypeError(f"{name} must be an int, not {type(number).__name__}")
+    if not low <= number <= high:
+        raise ValueError(f"{name} must be from {low} to {high}, not {number}")
+    return number
+
+
+def check_offset(name: str, offset: int) -> int:
+    return check_int(name, offset, 0, 2**62 - 1)
+
+
+def check_partition(partition: int) -> int:
+    return check_int("partition", partition, 0, 2**32 - 1)
+
+
+def check_text(name: str, text: str) -> str:
+    """Checks a text before it shares a request with others, which it would fail too."""
+    if not isinstance(text, str):
+        raise TypeError(f"{name} must be a str, not {type(text).__name__}")
+    if not 0 < len(text.encode()) <= 255:
+        raise ValueError(f"{name} must have 1 to 255 bytes, not {len(text.encode())}")
+    return text
+
+
+def check_timeout(seconds: float) -> float:
+    if not isinstance(seconds, int | float):
+        raise TypeError(f"timeout must be a number of seconds, not {type(seconds).__name__}")
+    if not seconds > 0:
+        raise ValueError(f"timeout must be positive, not {seconds}")
+    # Timers and locks overflow with an endless time. This one is 30 years.
+    return min(seconds, 1e9)

@@ -1,0 +1,314 @@
+"""The asyncio interface. Each class behaves like that of the same name in `quorum_client`.
+
+    async with quorum_client.aio.connect("127.0.0.1:7101") as client:
+        async with client.producer() as producer:
+            await producer.append("orders", "paid", key="order-1")
+        async for record in client.tail("orders", 0, follow=False):
+            print(record.key, record.value)
+
+A client and all that it makes belong to one event loop, and callbacks run in that loop. Any wait
+may be cancelled. A tail loses no record by that. A cancelled append is withdrawn if it was not sent
+yet, so its outcome is unknown, and the producer goes on.
+"""
+
+import asyncio
+import weakref
+from collections.abc import AsyncIterator, Generator, Iterable, Mapping
+from types import TracebackType
+from typing import Any, Self
+
+from ._client import TIMEOUT_SECONDS, ClientCore, is_interrupt
+from ._credentials import Credentials, Path
+from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
+from ._reader import Reader, TailBase
+from ._table import TableBase, TableCore
+from ._values import (
+    Committed,
+    Data,
+    Event,
+    Headers,
+    NewRecord,
+    OnChange,
+    Record,
+    Start,
+    TableState,
+    Topic,
+    check_timeout,
+)
+
+__all__ = ["Client", "Producer", "Table", "Tail", "connect"]
+
+
+def connect(
+    bootstrap: str | Iterable[str],
+    *,
+    tls: bool = False,
+    tls_dir: Path | None = None,
+    tls_server_name: str | None = None,
+    token_file: Path | None = None,
+    direct: bool = False,
+    timeout: float = TIMEOUT_SECONDS,
+) -> "Client":
+    """Like `quorum_client.connect`. Use the result with `await` or `async with`."""
+    credentials = Credentials(tls, tls_dir, tls_server_name, token_file)
+    return Client(ClientCore(bootstrap, credentials, direct, timeout))
+
+
+class _Opens:
+    """Lets both `await` and `async with` open an object, once."""
+
+    _opened = False
+
+    async def _open(self) -> None:
+        raise NotImplementedError
+
+    async def __aenter__(self) -> Self:
+        if not self._opened:
+            await self._open()
+            self._opened = True
+        return self
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        return self.__aenter__().__await__()
+
+
+class Client(_Opens):
+    """The connection to a cluster, from `connect`. Close it before its event loop ends."""
+
+    def __init__(self, core: ClientCore) -> None:
+        self._core = core
+
+    async def create_topic(
+        self,
+        name: str,
+        partitions: int = 1,
+        *,
+        replicas: int | None = None,
+        config: Mapping[str, str | int] | None = None,
+        exist_ok: bool = False,
+    ) -> Topic:
+        """Creates a topic. With `exist_ok`, a topic of that name is returned as it is."""
+        return await self._core.create_topic(name, partitions, replicas, config, exist_ok)
+
+    async def describe_topic(self, name: str) -> Topic:
+        return await self._core.describe_topic(name)
+
+    async def delete_topic(self, name: str) -> None:
+        """Deletes a topic with all its records."""
+        await self._core.delete_topic(name)
+
+    def producer(
+        self,
+        name: str | None = None,
+        *,
+        timeout: float | None = None,
+        buffer_bytes_max: int = BUFFER_BYTES,
+        batch_bytes_max: int = BATCH_BYTES,
+        topic_ids: Mapping[str, int] | None = None,
+    ) -> "Producer":
+        """Makes a producer for any topics. This sends nothing."""
+        core = self._core.producer(
+            asyncio.get_running_loop(), name, timeout, buffer_bytes_max, batch_bytes_max, topic_ids
+        )
+        return Producer(self._core, core)
+
+    def tail(
+        self, topic: str, partition: int, start: Start = "earliest", *, follow: bool = True
+    ) -> "Tail":
+        """Reads a partition. `await`, `async with` or the first read fixes the start."""
+        return Tail(self._core, topic, partition, start, follow)
+
+    def table(
+        self,
+        topic: str,
+        partition: int,
+        *,
+        on_change: OnChange | None = None,
+        saved: TableState | None = None,
+        timeout: float | None = None,
+    ) -> "Table":
+        """Makes the table of a partition. `await` or `async with` loads it."""
+        seconds = self._core.timeout if timeout is None else check_timeout(timeout)
+        return Table(self._core, self._core.table(topic, partition, saved, on_change), seconds)
+
+    async def close(self, *, check: bool = True) -> None:
+        """Closes the producers as `Producer.close` does, and then all else."""
+        await self._core.close(check)
+
+    async def abort(self) -> None:
+        """Closes the client without a wait, as `Producer.abort` does."""
+        await self._core.abort()
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
+    ) -> None:
+        await (self.abort() if is_interrupt(kind) else self.close(check=kind in (None, SystemExit)))
+
+    async def _open(self) -> None:
+        await self._core.open()
+
+
+class Producer:
+    """Appends each record once, through failovers, and in the order of the calls."""
+
+    def __init__(self, client: ClientCore, core: ProducerCore) -> None:
+        self._client = client
+        self._core = core
+
+    async def send(
+        self,
+        topic: str,
+        value: Data | None,
+        *,
+        key: Data | None = None,
+        partition: int | None = None,
+        headers: Headers = (),
+        timestamp_ms: int | None = None,
+        expected_offset: int | None = None,
+    ) -> asyncio.Future[Committed]:
+        """Begins an append, and returns the future of its outcome. Waits while the buffer is full.
+
+        `flush` reports a failure, so the future may be dropped.
+        """
+        records = [NewRecord(value, key, headers, timestamp_ms)]
+        return await self._admit(topic, partition, records, expected_offset, awaited=False)
+
+    async def append(
+        self,
+        topic: str,
+        value: Data | None,
+        *,
+        key: Data | None = None,
+        partition: int | None = None,
+        headers: Headers = (),
+        timestamp_ms: int | None = None,
+        expected_offset: int | None = None,
+    ) -> Committed:
+        """Like `send`, but waits for the outcome. Raises RefusedError or UnknownOutcomeError."""
+        records = [NewRecord(value, key, headers, timestamp_ms)]
+        return await (await self._admit(topic, partition, records, expected_offset))
+
+    async def append_all(
+        self,
+        topic: str,
+        records: Iterable[NewRecord],
+        *,
+        partition: int,
+        expected_offset: int | None = None,
+    ) -> Committed:
+        """Like `append`, for several records. The log gets all of them in a row, or none."""
+        return await (await self._admit(topic, partition, list(records), expected_offset))
+
+    async def init(self, topic: str, partition: int) -> None:
+        """Fences the earlier producers of the name now."""
+        await (await self._admit(topic, partition, None, None))
+
+    async def flush(self, *, check: bool = True) -> None:
+        """Waits for all earlier appends. With `check`, raises the error of a failed `send`."""
+        await self._core.flush(check)
+
+    async def close(self, *, check: bool = True) -> None:
+        """Flushes, and ends the producer. So does `async with`, unless its task is cancelled."""
+        await self._client.close_producer(self._core, check)
+
+    async def abort(self) -> None:
+        """Ends the producer at once. Appends on their way are unknown, and the others refused."""
+        await self._client.abort_producer(self._core)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
+    ) -> None:
+        await (self.abort() if is_interrupt(kind) else self.close(check=kind in (None, SystemExit)))
+
+    async def _admit(
+        self,
+        topic: str,
+        partition: int | None,
+        records: list[NewRecord] | None,
+        expected_offset: int | None,
+        awaited: bool = True,
+    ) -> asyncio.Future[Committed]:
+        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
+        append = self._core.prepare(topic, partition, records, expected_offset, future, awaited)
+        if not self._core.offer(append):
+            await self._core.admit(append)
+        return future
+
+
+def _forget(loop: asyncio.AbstractEventLoop, client: ClientCore, reader: Reader) -> None:
+    if not loop.is_closed():
+        loop.call_soon_threadsafe(client.stop_reader, reader)
+
+
+class Tail(TailBase, _Opens):
+    """An asynchronous iterator over the committed records of a partition."""
+
+    def __init__(
+        self, client: ClientCore, topic: str, partition: int, start: Start, follow: bool
+    ) -> None:
+        reader, position = client.reader(topic, partition, start, follow)
+        super().__init__(reader, f"{topic}:{partition}", position, start == "earliest")
+        self._client = client
+        # A loop with `break` leaves its tail behind, and the stream must not stay open.
+        weakref.finalize(self, _forget, asyncio.get_running_loop(), client, reader)
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Record:
+        while (record := self._take_record()) is None:
+            if self._is_over():
+                raise StopAsyncIteration
+            await self._reader.fill()
+        return record
+
+    async def events(self) -> AsyncIterator[Event]:
+        """Yields the records, and also each Reset with its snapshot instead of an error."""
+        while True:
+            if (event := self._take_event()) is not None:
+                yield event
+            elif self._is_over():
+                return
+            else:
+                await self._reader.fill()
+
+    async def close(self) -> None:
+        self._closed = True
+        await self._client.close_reader(self._reader)
+
+    async def __aexit__(self, *unused: object) -> None:
+        await self.close()
+
+    async def _open(self) -> None:
+        await self._client.open_reader(self._reader, self._client.timeout)
+        self._settle()
+
+
+class Table(TableBase, _Opens):
+    """A read-only mapping of the keys of a partition to their last values."""
+
+    def __init__(self, client: ClientCore, core: TableCore, load_seconds: float) -> None:
+        super().__init__(core)
+        self._client = client
+        self._load_seconds = load_seconds
+
+    async def sync(self, timeout: float | None = None) -> None:
+        """Waits until the table has every append that was acknowledged before this call."""
+        await self._core.sync(self._client.timeout if timeout is None else timeout)
+
+    async def wait_for(self, append: Committed, timeout: float | None = None) -> None:
+        """Waits until the table has this append, or raises TimeoutError."""
+        await self._core.wait_for(append, self._client.timeout if timeout is None else timeout)
+
+    async def close(self) -> None:
+        """Stops following the log. The rows stay readable."""
+        await self._client.close_reader(self._core)
+
+    async def __aexit__(self, *unused: object) -> None:
+        await self.close()
+
+    async def _open(self) -> None:
+        await self._client.open_reader(self._core, self._load_seconds)

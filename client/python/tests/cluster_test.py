@@ -1,0 +1,257 @@
+"""Tests the client with three real nodes. LocalCluster uses stubs that it generates as `quorum.v1`,
+so these tests also show that both can be in one program."""
+
+import asyncio
+import itertools
+import os
+import signal
+import tempfile
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import case_report
+import generated_stubs
+import quorum_client as quorum
+from local_cluster import LocalCluster
+from quorum_client import NewRecord, RefusedError
+from quorum_client.testing import DevNode
+from support import WAIT, quorumd, until
+
+SCRATCH = tempfile.TemporaryDirectory()
+generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
+CLUSTER = LocalCluster(quorumd(), SCRATCH.name)
+
+
+def setUpModule() -> None:
+    unittest.addModuleCleanup(CLUSTER.__exit__)
+
+
+class WithCluster(unittest.TestCase):
+    def setUp(self) -> None:
+        CLUSTER.start()
+        self.client = self.connect(*CLUSTER.addresses)
+        self.topic = self.id().rpartition(".")[2]
+
+    def connect(self, *nodes: int, **options: object) -> quorum.Client:
+        addresses = [CLUSTER.addresses[node] for node in nodes]
+        client = quorum.connect(addresses, **{"timeout": WAIT, **options})
+        self.addCleanup(client.abort)
+        return client
+
+    def values(self, partition: int = 0) -> list[bytes | None]:
+        return [record.value for record in self.client.tail(self.topic, partition, follow=False)]
+
+
+class FailoverTest(WithCluster):
+    def test_each_record_is_in_the_log_once_while_leaders_are_killed(self) -> None:
+        self.client.create_topic(self.topic, 3)
+        outcomes, stop = [], threading.Event()
+        self.addCleanup(stop.set)
+        # The only node that this client is given dies first.
+        client = self.connect(CLUSTER.leader(self.topic, 0)[0])
+        producer = client.producer(buffer_bytes_max=200_000)
+        tail, table = client.tail(self.topic, 0), client.table(self.topic, 0)
+
+        def write() -> None:
+            for number in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+                outcomes.append(producer.send(self.topic, str(number), key=str(number % 50)))
+                if number % 100 == 0:
+                    stop.wait(0.02)
+
+        def go_on() -> None:
+            enough = len(outcomes) + 500
+            until("more appends commit", lambda: len(outcomes) > enough or writing.done())
+
+        pool = ThreadPoolExecutor()
+        writing = pool.submit(write)
+        reading = pool.submit(lambda: list(itertools.takewhile(lambda r: r.value != b"end", tail)))
+        for partition in range(3):
+            go_on()
+            CLUSTER.kill(CLUSTER.leader(self.topic, partition)[0])
+            go_on()
+            CLUSTER.start()
+        stop.set()
+        writing.result(WAIT)
+        table.wait_for(producer.append(self.topic, "end", partition=0))
+        producer.close()
+
+        wanted: dict[int, list[tuple[int, bytes]]] = {0: [], 1: [], 2: []}
+        for number, future in enumerate(outcomes):
+            partition = quorum.partition_of_key(str(number % 50), 3)
+            wanted[partition].append((future.result().offset, b"%d" % number))
+        for partition, expected in wanted.items():
+            log = [r for r in client.tail(self.topic, partition, follow=False) if r.key]
+            self.assertTrue([(record.offset, record.value) for record in log] == expected)
+            if partition == 0:
+                self.assertTrue(reading.result(WAIT) == log)
+                self.assertEqual(dict(table), {record.key: record.value for record in log})
+                self.assertGreater(len({record.leader_epoch for record in log}), 1)
+
+    def test_asyncio_leaves_a_leader_that_hangs(self) -> None:
+        self.client.create_topic(self.topic)
+        leader = CLUSTER.leader(self.topic, 0)[0]
+        self.addCleanup(CLUSTER.processes[leader].send_signal, signal.SIGCONT)
+
+        async def main() -> list[bytes | None]:
+            async with quorum.aio.connect(CLUSTER.addresses[leader], timeout=WAIT) as client:
+                table = await client.table(self.topic, 0)
+                async with client.producer("me") as producer:
+                    for number in range(200):
+                        await producer.send(self.topic, str(number), key="k")
+                        if number == 100:
+                            await producer.flush()
+                            CLUSTER.processes[leader].send_signal(signal.SIGSTOP)
+                await table.sync()
+                self.assertEqual(table["k"], b"199")
+                return [record.value async for record in client.tail(self.topic, 0, follow=False)]
+
+        self.assertEqual(asyncio.run(main()), [b"%d" % number for number in range(200)])
+
+    def test_a_direct_client_learns_no_other_node(self) -> None:
+        self.assertEqual(len(self.connect(3)._core._nodes._addresses), 3)
+        self.assertEqual(len(self.connect(3, direct=True)._core._nodes._addresses), 1)
+
+    def test_another_cluster_at_a_known_address_gets_no_call(self) -> None:
+        self.client.create_topic(self.topic)
+        client = self.connect(3)
+        CLUSTER.kill(3)
+        with DevNode(flags=[f"--listen-address={CLUSTER.addresses[3]}"]) as stranger:
+            with quorum.connect(stranger.address, timeout=WAIT) as other:
+                other.create_topic(self.topic)
+            client._core._nodes._addresses.sort(key=lambda address: address != stranger.address)
+            client.producer().append(self.topic, "ours")
+        self.assertEqual(self.values(), [b"ours"])
+
+
+# On a busy machine, a second attempt would turn a refusal into an unknown outcome.
+@mock.patch("quorum_client._attempts.ATTEMPT_SECONDS", WAIT)
+class CallsTest(WithCluster):
+    def test_topics(self) -> None:
+        made = self.client.create_topic(self.topic, 2, config={"segment.bytes": 1 << 20})
+        self.assertEqual((made.partitions, made.config["segment.bytes"]), (2, "1048576"))
+        self.assertRaisesRegex(RefusedError, "ALREADY_EXISTS", self.client.create_topic, self.topic)
+        self.assertEqual(self.client.create_topic(self.topic, exist_ok=True), made)
+        self.assertRaisesRegex(RefusedError, "INVALID_REQUEST", self.client.create_topic, "a b")
+        producer = self.client.producer()
+        for call in (
+            lambda: self.client.tail("none", 0),
+            lambda: self.client.table(self.topic, 2),
+            lambda: producer.append("none", "a"),
+            lambda: producer.append(self.topic, "a", partition=2),
+        ):
+            self.assertRaisesRegex(RefusedError, "UNKNOWN_TOPIC_OR_PARTITION", call)
+
+    def test_records_come_back_as_they_were_given(self) -> None:
+        self.client.create_topic(self.topic)
+        producer = self.client.producer()
+        producer.append(self.topic, "before")
+        tail = self.client.tail(self.topic, 0, "latest")
+        headers = [("a", b"\xff"), ("a", None), ("b", b"")]
+        given = [NewRecord("grün", "", headers, 5), NewRecord(None, b"\0"), NewRecord(b"")]
+        committed = producer.append_all(self.topic, given, partition=0)
+        first = next(tail)
+        self.assertEqual(first, quorum.Record(
+            committed.offset, b"", "grün".encode(), tuple(headers), 5, committed.leader_epoch))
+        rest = self.client.tail(self.topic, 0, tail.position, follow=False)
+        self.assertEqual([(r.key, r.value) for r in rest], [(b"\0", None), (None, b"")])
+        self.assertEqual(list(self.client.tail(self.topic, 0, 10**6, follow=False)), [])
+
+    def test_a_wrong_record_fails_alone(self) -> None:
+        self.client.create_topic(self.topic, config={"cleanup.policy": "compact"})
+
+        async def main() -> list[object]:
+            async with quorum.aio.connect(CLUSTER.addresses.values(), timeout=WAIT) as client:
+                producer = client.producer(batch_bytes_max=3 << 20)
+                appends = [
+                    producer.append(self.topic, bytes(2 << 20) if n == 7 else str(n), partition=0,
+                                    key=None if n == 3 else "k")
+                    for n in range(10)
+                ]
+                return await asyncio.gather(*appends, return_exceptions=True)
+
+        failed = {n: e.reason for n, e in enumerate(asyncio.run(main())) if type(e) is RefusedError}
+        self.assertEqual(failed, {3: "INVALID_REQUEST", 7: "RECORD_TOO_LARGE"})
+        self.assertEqual(self.values(), [b"%d" % n for n in range(10) if n not in failed])
+
+    def test_a_name_fences_and_a_condition_refuses(self) -> None:
+        self.client.create_topic(self.topic)
+        old, new = self.client.producer("owner"), self.client.producer("owner")
+        first = old.append(self.topic, "old")
+        new.init(self.topic, 0)
+        with self.assertRaises(quorum.QuorumError) as caught:
+            old.append(self.topic, "stale")
+        self.assertEqual(caught.exception.reason, "PRODUCER_FENCED")
+        self.assertRaises(quorum.FencedError, old.append, self.topic, "stale")
+        new.append(self.topic, "new", partition=0, expected_offset=first.next_offset)
+        with self.assertRaisesRegex(RefusedError, "OFFSET_MISMATCH"):
+            new.append(self.topic, "late", partition=0, expected_offset=first.next_offset)
+        new.append(self.topic, "last")
+        self.assertEqual(self.values(), [b"old", b"new", b"last"])
+
+    def test_nothing_continues_in_a_topic_that_was_replaced(self) -> None:
+        self.client.create_topic(self.topic)
+        producer = self.client.producer()
+        producer.append(self.topic, "v", key="k")
+        table = self.client.table(self.topic, 0)
+        state = table.state()
+        self.client.delete_topic(self.topic)
+        self.client.create_topic(self.topic)
+        for call in (
+            lambda: producer.append(self.topic, "v", key="k"),
+            lambda: self.client.tail(self.topic, 0, state.position),
+            lambda: self.client.table(self.topic, 0, saved=state),
+        ):
+            self.assertRaisesRegex(quorum.QuorumError, "TOPIC_REPLACED", call)
+
+        def has_failed() -> bool:
+            try:
+                return table.get("k") != b"v"
+            except RefusedError:
+                return True
+
+        until("the table fails", has_failed)
+        self.assertRaises(RefusedError, len, table)
+
+    def test_compaction_is_an_error_for_a_tail_and_a_difference_for_a_table(self) -> None:
+        config = {"cleanup.policy": "compact", "segment.bytes": 1 << 16}
+        self.client.create_topic(self.topic, replicas=1, config=config)
+        producer = self.client.producer()
+        for key in ("gone", "same"):
+            producer.append(self.topic, "1", key=key)
+        with self.client.table(self.topic, 0) as table:
+            saved = table.state()
+        producer.append(self.topic, None, key="gone")
+
+        def is_compacted() -> bool:
+            producer.append(self.topic, bytes(50_000), key="filler")
+            event = next(self.client.tail(self.topic, 0).events())
+            return isinstance(event, quorum.Reset) and event.offset > saved.position.offset + 1
+
+        until("the log is compacted", is_compacted)
+        tail = self.client.tail(self.topic, 0, saved.position, follow=False)
+        self.assertRaises(quorum.RecordsGoneError, next, tail)
+        self.assertIsInstance(next(tail.events()), quorum.Reset)
+        self.assertEqual(self.values()[0], b"1")
+        changes = {}
+        table = self.client.table(self.topic, 0, saved=saved, on_change=changes.__setitem__)
+        self.assertEqual(changes, {b"gone": None, b"filler": bytes(50_000)})
+        self.assertEqual((set(table), "same" in table), ({b"same", b"filler"}, True))
+
+    def test_an_error_of_on_change_stops_the_table(self) -> None:
+        self.client.create_topic(self.topic)
+        table = self.client.table(self.topic, 0, on_change=lambda key, value: 1 / 0)
+        with self.assertRaises(RuntimeError) as caught:
+            table.wait_for(self.client.producer().append(self.topic, "v", key="k"))
+        self.assertIsInstance(caught.exception.__cause__, ZeroDivisionError)
+
+
+class DevNodeTest(unittest.TestCase):
+    def test_a_failed_start_says_why(self) -> None:
+        self.assertRaisesRegex(FileNotFoundError, "QUORUMD", DevNode, "/no/such/quorumd")
+        self.assertRaisesRegex(RuntimeError, "(?s)ready: .*bogus", DevNode, flags=["--bogus"])
+
+
+if __name__ == "__main__":
+    case_report.main()

@@ -1,0 +1,83 @@
+"""Installs the package outside the clone, and runs the commands and programs of the manual."""
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import case_report
+from quorum_client import __version__
+from quorum_client.testing import DevNode
+from support import PACKAGE, ROOT
+
+MANUAL = (ROOT / "docs/clients.md").read_text().split("\n## Python\n")[1].split("\n## ")[0]
+PROGRAMS = re.findall(r"(?s)```python\n(.*?)```", MANUAL)
+COMMANDS = re.findall(r"(?m)^    (.*(?:venv|dist).*)$", MANUAL.split("```")[0])
+
+
+def run(command: str, folder: pathlib.Path, **settings: str) -> str:
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    # `python3` has the module `build`, and pip takes the versions that the other tests have.
+    environment["PATH"] = f"{os.path.dirname(sys.executable)}:{environment['PATH']}"
+    environment["PIP_CONSTRAINT"] = str(PACKAGE / "requirements.txt")
+    environment["PIP_ONLY_BINARY"] = "grpcio,protobuf,googleapis-common-protos"
+    done = subprocess.run(
+        ["bash", "-euc", command], cwd=folder, env=environment | settings, text=True, timeout=600,
+        capture_output=True, check=False,
+    )
+    assert done.returncode == 0, f"{command}: {done.stdout[-2000:]}{done.stderr[-4000:]}"
+    return done.stdout
+
+
+class InstallTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_the_manual_works_with_each_way_to_install(self) -> None:
+        clone = self.folder / "clone"
+        shutil.copytree(PACKAGE, clone / "client/python")
+        run("git init -q && git add . && git -c user.name=t -c user.email=t commit -qm t", clone)
+        venv, from_git, build, from_wheel = COMMANDS
+        run(f"{venv} && {build}", self.folder, clone=str(clone))
+        node = self.enterContext(DevNode())
+        check = "import quorum_client as q, sys; q.connect(sys.argv[1]); print(q.__path__[0])"
+        for install in (from_git, from_wheel.replace(".whl", ".tar.gz"), from_wheel):
+            run("rm -rf venv/lib/*/site-packages/quorum_client*", self.folder)
+            run(install, self.folder, clone=str(clone))
+            place = run(f"venv/bin/python -c '{check}' {node.address}", self.folder).strip()
+            for name in ("py.typed", "_v1/log_pb2.pyi"):
+                self.assertTrue(pathlib.Path(place, name).is_relative_to(self.folder / "venv"))
+                self.assertTrue(pathlib.Path(place, name).exists(), f"{install}: {name}")
+        shutil.rmtree(clone)
+
+        plain, with_asyncio, test = PROGRAMS
+        for program, wanted in [(plain, "b'order-7' b'paid'\nb'paid'\n"),
+                                (with_asyncio, "b'running'\n")]:
+            (self.folder / "app.py").write_text(program.replace("127.0.0.1:7101", node.address))
+            self.assertEqual(run("venv/bin/python app.py 2>&1", self.folder), wanted)
+        (self.folder / "test_app.py").write_text(test)
+        temporary = self.folder / "tmp"
+        temporary.mkdir()
+        output = run("venv/bin/python -m unittest 2>&1", self.folder, TMPDIR=str(temporary))
+        self.assertIn("Ran 1 test", output)
+        self.assertEqual(list(temporary.iterdir()), [])
+
+    def test_the_schemas_of_the_package_are_those_of_the_clone(self) -> None:
+        run(f"python3 {PACKAGE / 'generate.py'} .", self.folder)
+        made = list(self.folder.iterdir())
+        self.assertGreater(len(made), 8)
+        for path in made:
+            committed = PACKAGE / "quorum_client/_v1" / path.name
+            self.assertTrue(path.read_bytes() == committed.read_bytes(),
+                            f"{path.name} is old; see proto/README.md")
+
+    def test_the_version_is_that_of_the_other_clients(self) -> None:
+        self.assertIn(f'"{__version__}"', (ROOT / "client/version.h").read_text())
+
+
+if __name__ == "__main__":
+    case_report.main()

@@ -1,0 +1,131 @@
+"""A node whose answers a test writes, for failures that a real one does not show on demand."""
+
+import collections
+import itertools
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import grpc
+from google.rpc import error_details_pb2, status_pb2
+from quorum_client._v1 import admin_pb2, log_pb2
+
+Step = Callable[[grpc.ServicerContext], None]
+
+
+def fail(code: str, reason: str = "", **metadata: str) -> Step:
+    """Ends a call. Without a reason, the error looks like that of a proxy."""
+
+    def step(context: grpc.ServicerContext) -> None:
+        status = status_pb2.Status()
+        if reason:
+            info = error_details_pb2.ErrorInfo(reason=reason, domain="quorum.v1", metadata=metadata)
+            status.details.add().Pack(info)
+        context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
+        context.abort(grpc.StatusCode[code], "by the script")
+
+    return step
+
+
+def refuse(reason: str, code: str = "FAILED_PRECONDITION", **metadata: str) -> Step:
+    return fail(code, reason, outcome="refused", **metadata)
+
+
+class Hold:
+    """Keeps a request unanswered until the test lets it go."""
+
+    def __init__(self) -> None:
+        self.reached = threading.Event()
+        self.go = threading.Event()
+
+    def __call__(self, context: grpc.ServicerContext) -> None:
+        context.add_callback(self.go.set)
+        self.reached.set()
+        self.go.wait()
+
+
+class ScriptedNode:
+    """Each request of an append runs the next step of `appends`, and commits if that returns. Each
+    Tail takes the next list of `tails`, with messages and steps, and then stays silent."""
+
+    def __init__(self) -> None:
+        self.appends: collections.deque[Step] = collections.deque()
+        self.tails: collections.deque[list[Any]] = collections.deque()
+        self.has_stream = True
+        # The method and the entries of each request.
+        self.requests: list[tuple[str, list[Any]]] = []
+        self.tail_requests: list[log_pb2.TailRequest] = []
+        self.open_tails: set[threading.Event] = set()
+        self.streams = 0
+        self._ids = itertools.count(1)
+        unary = grpc.unary_unary_rpc_method_handler
+        self._server = grpc.server(ThreadPoolExecutor(16))
+        self._server.add_generic_rpc_handlers([
+            grpc.method_handlers_generic_handler("quorum.v1.AdminService", {
+                "DescribeCluster": unary(lambda *_: b""),
+                "DescribeTopic": unary(self._describe),
+            }),
+            grpc.method_handlers_generic_handler("quorum.v1.LogService", {
+                "InitProducer": unary(self._init),
+                "AppendBatch": unary(self._append),
+                "AppendStream": grpc.stream_stream_rpc_method_handler(self._stream),
+                "Tail": grpc.unary_stream_rpc_method_handler(self._tail),
+            }),
+        ])
+        self.address = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
+        self._server.start()
+
+    def close(self) -> None:
+        self._server.stop(0).wait()
+
+    def batches(self) -> list[tuple[int, int, int, list[bytes]]]:
+        """The id, epoch, sequence and values of each batch that has arrived."""
+        return [
+            (entry.producer.producer_id, entry.producer.producer_epoch,
+             entry.producer.base_sequence, [record.value for record in entry.records])
+            for _, entries in self.requests for entry in entries
+        ]
+
+    def _describe(self, *unused: Any) -> bytes:
+        topic = {"topic_id": 7, "partition_count": 3}
+        return admin_pb2.DescribeTopicResponse(topic=topic).SerializeToString()
+
+    def _init(self, *unused: Any) -> bytes:
+        answer = log_pb2.InitProducerResponse(producer_id=next(self._ids), producer_epoch=0)
+        return answer.SerializeToString()
+
+    def _append(self, data: bytes, context: Any, method: str = "AppendBatch") -> bytes:
+        (topic,) = log_pb2.AppendBatchRequest.FromString(data).topics
+        self.requests.append((method, list(topic.partitions)))
+        if self.appends:
+            self.appends.popleft()(context)
+        entries = [
+            {"partition": entry.partition,
+             "committed": {"base_offset": entry.producer.base_sequence, "topic_id": 7}}
+            for entry in topic.partitions
+        ]
+        answer = log_pb2.AppendBatchResponse(topics=[{"topic": topic.topic, "partitions": entries}])
+        return answer.SerializeToString()
+
+    def _stream(self, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
+        self.streams += 1
+        for data in requests:
+            if not self.has_stream:
+                fail("UNIMPLEMENTED")(context)
+            yield self._append(data, context, "AppendStream")
+
+    def _tail(self, data: bytes, context: Any) -> Iterator[bytes]:
+        ended = threading.Event()
+        self.open_tails.add(ended)
+        context.add_callback(ended.set)
+        self.tail_requests.append(log_pb2.TailRequest.FromString(data))
+        try:
+            for step in self.tails.popleft() if self.tails else []:
+                if callable(step):
+                    step(context)
+                else:
+                    yield log_pb2.TailResponse(**step).SerializeToString()
+            ended.wait()
+        finally:
+            self.open_tails.discard(ended)

@@ -1,0 +1,349 @@
+"""Tests the client with a node whose failures follow a script."""
+
+import asyncio
+import signal
+import subprocess
+import sys
+import textwrap
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+from unittest import mock
+
+import case_report
+import quorum_client as quorum
+from quorum_client import FencedError, RefusedError, UnknownOutcomeError
+from scripted_node import Hold, ScriptedNode, fail, refuse
+from support import WAIT, until
+
+START = {"progress": {"next_offset": 0, "topic_id": 7}}
+
+
+def records(*offsets: int) -> dict[str, Any]:
+    batch = {"leader_epoch": 1, "records": [{"offset_delta": offset} for offset in offsets]}
+    return {"records": {"batches": [batch], "next_offset": offsets[-1] + 1}, "last_epoch": 1}
+
+
+class Scripted(unittest.TestCase):
+    def setUp(self) -> None:
+        # A busy machine must cause no attempt that the script does not expect.
+        self.enterContext(mock.patch("quorum_client._attempts.ATTEMPT_SECONDS", WAIT))
+        self.enterContext(mock.patch("quorum_client._client._TAIL_HEARTBEAT_SECONDS", WAIT))
+        self.node = ScriptedNode()
+        self.addCleanup(self.node.close)
+
+    def connect(self) -> quorum.Client:
+        client = quorum.connect(self.node.address, timeout=WAIT)
+        self.addCleanup(client.abort)
+        return client
+
+    def hold(self) -> Hold:
+        self.node.appends.append(hold := Hold())
+        return hold
+
+
+class ProducerTest(Scripted):
+    def test_a_lost_attempt_is_repeated_with_the_same_numbers(self) -> None:
+        producer = self.connect().producer()
+        producer.append("t", "a", partition=0)
+        self.node.appends += [fail("UNAVAILABLE"), fail("UNAVAILABLE", "COMMIT_UNKNOWN")]
+        self.assertEqual(producer.append("t", "b", partition=0).offset, 1)
+        self.assertEqual(self.node.batches()[1:], [(1, 0, 1, [b"b"])] * 3)
+
+    def test_a_refusal_frees_the_number_and_an_unknown_outcome_takes_the_next_epoch(self) -> None:
+        producer = self.connect().producer()
+        producer.append("t", "a", partition=0)
+        self.node.appends += [refuse("RESTORING"), fail("UNAVAILABLE"), refuse("RESTORING")]
+        self.assertRaises(RefusedError, producer.append, "t", "b", partition=0)
+        self.assertRaises(UnknownOutcomeError, producer.append, "t", "c", partition=0)
+        producer.append("t", "d", partition=0)
+        wanted = [(1, 0, 1, [b"b"]), (1, 0, 1, [b"c"]), (1, 0, 1, [b"c"]), (1, 1, 0, [b"d"])]
+        self.assertEqual(self.node.batches()[1:], wanted)
+
+    def test_a_forgotten_producer_sends_again_only_what_is_certainly_absent(self) -> None:
+        producer = self.connect().producer()
+        self.node.appends += [refuse("UNKNOWN_PRODUCER")]
+        producer.append("t", "a", partition=0)
+        self.node.appends += [fail("UNAVAILABLE"), refuse("UNKNOWN_PRODUCER")]
+        self.assertRaises(UnknownOutcomeError, producer.append, "t", "b", partition=0)
+        producer.append("t", "c", partition=0)
+        wanted = [(1, [b"a"]), (2, [b"a"]), (2, [b"b"]), (2, [b"b"]), (3, [b"c"])]
+        self.assertEqual([(batch[0], batch[3]) for batch in self.node.batches()], wanted)
+
+    def test_a_named_producer_ends_on_its_partition(self) -> None:
+        producer = self.connect().producer("me")
+        for partition, (step, first, later) in enumerate([
+            (fail("DATA_LOSS"), UnknownOutcomeError, RefusedError),
+            (refuse("PRODUCER_FENCED"), FencedError, FencedError),
+            (refuse("UNKNOWN_PRODUCER"), RefusedError, RefusedError),
+        ]):
+            self.node.appends.append(step)
+            self.assertRaises(first, producer.append, "t", "a", partition=partition)
+            self.assertRaises(later, producer.append, "t", "b", partition=partition)
+            self.assertRaises(later, producer.init, "t", partition)
+        self.assertEqual(len(self.node.requests), 3)
+
+    def test_appends_gather_while_a_batch_is_on_its_way(self) -> None:
+        producer = self.connect().producer(batch_bytes_max=20, timeout=100 * WAIT)
+        hold = self.hold()
+        producer.send("t", "a", partition=0)
+        self.assertTrue(hold.reached.wait(WAIT))
+        futures = [producer.send("t", value, partition=0) for value in "bcde"]
+        producer.send("t", "f", partition=0, expected_offset=4)
+        producer.send("t", "g", partition=0)
+        self.assertTrue(futures.pop(0).cancel())
+        hold.go.set()
+        producer.flush()
+        self.assertEqual([future.result().offset for future in futures], [1, 2, 3])
+        values = [b"".join(batch[3]) for batch in self.node.batches()]
+        self.assertEqual(values, [b"a", b"cd", b"e", b"f", b"g"])
+        self.assertEqual({method for method, _ in self.node.requests[1:]}, {"AppendStream"})
+
+    def test_an_older_node_gets_append_batch(self) -> None:
+        self.node.has_stream = False
+        producer = self.connect().producer()
+        self.assertEqual([producer.append("t", "a", partition=0).offset for _ in "abc"], [0, 1, 2])
+        self.assertEqual((self.node.streams, len(self.node.requests)), (1, 3))
+
+    @mock.patch("quorum_client._gatherer._IDLE_SECONDS", WAIT)
+    def test_a_stream_that_the_node_ends_is_replaced_at_once(self) -> None:
+        producer = self.connect().producer()
+        producer.append("t", "a", partition=0)
+        producer.append("t", "b", partition=0)
+        self.node.appends.append(refuse("THROTTLED", "RESOURCE_EXHAUSTED"))
+        producer.append("t", "c", partition=0)
+        self.assertEqual([method for method, _ in self.node.requests[1:]], ["AppendStream"] * 3)
+        self.assertEqual(self.node.streams, 2)
+
+    def test_a_partition_that_hangs_does_not_stop_the_others(self) -> None:
+        producer = self.connect().producer()
+        for partition in (0, 1):
+            producer.append("t", "a", partition=partition)
+        hold = self.hold()
+        hanging = producer.send("t", "b", partition=0)
+        self.assertTrue(hold.reached.wait(WAIT))
+        producer.append("t", "b", partition=1)
+        self.assertFalse(hanging.done())
+
+    def test_records_without_a_key_reach_all_partitions(self) -> None:
+        with self.connect().producer() as producer:
+            futures = [producer.send("t", bytes(9000)) for _ in range(6)]
+        self.assertEqual(sorted(sent.result().partition for sent in futures), [0, 0, 1, 1, 2, 2])
+
+    def test_flush_reports_a_failed_send_once_and_prefers_an_unknown_outcome(self) -> None:
+        producer = self.connect().producer(batch_bytes_max=1)
+        self.node.appends += [refuse("RESTORING"), fail("DATA_LOSS"), refuse("RESTORING")]
+        for value in "abc":
+            producer.send("t", value, partition=0)
+        self.assertRaises(UnknownOutcomeError, producer.flush)
+        producer.flush()
+        self.node.appends.append(refuse("RESTORING"))
+        with self.assertRaisesRegex(RefusedError, "RESTORING"), producer:
+            producer.send("t", "d", partition=0)
+        self.assertRaisesRegex(RefusedError, "closed", producer.send, "t", "e", partition=0)
+
+    def test_abort_tells_the_appends_on_their_way_from_the_others(self) -> None:
+        client, hold = self.connect(), self.hold()
+        producer = client.producer()
+        sent = producer.send("t", "a", partition=0)
+        self.assertTrue(hold.reached.wait(WAIT))
+        waiting = producer.send("t", "b", partition=0)
+        client.abort()
+        self.assertIsInstance(sent.exception(0), UnknownOutcomeError)
+        self.assertIsInstance(waiting.exception(0), RefusedError)
+        self.assertRaisesRegex(RefusedError, "closed", client.describe_topic, "t")
+
+    def test_without_a_node_an_append_is_refused(self) -> None:
+        producer = self.connect().producer(timeout=0.5)
+        self.node.close()
+        self.assertRaises(RefusedError, producer.append, "t", "a", partition=0)
+
+    def test_a_callback_that_would_wait_for_itself_gets_an_error(self) -> None:
+        producer, hold, errors = self.connect().producer(), self.hold(), []
+
+        def callback(unused: object) -> None:
+            with self.assertRaises(RuntimeError) as caught:
+                producer.append("t", "b", partition=0)
+            errors.append(str(caught.exception))
+
+        producer.send("t", "a", partition=0).add_done_callback(callback)
+        hold.go.set()
+        producer.flush()
+        self.assertRegex(errors[0], "must not wait")
+
+    def test_wrong_arguments_are_raised_at_once(self) -> None:
+        producer = self.connect().producer()
+        for error, topic, value, options in [
+            (TypeError, "t", 5, {}),
+            (TypeError, b"t", "", {}),
+            (TypeError, "t", "", {"key": 5}),
+            (TypeError, "t", "", {"headers": {"a": 5}}),
+            (ValueError, "", "", {}),
+            (ValueError, "\udc80", "", {}),
+            (ValueError, "t", "", {"partition": -1}),
+            (ValueError, "t", "", {"expected_offset": 0}),
+            (RefusedError, "t", bytes(16 << 20), {}),
+        ]:
+            self.assertRaises(error, producer.send, topic, value, **options)
+        self.assertRaises(ValueError, producer.append_all, "t", [], partition=0)
+        producer.flush()
+        self.assertEqual(self.node.requests, [])
+
+
+class TailTest(Scripted):
+    def test_a_tail_continues_at_its_position_after_each_kind_of_end(self) -> None:
+        got = [threading.Event() for _ in range(3)]
+        ends = [fail("UNAVAILABLE", "CREDENTIAL_EXPIRED"), fail("UNAVAILABLE"),
+                fail("DATA_LOSS", "RECORDS_LOST")]
+        for offset, end in enumerate(ends):
+            wait = lambda _, event=got[offset]: event.wait(WAIT)  # noqa: E731
+            self.node.tails.append([START, records(offset), wait, end])
+        tail = self.connect().tail("t", 0)
+        for offset in range(3):
+            self.assertEqual(next(tail).offset, offset)
+            got[offset].set()
+        self.assertRaisesRegex(RefusedError, "RECORDS_LOST", next, tail)
+        self.assertEqual([request.offset for request in self.node.tail_requests], [0, 1, 2])
+
+    @mock.patch("quorum_client._reader._HEARTBEATS_MISSED", 0.0001)
+    def test_a_silent_stream_is_replaced(self) -> None:
+        self.node.tails += [[START]] + [[records(0)]] * 99
+        self.assertEqual(next(self.connect().tail("t", 0)).offset, 0)
+
+    def test_the_position_is_behind_the_last_record_that_was_handed_out(self) -> None:
+        self.node.tails.append([START, records(0, 1, 2)])
+        tail = self.connect().tail("t", 0)
+        next(tail)
+        self.assertEqual(tail.position, quorum.Position(1, 1, 7))
+
+    def test_the_snapshot_of_an_application_is_only_for_events(self) -> None:
+        self.node.tails.append([
+            START, {"reset": {"snapshot": {"end_offset": 5}}, "resume_token": b"a"},
+            {"snapshot_piece": {"data": b"state"}}, {"snapshot_end": {"next_offset": 5}},
+        ])
+        tail = self.connect().tail("t", 0)
+        self.assertRaises(quorum.RecordsGoneError, next, tail)
+        self.assertEqual(next(tail.events()), quorum.SnapshotPiece(b"state"))
+        self.assertIsNone(tail.position)
+        self.assertEqual((next(tail.events()), tail.position.offset), (quorum.SnapshotEnd(5), 5))
+
+    def test_a_tail_that_is_closed_or_dropped_ends_its_stream(self) -> None:
+        self.node.tails += [[START], [START, records(0)], [START]]
+        client = self.connect()
+        with ThreadPoolExecutor() as pool, client.tail("t", 0) as tail:
+            self.assertIsNone(tail.poll(0.01))
+            reading = pool.submit(list, tail)
+        self.assertEqual(reading.result(), [])
+        for _ in client.tail("t", 0):
+            break
+        until("the streams end", lambda: not self.node.open_tails)
+        tail = client.tail("t", 0)
+        client.close()
+        self.assertRaisesRegex(RefusedError, "client is closed", next, tail)
+
+
+class AsyncioTest(Scripted, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)
+        self.client = await quorum.aio.connect(self.node.address, timeout=WAIT)
+        self.addAsyncCleanup(self.client.abort)
+
+    async def reached(self, hold: Hold) -> None:
+        self.assertTrue(await asyncio.to_thread(hold.reached.wait, WAIT))
+
+    async def test_a_full_buffer_makes_appends_wait_in_their_order(self) -> None:
+        producer, hold = self.client.producer(buffer_bytes_max=250_000), self.hold()
+        values = [bytes(100_000), bytes(100_001), bytes(100_002), b"small"]
+        sends = [asyncio.create_task(producer.send("t", value, partition=0)) for value in values]
+        await self.reached(hold)
+        self.assertEqual([send.done() for send in sends], [True, True, False, False])
+        hold.go.set()
+        outcomes = await asyncio.gather(*await asyncio.gather(*sends))
+        self.assertEqual([outcome.offset for outcome in outcomes], [0, 1, 2, 3])
+
+    async def test_batches_of_several_partitions_share_a_request(self) -> None:
+        producer = self.client.producer()
+        for _ in range(2):
+            await asyncio.gather(*(producer.append("t", "a", partition=p) for p in range(3)))
+        self.assertEqual([len(entries) for _, entries in self.node.requests], [1, 1, 1, 3])
+
+    async def test_cancelled_appends_keep_the_sequence_whole(self) -> None:
+        producer, hold = self.client.producer("me"), self.hold()
+        sent = asyncio.create_task(producer.append("t", "sent", partition=0))
+        await self.reached(hold)
+        withdrawn = await producer.send("t", "withdrawn", partition=0)
+        sent.cancel()
+        withdrawn.cancel()
+        hold.go.set()
+        await producer.append("t", "next", partition=0)
+        await producer.close()
+        self.assertEqual(self.node.batches(), [(1, 0, 0, [b"sent"]), (1, 0, 1, [b"next"])])
+
+    async def test_a_cancelled_block_does_not_wait_and_leaves_no_task(self) -> None:
+        hold, futures = self.hold(), []
+
+        async def work() -> None:
+            async with self.client, self.client.producer() as producer:
+                futures.append(await producer.send("t", "a", partition=0))
+                await asyncio.Event().wait()
+
+        task = asyncio.create_task(work())
+        await self.reached(hold)
+        task.cancel()
+        await asyncio.wait([task])
+        self.assertTrue(task.cancelled())
+        self.assertIsInstance(futures[0].exception(), UnknownOutcomeError)
+        self.assertNotIn("quorum_client", repr(asyncio.all_tasks()))
+
+    async def test_a_cancelled_read_loses_no_record_and_keeps_its_stream(self) -> None:
+        self.node.tails.append([START, hold := Hold(), records(0)])
+        async with self.client.tail("t", 0) as tail:
+            with self.assertRaises(TimeoutError):
+                await asyncio.wait_for(anext(tail), 0.01)
+            hold.go.set()
+            self.assertEqual((await anext(tail)).offset, 0)
+        self.assertEqual(len(self.node.tail_requests), 1)
+
+
+class ProcessTest(Scripted):
+    def start(self, code: str) -> subprocess.Popen[str]:
+        head = "import signal, quorum_client\n"
+        # A shell may have started the tests with SIGINT ignored.
+        head += "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
+        head += f"client = quorum_client.connect({self.node.address!r}, timeout=1e6)\n"
+        words = [sys.executable, "-B", "-c", head + textwrap.dedent(code)]
+        process = self.enterContext(subprocess.Popen(words, stderr=subprocess.PIPE, text=True))
+        self.addCleanup(process.kill)
+        return process
+
+    def test_ctrl_c_ends_a_program_that_waits_for_a_node(self) -> None:
+        hold = self.hold()
+        self.node.appends += [Hold() for _ in range(9)]
+        process = self.start("client.producer().append('t', 'a', partition=0)")
+        self.assertTrue(hold.reached.wait(WAIT))
+        process.send_signal(signal.SIGINT)
+        errors = process.communicate(timeout=WAIT)[1]
+        self.assertEqual(process.returncode, -signal.SIGINT, errors)
+        self.assertEqual((errors.count("Traceback"), errors.split()[-1]), (1, "KeyboardInterrupt"))
+
+    def test_a_program_that_closes_nothing_still_sends_its_appends(self) -> None:
+        self.node.tails.append([START])
+        process = self.start("""
+            tail = client.tail('t', 0)
+            client.producer().send('t', 'last', partition=0)
+        """)
+        errors = process.communicate(timeout=WAIT)[1]
+        self.assertEqual((process.returncode, errors), (0, ""))
+        self.assertEqual(self.node.batches()[0][3], [b"last"])
+
+    def test_a_client_of_another_process_raises_instead_of_hanging(self) -> None:
+        producer = self.connect().producer()
+        with mock.patch("quorum_client._thread.os") as os:
+            os.getpid.return_value = -1
+            self.assertRaisesRegex(RuntimeError, "fork", producer.send, "t", "a", partition=0)
+            self.assertRaisesRegex(RuntimeError, "fork", quorum.connect, self.node.address)
+
+
+if __name__ == "__main__":
+    case_report.main()

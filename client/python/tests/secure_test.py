@@ -1,0 +1,134 @@
+"""Tests TLS, certificates and tokens with a real node."""
+
+import os
+import pathlib
+import shutil
+import tempfile
+import unittest
+from unittest import mock
+
+import case_report
+import generated_stubs
+import quorum_client as quorum
+from quorum_client import RefusedError
+from secure_cluster import Authority, SecureCluster
+from support import WAIT, quorumd, until
+
+SCRATCH = tempfile.TemporaryDirectory()
+generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
+CLUSTER = SecureCluster(quorumd(), SCRATCH.name, nodes=1, admins=("cn:admin", "jwt:api"))
+
+
+def setUpModule() -> None:
+    unittest.addModuleCleanup(CLUSTER.__exit__)
+    CLUSTER.start()
+
+
+class Secure(unittest.TestCase):
+    def setUp(self) -> None:
+        self.topic = self.id().rpartition(".")[2]
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.folder / "ca.crt").write_bytes(CLUSTER.trusted)
+        self.token = self.folder / "token"
+
+    def connect(self, **options: object) -> quorum.Client:
+        client = quorum.connect(CLUSTER.addresses[1], **{"timeout": WAIT, **options})
+        self.addCleanup(client.abort)
+        return client
+
+
+class TlsTest(Secure):
+    def test_a_certificate_and_a_server_name(self) -> None:
+        client = self.connect(tls_dir=CLUSTER.admin_dir, tls_server_name="quorum")
+        client.create_topic(self.topic)
+        for value in "ab":
+            client.producer().append(self.topic, value, key="k")
+        self.assertEqual(client.table(self.topic, 0)["k"], b"b")
+
+    def test_the_cas_of_the_system(self) -> None:
+        self.token.write_text(CLUSTER.issuer.token("api"))
+        with mock.patch.dict(os.environ, SSL_CERT_FILE=str(self.folder / "ca.crt")):
+            self.connect(tls=True, token_file=self.token).create_topic(self.topic)
+
+    def test_a_node_that_is_not_trusted_is_refused_with_the_cause(self) -> None:
+        stranger = Authority(str(self.folder / "other")).issue("admin")
+        for options in ({"tls_dir": stranger},
+                        {"tls_dir": CLUSTER.admin_dir, "tls_server_name": "other"}):
+
+            def names_the_cause() -> bool:
+                with self.assertRaisesRegex(RefusedError, "no node could be reached") as caught:
+                    self.connect(timeout=0.5, **options)
+                return "verif" in str(caught.exception).lower()
+
+            until("a handshake ends in time", names_the_cause)
+
+    def test_a_new_connection_reads_the_files_again(self) -> None:
+        shutil.copytree(CLUSTER.admin_dir, self.folder, dirs_exist_ok=True)
+        client = self.connect(tls_dir=self.folder)
+        client.create_topic(self.topic)
+        # After the restart, only the new files fit the node.
+        authority = Authority(str(self.folder / "next"))
+        CLUSTER.kill(1)
+        shutil.copytree(authority.issue_node(1), CLUSTER.tls_dirs[1], dirs_exist_ok=True)
+        CLUSTER.trusted, CLUSTER.admin_dir = authority.root, authority.issue("admin")
+        CLUSTER.admin_dir = shutil.copytree(CLUSTER.admin_dir, f"{SCRATCH.name}/next-admin")
+        shutil.copytree(CLUSTER.admin_dir, self.folder, dirs_exist_ok=True)
+        CLUSTER.start()
+        client.producer().append(self.topic, "v")
+
+
+class TokenTest(Secure):
+    def test_a_caller_without_a_right_is_refused(self) -> None:
+        self.assertRaisesRegex(RefusedError, "UNAUTHENTICATED", self.connect, tls_dir=self.folder)
+        for token, reason in [("qrm_wrong", "UNAUTHENTICATED"),
+                              (CLUSTER.issuer.token("nobody"), "ACCESS_DENIED")]:
+            self.token.write_text(token)
+            with self.assertRaisesRegex(RefusedError, reason):
+                self.connect(tls_dir=self.folder, token_file=self.token)
+
+    def test_a_refused_token_is_read_again(self) -> None:
+        self.token.write_text(CLUSTER.issuer.token("api", seconds=-3600))
+        read = quorum._credentials._read_token
+
+        def read_and_replace(path: pathlib.Path) -> str:
+            token = read(path)
+            path.write_text(CLUSTER.issuer.token("api"))
+            return token
+
+        with mock.patch("quorum_client._credentials._read_token", read_and_replace):
+            self.connect(tls_dir=self.folder, token_file=self.token).create_topic(self.topic)
+
+    def test_streams_outlive_their_token(self) -> None:
+        self.connect(tls_dir=CLUSTER.admin_dir).create_topic(self.topic)
+        logs = self.enterContext(self.assertLogs("quorum_client", "DEBUG"))
+
+        def open_tail() -> tuple[quorum.Client, quorum.Tail] | None:
+            """A busy machine may open the stream too late for the first token."""
+            self.token.write_text(CLUSTER.issuer.token("api", seconds=seconds.pop(0)))
+            try:
+                client = self.connect(tls_dir=self.folder, token_file=self.token)
+                return client, client.tail(self.topic, 0)
+            except RefusedError as error:
+                self.assertEqual(error.reason, "UNAUTHENTICATED")
+                return None
+
+        seconds = [3, 10, 40]
+        while (opened := open_tail()) is None:
+            pass
+        client, tail = opened
+        self.token.write_text(CLUSTER.issuer.token("api"))
+        producer, count = client.producer(), 0
+
+        def has_expired() -> bool:
+            nonlocal count
+            count += 1
+            producer.append(self.topic, str(count))
+            self.assertEqual(next(tail).value, b"%d" % count)
+            return any("CREDENTIAL_EXPIRED" in line for line in logs.output)
+
+        until("the token expires", has_expired)
+        has_expired()
+
+
+if __name__ == "__main__":
+    case_report.main()
