@@ -2,16 +2,21 @@
 // count after it. tests/integration/entrance_test.py checks that each method has a handler.
 
 #include <google/protobuf/descriptor.h>
+#include <google/protobuf/descriptor.pb.h>
+#include <google/protobuf/descriptor_database.h>
 #include <google/protobuf/message.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "grpc/health/v1/health.pb.h"
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
@@ -108,6 +113,97 @@ TEST(MethodsTest, EachMethodOfTheSchemasHasOneRow) {
   std::multiset<std::string> rows;
   for (const Method& method : AllMethods()) rows.insert(method.path);
   EXPECT_EQ(rows, declared);
+}
+
+// Adds the paths of the fields that may name a topic. A message stands for its fields.
+void AddNamingFields(const Descriptor& type, const std::string& prefix,
+                     std::set<std::string>* paths) {
+  for (int i = 0; i < type.field_count(); ++i) {
+    const FieldDescriptor& field = *type.field(i);
+    const std::string name(field.name());
+    const bool naming = absl::StrContains(name, "topic") || absl::StrContains(name, "name") ||
+                        absl::StrContains(name, "token");
+    const size_t before = paths->size();
+    if (field.message_type() != nullptr) {
+      AddNamingFields(*field.message_type(), prefix + name + ".", paths);
+    }
+    if (naming && paths->size() == before) paths->insert(prefix + name);
+  }
+}
+
+// Returns what the table lacks for the services of a file, and the excuses that fit no field.
+std::vector<std::string> FindGaps(const google::protobuf::FileDescriptor& file) {
+  std::vector<std::string> gaps;
+  for (int i = 0; i < file.service_count(); ++i) {
+    for (int j = 0; j < file.service(i)->method_count(); ++j) {
+      const MethodDescriptor& method = *file.service(i)->method(j);
+      const std::string path = absl::StrCat("/", file.service(i)->full_name(), "/", method.name());
+      const auto row = std::find_if(AllMethods().begin(), AllMethods().end(),
+                                    [&path](const Method& one) { return path == one.path; });
+      if (row == AllMethods().end()) {
+        gaps.push_back(absl::StrCat(method.name(), " has no row"));
+        continue;
+      }
+      std::set<std::string> fields;
+      AddNamingFields(*method.input_type(), "", &fields);
+      const std::string covered = absl::StrCat(row->rights.topics, " ", row->rights.excused);
+      for (const absl::string_view field : absl::StrSplit(covered, ' ', absl::SkipEmpty())) {
+        if (fields.erase(std::string(field)) == 0) gaps.push_back(absl::StrCat("stale: ", field));
+      }
+      fields.erase(row->rights.raised_by);
+      for (const std::string& field : fields)
+        gaps.push_back(absl::StrCat(method.name(), " ", field));
+    }
+  }
+  return gaps;
+}
+
+// The gaps after `plant` has changed a copy of log.proto.
+std::vector<std::string> FindGapsWith(void (*plant)(google::protobuf::FileDescriptorProto*)) {
+  google::protobuf::FileDescriptorProto copy;
+  v1::AppendRequest::descriptor()->file()->CopyTo(&copy);
+  plant(&copy);
+  google::protobuf::DescriptorPoolDatabase generated(
+      *google::protobuf::DescriptorPool::generated_pool());
+  google::protobuf::SimpleDescriptorDatabase planted;
+  planted.Add(copy);
+  google::protobuf::MergedDescriptorDatabase both(&planted, &generated);
+  const google::protobuf::DescriptorPool pool(&both);
+  return FindGaps(*pool.FindFileByName(copy.name()));
+}
+
+TEST(MethodsTest, EachFieldThatMayNameATopicIsCheckedOrExcused) {
+  for (const std::string& name : ServiceNames()) {
+    const auto* service =
+        google::protobuf::DescriptorPool::generated_pool()->FindServiceByName(name);
+    ASSERT_NE(service, nullptr) << name;
+    EXPECT_EQ(FindGaps(*service->file()), std::vector<std::string>());
+  }
+}
+
+TEST(MethodsTest, APlantedMethodIsFound) {
+  const auto gaps = FindGapsWith([](google::protobuf::FileDescriptorProto* file) {
+    google::protobuf::MethodDescriptorProto* method = file->mutable_service(0)->add_method();
+    *method = file->service(0).method(0);
+    method->set_name("Planted");
+  });
+  EXPECT_EQ(gaps, std::vector<std::string>{"Planted has no row"});
+}
+
+TEST(MethodsTest, APlantedFieldIsFoundInEachRequestThatHoldsIt) {
+  const auto gaps = FindGapsWith([](google::protobuf::FileDescriptorProto* file) {
+    for (google::protobuf::DescriptorProto& message : *file->mutable_message_type()) {
+      if (message.name() != "ProducerStamp") continue;
+      google::protobuf::FieldDescriptorProto* field = message.add_field();
+      field->set_name("copy_topic");
+      field->set_number(999);
+      field->set_type(google::protobuf::FieldDescriptorProto::TYPE_STRING);
+    }
+  });
+  EXPECT_EQ(gaps, (std::vector<std::string>{"Append producer.copy_topic",
+                                            "AppendBatch topics.partitions.producer.copy_topic",
+                                            "AppendStream topics.partitions.producer.copy_topic",
+                                            "UploadSnapshot header.producer.copy_topic"}));
 }
 
 TEST(MethodsTest, OnlyMethodsForNodesTakeAnEnvelope) {

@@ -1,0 +1,240 @@
+// The parts of the gate that depend on time, with a clock that the test moves.
+// tests/integration/rights_test.py and gate_test.py try the whole on real nodes.
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "quorum/v1/admin.pb.h"
+#include "quorum/v1/log.pb.h"
+#include "service/access/static_token.h"
+#include "service/access/table.h"
+#include "service/base/digest.h"
+#include "service/transport/entrance/service.h"
+#include "service/transport/gate/audit_log.h"
+#include "service/transport/gate/guarded_call.h"
+#include "service/transport/gate/judged_caller.h"
+#include "service/transport/gate/quota_ledger.h"
+
+namespace quorum::transport {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+class MovedClock : public Clock {
+ public:
+  MonoTime Now() const override { return MonoTime(passed); }
+  int64_t WallTimeMs() const override {
+    return std::chrono::duration_cast<milliseconds>(passed).count();
+  }
+
+  Duration passed = seconds(1'000);
+};
+
+// A call over TLS to the client port, of which only the headers have come.
+class ArrivedCall : public ServerCall {
+ public:
+  explicit ArrivedCall(const std::string& token) : bearer_("Bearer " + token) {}
+
+  gpr_timespec deadline() const override { return gpr_inf_future(GPR_CLOCK_MONOTONIC); }
+  std::optional<absl::string_view> Header(absl::string_view key) const override {
+    return HeaderCount(key) == 0 ? std::nullopt : std::optional<absl::string_view>(bearer_);
+  }
+  size_t HeaderCount(absl::string_view key) const override { return key == "authorization"; }
+  const CallOrigin& origin() const override { return origin_; }
+  std::string RemoteAddress() const override { return "127.0.0.1:1"; }
+  bool IsCancelled() const override { return false; }
+  bool IsStopping() const override { return false; }
+  void AddTrailer(const char*, const std::string&) override {}
+  void Keep(std::shared_ptr<void>) override {}
+  void Bind(Reactor*) override {}
+  void Read(grpc::ByteBuffer*) override { ADD_FAILURE(); }
+  void Write(grpc::ByteBuffer*) override {}
+  void WriteAndRead(grpc::ByteBuffer*, grpc::ByteBuffer*) override {}
+  void Finish(const grpc::Status& status) override { code = status.error_code(); }
+  void Close(grpc::ByteBuffer*, const grpc::Status&) override {}
+  void Cancel() override {}
+  void Hold() override {}
+  void Release() override {}
+
+  grpc::StatusCode code = grpc::StatusCode::OK;
+
+ private:
+  const std::string bearer_;
+  const CallOrigin origin_{Port::kClient, true, std::nullopt, std::nullopt};
+};
+
+class GateTest : public testing::Test {
+ protected:
+  GateTest() {
+    entries_.tokens["a"] = {"a", DigestOf(token_), clock_.WallTimeMs() + 60'000};
+    entries_.grants = {{"token:a", access::Role::kManage, "orders"},
+                       {"token:a", access::Role::kManage, "other"}};
+    Publish();
+  }
+
+  void Publish() { tables_.Set(std::make_shared<const access::Table>(entries_)); }
+
+  std::unique_ptr<JudgedCaller> OpenTail() {
+    auto tail = std::make_unique<JudgedCaller>(gate_, tail_, call_);
+    v1::TailRequest request;
+    request.set_topic("orders");
+    EXPECT_FALSE(tail->Admit().has_value());
+    EXPECT_FALSE(tail->Judge(&request).has_value());
+    return tail;
+  }
+
+  static v1::ErrorReason ReasonOf(const std::optional<CallError>& error) {
+    return error.has_value() ? error->reason() : v1::ERROR_REASON_UNSPECIFIED;
+  }
+
+  // Offers ten times the rate for ten seconds, and returns the bytes that are let in.
+  uint64_t Offer(const MethodRules& rules, uint64_t rate, size_t request, size_t response) {
+    uint64_t taken = 0;
+    const uint64_t cost = access::CostOfCall(request + response);
+    for (uint64_t offered = 0; offered < 100 * rate; offered += cost) {
+      clock_.passed +=
+          Duration(seconds(1)) * static_cast<int64_t>(cost) / static_cast<int64_t>(10 * rate);
+      JudgedCaller caller(gate_, rules, call_);
+      if (ReasonOf(caller.Admit()) == v1::ERROR_REASON_THROTTLED) continue;
+      caller.NoteRequest(request);
+      caller.NoteResponse(response);
+      caller.End(grpc::Status::OK);
+      taken += cost;
+    }
+    return taken;
+  }
+
+  static AuditEntry Refusal(std::string topic, int port = 1) {
+    return {"cn:x", absl::StrCat("host:", port), "method", {std::move(topic)}, Decision::kDeny,
+            "NO"};
+  }
+
+  uint64_t SumOf(const char* member) const {
+    uint64_t sum = 0;
+    for (const nlohmann::json& line : lines_) sum += line.value(member, uint64_t{0});
+    return sum;
+  }
+
+  void TakeLine(const std::string& line) {
+    EXPECT_EQ(line.substr(0, 6), "AUDIT ");
+    EXPECT_EQ(line.find('\n'), std::string::npos);
+    // The limit of glog.
+    EXPECT_LT(line.size(), 29'000U);
+    lines_.push_back(nlohmann::json::parse(line.substr(6)));
+  }
+
+  const std::string token_ = access::MakeStaticToken(std::array<char, 32>{});
+  const SecurityConfig config_{};
+  const MethodRules tail_{MethodAt("/quorum.v1.LogService/Tail")};
+  MovedClock clock_;
+  access::Entries entries_;
+  access::CurrentTable tables_;
+  ArrivedCall call_{token_};
+  std::vector<nlohmann::json> lines_;
+  GateState gate_{{config_, NodeId(1), tables_, clock_, nullptr,
+                   [this](const std::string& line) { TakeLine(line); }}};
+};
+
+TEST_F(GateTest, AServiceWithoutTheGateServesNoCallOverTls) {
+  struct Unguarded : Service {
+    Unguarded() : Service("quorum.v1.LogService") {
+      AddResponseStream<v1::TailRequest>("Tail", [](ServerCall&, const auto&) {});
+    }
+  };
+  Unguarded().handlers().begin()->second(call_);
+  EXPECT_EQ(call_.code, grpc::StatusCode::INTERNAL);
+}
+
+TEST_F(GateTest, AStreamEndsInTheFirstRoundAfterARevocation) {
+  EXPECT_LE(kStreamRoundPause, milliseconds(500));
+  const auto tail = OpenTail();
+  Publish();
+  EXPECT_FALSE(tail->RecheckStream().has_value());
+  entries_.grants.erase(entries_.grants.begin());
+  Publish();
+  EXPECT_EQ(ReasonOf(tail->RecheckStream()), v1::ERROR_REASON_ACCESS_DENIED);
+}
+
+TEST_F(GateTest, AStreamOutlivesTheLoadingOfTheCatalogButNotItsToken) {
+  const auto tail = OpenTail();
+  tables_.Set(nullptr);
+  clock_.passed += milliseconds(59'999);
+  EXPECT_FALSE(tail->RecheckStream().has_value());
+  clock_.passed += milliseconds(1);
+  EXPECT_EQ(ReasonOf(tail->RecheckStream()), v1::ERROR_REASON_CREDENTIAL_EXPIRED);
+}
+
+TEST_F(GateTest, APrincipalAtTenTimesItsQuotaGetsItsQuota) {
+  constexpr uint64_t kRate = 100'000;
+  entries_.quotas["anyone"] = {"anyone", kRate, kRate};
+  Publish();
+  const MethodRules append(MethodAt("/quorum.v1.LogService/Append"));
+  const MethodRules read(MethodAt("/quorum.v1.LogService/Read"));
+  for (const uint64_t taken : {Offer(append, kRate, 50, 0), Offer(read, kRate, 30, 20'000)}) {
+    EXPECT_GE(taken, 8 * kRate);
+    EXPECT_LE(taken, 12 * kRate);
+  }
+}
+
+TEST_F(GateTest, TheLedgerForgetsOnlyIdlePrincipals) {
+  QuotaLedger ledger;
+  ASSERT_TRUE(ledger.Open("busy", 1, clock_.Now()));
+  ledger.Charge("indebted", Meter::kWrites, 100, 1, clock_.Now());
+  for (int i = 0; i < 10'000; ++i) {
+    ASSERT_TRUE(ledger.Open(absl::StrCat(i), 1, clock_.Now()));
+    ledger.Close(absl::StrCat(i));
+  }
+  EXPECT_LE(ledger.size(), 1'000U);
+  EXPECT_FALSE(ledger.Open("busy", 1, clock_.Now()));
+  EXPECT_GT(ledger.Wait("indebted", Meter::kWrites, 1, clock_.Now()), seconds(90));
+}
+
+TEST_F(GateTest, EqualRefusalsMakeOneLineInTenSeconds) {
+  for (int i = 0; i < 35; ++i) {
+    if (i < 15) gate_.audit.NoteRefusal(Refusal("two\nlines", /*port=*/i));
+    clock_.passed += seconds(1);
+    gate_.audit.Flush();
+  }
+  std::vector<int> counts;
+  for (const nlohmann::json& line : lines_) counts.push_back(line["count"]);
+  EXPECT_EQ(counts, (std::vector<int>{1, 9, 5}));
+}
+
+TEST_F(GateTest, AFloodOfRefusalsStaysWithinTheLimitOfLines) {
+  for (int i = 0; i < 100'000; ++i) {
+    gate_.audit.NoteRefusal(Refusal(absl::StrCat(i)));
+    clock_.passed += std::chrono::microseconds(50);
+  }
+  EXPECT_LE(lines_.size(), 5U * 100);
+  gate_.audit.NoteRefusal(Refusal("last"));
+  EXPECT_EQ(SumOf("count") + SumOf("dropped"), 100'001U);
+}
+
+TEST_F(GateTest, ALongChangeLosesNoEntryAndShowsNoToken) {
+  v1::AlterAccessRequest request;
+  for (int i = 0; i < 999; ++i) request.add_delete_tokens(std::string(400, '\1'));
+  request.add_delete_quotas("token:" + token_);
+  AuditEntry entry = Refusal("");
+  entry.topics.assign(kAuditTopicsMax, std::string(400, '\1'));
+  entry.changes = DescribeChanges(request);
+  gate_.audit.Write(entry);
+  size_t changes = 0;
+  for (const nlohmann::json& line : lines_) changes += line["changes"].size();
+  EXPECT_EQ(changes, 1'000U);
+  EXPECT_EQ(lines_.back()["changes"].back(), "delete_quota token:...");
+}
+
+}  // namespace
+}  // namespace quorum::transport
