@@ -179,6 +179,10 @@ void NodeSecurity::WatchJwtKeys(std::function<absl::Status(const std::string&)> 
 }
 
 void NodeSecurity::Start() {
+  LOG(INFO) << "TLS is on: tls_mode=" << Name(config().tls_mode)
+            << " access=" << Name(config().access)
+            << " peer_listen=" << config().peer_listen_address
+            << " peer_advertised=" << config().peer_advertised_address;
   thread_ =
       std::make_unique<LoopThread>("credentials", &clock_, &waker_, [this] { return Round(); });
 }
