@@ -9,7 +9,7 @@ source "${QUORUM_ROOT}/.ci/dev/release.bash"
 
 usage() {
   cat <<'TEXT'
-usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR]
+usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--secure]
 
 Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, forward again, and
 through quorumctl cluster upgrade. Then checks every acknowledged record on every node. From
@@ -19,6 +19,7 @@ COMMIT is built once, into ~/.cache/quorum-releases.
 
   --old=DIR   take quorumd and quorumctl from DIR instead of building COMMIT
   --new=DIR   take them from DIR instead of building this tree
+  --secure    move the cluster to TLS and grants instead: three steps, back, and all four
 TEXT
 }
 
@@ -27,11 +28,12 @@ refuse() {
   exit 2
 }
 
-commit="" old="" new=""
+commit="" old="" new="" script=upgrade_test.py
 for argument in "$@"; do
   case "${argument}" in
     --old=?*) old="$(cd "${started_in}" && realpath -m -- "${argument#*=}")" ;;
     --new=?*) new="$(cd "${started_in}" && realpath -m -- "${argument#*=}")" ;;
+    --secure) script=securing_test.py ;;
     -h | --help)
       usage
       exit 0
@@ -61,4 +63,4 @@ else
     die "the build failed (above)"
   programs=(bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl)
 fi
-exec tests/releases/run.sh upgrade_test.py "${old}/quorumd" "${old}/quorumctl" "${programs[@]}"
+exec tests/releases/run.sh "${script}" "${old}/quorumd" "${old}/quorumctl" "${programs[@]}"

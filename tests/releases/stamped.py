@@ -18,18 +18,18 @@ PASSING = (
     grpc.StatusCode.DEADLINE_EXCEEDED,
     grpc.StatusCode.RESOURCE_EXHAUSTED,
 )
+OPTIONS = [
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.lb_policy_name", "round_robin"),
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 200),
+]
 
 
 def connect(addresses: str = BOOTSTRAP) -> Any:
     from quorum.v1 import log_pb2_grpc
 
-    options = [
-        ("grpc.use_local_subchannel_pool", 1),
-        ("grpc.lb_policy_name", "round_robin"),
-        ("grpc.initial_reconnect_backoff_ms", 100),
-        ("grpc.max_reconnect_backoff_ms", 200),
-    ]
-    return log_pb2_grpc.LogServiceStub(grpc.insecure_channel(f"ipv4:{addresses}", options))
+    return log_pb2_grpc.LogServiceStub(grpc.insecure_channel(f"ipv4:{addresses}", OPTIONS))
 
 
 def answer_of(method: Any, request: Any) -> Any:
