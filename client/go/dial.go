@@ -1,7 +1,3 @@
-// Package quorum connects Go programs to a Quorum cluster. The stubs are in its package quorum/v1:
-//
-//	connection, err := quorum.Dial("10.0.0.1:7101,10.0.0.2:7101,10.0.0.3:7101")
-//	stub := quorumv1.NewLogServiceClient(connection)
 package quorum
 
 import (

@@ -9,6 +9,7 @@ type settings struct {
 	serverName string
 	tokenFile  string
 	direct     bool
+	onRetry    func(error)
 }
 
 func (s settings) usesTLS() bool { return s.systemCAs || s.tlsDir != "" }
@@ -61,4 +62,10 @@ func WithTokenFile(path string) grpc.DialOption {
 // not ready. No other address is learnt. Use it for a peer port, or behind a tunnel.
 func WithDirect() grpc.DialOption {
 	return option{set: func(s *settings) { s.direct = true }}
+}
+
+// WithRetryHook lets a [Client] call the function with each failed attempt that it will repeat,
+// for logs and metrics. The function runs on any goroutine and must not block. [Dial] ignores it.
+func WithRetryHook(hook func(error)) grpc.DialOption {
+	return option{set: func(s *settings) { s.onRetry = hook }}
 }

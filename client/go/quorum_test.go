@@ -16,9 +16,7 @@ func TestDialRefusesInvalidAddresses(t *testing.T) {
 			t.Errorf("%q: %v", nodes, err)
 		}
 	}
-	if _, err := Dial("a:1,[::1]:2,dns:///b:3"); err != nil {
-		t.Error(err)
-	}
+	must(Dial("a:1,[::1]:2,dns:///b:3")).Close()
 }
 
 func TestReasonComesOnlyFromNodes(t *testing.T) {

@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"net"
+	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/resolver"
@@ -27,6 +29,38 @@ type nodeList struct {
 	// Whether each address carries the name that its node's certificate must have. Credentials of
 	// the caller have their own name, which that would replace.
 	nameHosts bool
+	// Nil if the connection learns no addresses.
+	learnt *learntNodes
+}
+
+// learntNodes holds the addresses that the cluster names for its nodes.
+type learntNodes struct {
+	changed   chan struct{}
+	mutex     sync.Mutex
+	addresses []string
+}
+
+func (l *learntNodes) set(addresses []string) {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	// A node that has not read the catalog yet names nobody.
+	if len(addresses) == 0 || slices.Equal(addresses, l.addresses) {
+		return
+	}
+	l.addresses = addresses
+	select {
+	case l.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (l *learntNodes) get() []string {
+	if l == nil {
+		return nil
+	}
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	return l.addresses
 }
 
 func (nodeList) Scheme() string { return "quorum" }
@@ -42,11 +76,17 @@ func (list nodeList) Build(
 
 func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to resolver.ClientConn) {
 	known := map[string][]string{}
+	var learnt <-chan struct{}
+	if list.learnt != nil {
+		learnt = list.learnt.changed
+	}
 	for left := 0; ctx.Err() == nil; left-- {
 		// gRPC asks again if it cannot use the addresses.
 		_ = to.UpdateState(list.resolve(ctx, known))
 		select {
 		case <-time.After(lookUpPause):
+		case <-learnt:
+			continue
 		case <-ctx.Done():
 		}
 		if left > 0 && len(failed) == 0 {
@@ -55,6 +95,7 @@ func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to reso
 		select {
 		case <-failed:
 			left = lookUpsAfterFailure
+		case <-learnt:
 		case <-ctx.Done():
 		}
 	}
@@ -85,6 +126,12 @@ func (list nodeList) resolve(ctx context.Context, known map[string][]string) res
 		}
 		for _, address := range known[name] {
 			add(net.JoinHostPort(address, port), name)
+		}
+	}
+	for _, node := range list.learnt.get() {
+		same := func(address resolver.Address) bool { return address.Addr == node }
+		if !slices.ContainsFunc(state.Addresses, same) {
+			add(node, node)
 		}
 	}
 	return state

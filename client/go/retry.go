@@ -29,7 +29,7 @@ func Reason(err error) string { return errorInfo(err).GetReason() }
 // errorInfo returns nil for errors that do not come from a node.
 func errorInfo(err error) *errdetails.ErrorInfo {
 	for _, detail := range status.Convert(err).Details() {
-		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.Domain == "quorum.v1" {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.Domain == errorDomain {
 			return info
 		}
 	}

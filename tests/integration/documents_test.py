@@ -198,7 +198,8 @@ def quotes(document):
                 yield path, [line.strip() for line in paragraph.split("\n")]
             continue
         links = LINK.findall(paragraph)
-        found = [target for _, target in links if re.search("client/(examples|quorumctl)/", target)]
+        programs = "client/(examples|go|quorumctl)/"
+        found = [target for _, target in links if re.search(programs, target)]
         if paragraph.startswith("#") or found:
             path = os.path.join(os.path.dirname(document), found[-1]) if found else None
 

@@ -18,11 +18,11 @@ import sys
 import tarfile
 import tempfile
 import unittest
-import zipfile
 
 import api_examples
 import case_report
 import generated_stubs
+import go_client_cases
 import scripted_log
 from controller_scenario import ControllerScenario
 from local_cluster import WAIT_SECONDS, LocalCluster
@@ -30,7 +30,6 @@ from python_client_cases import PythonClientTest  # noqa: F401 (case_report runs
 
 QUORUMD, GRPCURL, BUF = (os.path.abspath(path) for path in sys.argv[1:4])
 ROOT = generated_stubs.ROOT
-GO_MODULE = "github.com/quorum-log/quorum/client/go"
 # The time limit of one build, without a cache and on a busy machine.
 BUILD_SECONDS = 600
 
@@ -263,52 +262,14 @@ class StubsTest(unittest.TestCase):
         self.check("python", "quorum/v1/log_pb2_grpc.py", google=False)
 
 
-class GoModuleTest(unittest.TestCase):
-    def test_module_builds_and_passes_vet_and_its_tests(self):
-        folder = os.path.join(ROOT, "client", "go")
-        run("go build ./... && go vet ./... && go test ./...", folder=folder)
+class GoModuleTest(go_client_cases.Cases):
+    quorumd, cluster = QUORUMD, CLUSTER
 
     def test_service_config_is_the_one_of_all_languages(self):
         copy = os.path.join(ROOT, "client", "go", "service_config.json")
         self.assertTrue(
             filecmp.cmp(copy, os.path.join(ROOT, "client", "service_config.json"), shallow=False)
         )
-
-    def test_go_get_takes_the_module_from_a_proxy(self):
-        with tempfile.TemporaryDirectory() as folder:
-            self.publish(os.path.join(folder, "proxy", GO_MODULE, "@v"), "v0.1.0")
-            # The other packages come from the cache that the build of the module has filled.
-            downloads = os.path.join(run("go env GOMODCACHE").strip(), "cache", "download")
-            user = os.path.join(folder, "user")
-            os.mkdir(user)
-            settings = {
-                "GOPROXY": f"file://{folder}/proxy,file://{downloads}",
-                "GOMODCACHE": os.path.join(folder, "modules"),
-                "GOFLAGS": "-modcacherw",
-                # The checksum database does not know an unpublished module.
-                "GOSUMDB": "off",
-            }
-            run(f"go mod init example.com/user && go get {GO_MODULE}/quorum/v1@v0.1.0",
-                folder=user, **settings)
-            listed = run(f"go list {GO_MODULE}/...", folder=user, **settings).split()
-            self.assertIn(f"{GO_MODULE}/quorum/v1", listed)
-
-    def publish(self, folder, version):
-        """Writes the files of the module as a proxy serves them."""
-        os.makedirs(folder)
-        source = os.path.join(ROOT, "client", "go")
-        with open(os.path.join(folder, f"{version}.info"), "w", encoding="utf-8") as stream:
-            json.dump({"Version": version}, stream)
-        with open(os.path.join(source, "go.mod"), "rb") as stream:
-            module = stream.read()
-        with open(os.path.join(folder, f"{version}.mod"), "wb") as stream:
-            stream.write(module)
-        with zipfile.ZipFile(os.path.join(folder, f"{version}.zip"), "w") as archive:
-            for place, _, names in os.walk(source):
-                for name in names:
-                    path = os.path.join(place, name)
-                    inner = os.path.relpath(path, source)
-                    archive.write(path, f"{GO_MODULE}@{version}/{inner}")
 
 
 class BenchmarkLoopsTest(unittest.TestCase):

@@ -1,0 +1,158 @@
+package quorum
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"golang.org/x/sync/semaphore"
+)
+
+// Committed describes an append that is in the log for good.
+type Committed struct {
+	Topic     string
+	Partition uint32
+	// Offset is that of the first record. The others have the offsets that follow.
+	Offset int64
+	// Next is the position behind the last record.
+	Next Position
+}
+
+// Pending is an append whose outcome may still be open.
+type Pending struct {
+	writer *Writer
+	// Closed when the result is set.
+	done      chan struct{}
+	committed Committed
+	err       error
+
+	records  []*pb.Record
+	bytes    int
+	expected *int64
+	deadline time.Time
+	// The part of the buffer that the append holds.
+	share int64
+	// Whether Flush must report a failure.
+	unwatched bool
+	// Whether it needs a batch of its own.
+	apart bool
+}
+
+// Done returns a channel that is closed when the append has its outcome.
+func (p *Pending) Done() <-chan struct{} { return p.done }
+
+// Wait returns the outcome. If the context ends first, the error is [ErrUnknown], the append goes
+// on, and Wait may be called again.
+func (p *Pending) Wait(ctx context.Context) (Committed, error) {
+	if !p.await(ctx) {
+		return Committed{}, p.writer.describe(interrupted(ctx, nil).with(ErrUnknown))
+	}
+	return p.committed, p.err
+}
+
+// await reports whether the append has its outcome.
+func (p *Pending) await(ctx context.Context) bool {
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// buffer holds the appends without an outcome, for any number of writers.
+type buffer struct {
+	client  *Client
+	options ProducerOptions
+	room    *semaphore.Weighted
+	// Ends when the producer or its client is closed.
+	life context.Context
+	end  context.CancelCauseFunc
+
+	// Also guards the queues of the writers.
+	mutex  sync.Mutex
+	open   map[*Pending]struct{}
+	closed bool
+	// The first failure of a Send that no Flush has returned.
+	unreported error
+}
+
+func newBuffer(c *Client, options ProducerOptions) *buffer {
+	b := &buffer{client: c, options: options, open: map[*Pending]struct{}{},
+		room: semaphore.NewWeighted(int64(options.BufferBytes))}
+	b.life, b.end = context.WithCancelCause(c.life)
+	return b
+}
+
+// The memory that a record takes in addition to its bytes.
+const recordOverhead = 384
+
+// reserve waits until the buffer has room for the append.
+func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
+	if ctx.Err() != nil {
+		return interrupted(ctx, nil)
+	}
+	share := int64(min(p.bytes+recordOverhead*len(p.records), b.options.BufferBytes))
+	if !b.room.TryAcquire(share) {
+		// Close needs no case of its own, because it frees all room.
+		ctx, cancel := context.WithDeadline(ctx, p.deadline)
+		defer cancel()
+		if b.room.Acquire(ctx, share) != nil {
+			failure := interrupted(ctx, nil)
+			failure.Message = "the producer's buffer is full"
+			return failure
+		}
+	}
+	p.share = share
+	return nil
+}
+
+// settle gives an append its outcome. The caller holds the mutex.
+func (b *buffer) settle(p *Pending, committed Committed, err error) {
+	p.committed, p.err, p.records = committed, err, nil
+	if p.unwatched && b.unreported == nil {
+		b.unreported = err
+	}
+	delete(b.open, p)
+	b.room.Release(p.share)
+	close(p.done)
+}
+
+func (b *buffer) flush(ctx context.Context) error {
+	b.mutex.Lock()
+	open := slices.Collect(maps.Keys(b.open))
+	b.mutex.Unlock()
+	var failed error
+	for _, p := range open {
+		if !p.await(ctx) {
+			return interrupted(ctx, nil).with(ErrUnknown).during("flush")
+		}
+		if p.unwatched && p.err != nil {
+			// A Flush in another goroutine may take the first failure.
+			failed = p.err
+		}
+	}
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	if b.unreported != nil {
+		failed, b.unreported = b.unreported, nil
+	}
+	return failed
+}
+
+func (b *buffer) close(ctx context.Context) error {
+	b.mutex.Lock()
+	b.closed = true
+	b.mutex.Unlock()
+	defer b.end(ErrClosed)
+	// The end of the buffer's life decides all appends at once.
+	defer context.AfterFunc(ctx, func() { b.end(ErrClosed) })()
+	return b.flush(context.WithoutCancel(ctx))
+}

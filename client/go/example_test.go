@@ -1,0 +1,138 @@
+package quorum_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+
+	quorum "github.com/quorum-log/quorum/client/go"
+)
+
+func Example() {
+	ctx := context.Background()
+	client, err := quorum.Connect(ctx, nodes()) // "HOST:PORT,HOST:PORT,HOST:PORT"
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.CreateTopic(ctx, "orders", &quorum.TopicOptions{Partitions: 3}); err != nil {
+		log.Fatal(err)
+	}
+
+	producer, err := client.Producer(ctx, "orders", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer producer.Close(ctx)
+	paid, err := producer.Put(ctx, "order-17", []byte("paid"))
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	options := &quorum.TailOptions{UntilEnd: true}
+	for entry, err := range client.Tail(ctx, "orders", paid.Partition, options) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%s is %s\n", entry.Key, entry.Value)
+	}
+	// Output: order-17 is paid
+}
+
+// This example is compiled, but not run, because it needs a secured cluster.
+func ExampleConnect_secured() {
+	client, err := quorum.Connect(context.Background(), os.Getenv("QUORUM_BOOTSTRAP"),
+		quorum.WithTLSDir("/etc/quorum/tls"), quorum.WithTokenFile("/var/run/secrets/quorum/token"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+}
+
+// Send does not wait, so records share batches.
+func ExampleProducer_Send() {
+	ctx, client := context.Background(), clientWithTopic("clicks")
+	defer client.Close()
+	producer := must(client.Producer(ctx, "clicks", nil))
+	for i := range 10_000 {
+		producer.Send(ctx, quorum.Record{Value: fmt.Append(nil, "click ", i)})
+	}
+	// Close waits for all records, and returns the first failure.
+	fmt.Println(producer.Close(ctx))
+	// Output: <nil>
+}
+
+// A controller takes the name first and reads afterwards, so it knows all earlier decisions.
+func ExampleClient_NamedProducer() {
+	ctx, client := context.Background(), clientWithTopic("shards")
+	defer client.Close()
+	old := must(client.NamedProducer(ctx, "shards", 0, "controller", nil))
+	must(old.Put(ctx, "shard-1", []byte("node-a")))
+
+	controller := must(client.NamedProducer(ctx, "shards", 0, "controller", nil))
+	state := must(client.Table(ctx, "shards", 0, nil))
+	defer state.Close()
+	if _, decided := state.Get("shard-2"); !decided {
+		decision := must(controller.Put(ctx, "shard-2", []byte("node-b")))
+		check(state.WaitFor(ctx, decision))
+	}
+
+	_, err := old.Put(ctx, "shard-2", []byte("node-c"))
+	fmt.Println("refused:", errors.Is(err, quorum.ErrRefused))
+	fmt.Println("fenced:", errors.Is(err, quorum.ErrFenced))
+	for shard, node := range state.All() {
+		fmt.Printf("%s on %s\n", shard, node)
+	}
+	// Output:
+	// refused: true
+	// fenced: true
+	// shard-1 on node-a
+	// shard-2 on node-b
+}
+
+func ExampleWriter_AppendIf() {
+	ctx, client := context.Background(), clientWithTopic("seats")
+	defer client.Close()
+	seats := must(client.Producer(ctx, "seats", nil)).Partition(0)
+	table := must(client.Table(ctx, "seats", 0, nil))
+	read := table.State().Position
+	for _, guest := range []string{"first", "second"} {
+		_, err := seats.AppendIf(ctx, read.Offset, quorum.Record{Key: []byte("1A"), Value: []byte(guest)})
+		var failure *quorum.Error
+		switch {
+		case err == nil:
+			fmt.Println(guest, "has the seat")
+		case errors.Is(err, quorum.ErrUnknown):
+			fmt.Println(guest, "must read the log to find out")
+		case errors.As(err, &failure):
+			fmt.Println(guest, "was refused with", failure.Reason)
+		}
+	}
+	// Output:
+	// first has the seat
+	// second was refused with OFFSET_MISMATCH
+}
+
+// A reader that saves the position of its last entry continues without a gap or a repeat.
+func ExampleFrom() {
+	ctx, client := context.Background(), clientWithTopic("jobs")
+	defer client.Close()
+	jobs := must(client.Producer(ctx, "jobs", nil)).Partition(0)
+	must(jobs.Append(ctx, quorum.Record{Value: []byte("build")}, quorum.Record{Value: []byte("test")}))
+
+	var saved quorum.Position
+	for range 2 {
+		options := &quorum.TailOptions{Start: quorum.From(saved)}
+		for entry, err := range client.Tail(ctx, "jobs", 0, options) {
+			check(err)
+			fmt.Printf("%s\n", entry.Value)
+			saved = entry.Next
+			break
+		}
+	}
+	// Output:
+	// build
+	// test
+}

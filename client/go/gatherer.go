@@ -1,0 +1,294 @@
+package quorum
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+const (
+	// A stream carries one request at a time.
+	streamsMax = 4
+	// A node ends a stream that is idle for a second.
+	streamIdleMax     = 500 * time.Millisecond
+	requestBytesMax   = 1 << 20
+	requestBatchesMax = 1000
+	// How long no stream is tried after a node did not know the call.
+	olderNodeMemory = time.Minute
+)
+
+// attempt is one try of one batch. Its entry never changes, because a request may outlast its
+// caller's wait.
+type attempt struct {
+	at      partitionName
+	topicID uint64
+	entry   *pb.AppendBatchRequest_Partition
+	bytes   int
+	timeout time.Duration
+	result  chan result
+}
+
+type result struct {
+	committed *pb.AppendBatchResponse_Committed
+	// Its outcome is that of this attempt alone.
+	failure *Error
+	// Whether the failure is that of a gathered request as a whole.
+	shared bool
+}
+
+// gatherer sends the batches of all writers of a client, many in one request, on streams that stay
+// open while there is work.
+type gatherer struct {
+	client *Client
+	// Has a value for each idle goroutine that is told of work.
+	wake chan struct{}
+
+	mutex   sync.Mutex
+	queue   []*attempt
+	workers int
+	// The workers that wait and have not been told of work.
+	idle int
+	// The workers that will look at the queue before they send anything.
+	coming     int
+	olderUntil time.Time
+}
+
+// send returns as soon as the context ends. An attempt that goes alone has a call of its own.
+func (g *gatherer) send(ctx context.Context, try attempt, alone bool) result {
+	if alone {
+		answer, failure := g.call(ctx, g.requestOf([]*attempt{&try}))
+		if failure != nil {
+			return result{failure: failure}
+		}
+		return resultOf(entriesOf(answer)[try.at])
+	}
+	try.result = make(chan result, 1)
+	g.mutex.Lock()
+	g.queue = append(g.queue, &try)
+	g.summon()
+	g.mutex.Unlock()
+	select {
+	case r := <-try.result:
+		return r
+	case <-ctx.Done():
+	}
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	if i := slices.Index(g.queue, &try); i >= 0 {
+		g.queue = slices.Delete(g.queue, i, i+1)
+		return result{failure: interrupted(ctx, nil).with(ErrRefused)}
+	}
+	return result{failure: interrupted(ctx, nil).with(ErrUnknown)}
+}
+
+// summon sends a worker to the queue, unless one is on its way or all are busy. The caller holds
+// the mutex.
+func (g *gatherer) summon() {
+	switch {
+	case g.coming > 0 || len(g.queue) == 0:
+	case g.idle > 0:
+		g.idle--
+		g.coming++
+		g.wake <- struct{}{}
+	case g.workers < streamsMax && g.client.spawn(g.work):
+		g.workers++
+		g.coming++
+	}
+}
+
+func (g *gatherer) work() {
+	var stream appendStream
+	defer stream.close()
+	for summoned := true; ; summoned = false {
+		tries := g.take(summoned)
+		for ; tries == nil; tries = g.take(true) {
+			if !g.rest() {
+				return
+			}
+		}
+		answer, failure := g.exchange(&stream, g.requestOf(tries))
+		entries := entriesOf(answer)
+		for _, try := range tries {
+			if failure != nil {
+				try.result <- result{failure: failure, shared: true}
+			} else {
+				try.result <- resultOf(entries[try.at])
+			}
+		}
+	}
+}
+
+// take returns the attempts of the next request. If there are none, the worker counts as idle.
+func (g *gatherer) take(summoned bool) (tries []*attempt) {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	if summoned {
+		g.coming--
+	}
+	bytes, named := 0, map[partitionName]bool{}
+	for _, try := range g.queue {
+		bytes += try.bytes
+		full := bytes > requestBytesMax || len(tries) == requestBatchesMax
+		// Two producers may write to one partition, which a request must not name twice.
+		if len(tries) > 0 && (full || named[try.at]) {
+			break
+		}
+		tries, named[try.at] = append(tries, try), true
+	}
+	g.queue = slices.Delete(g.queue, 0, len(tries))
+	if tries == nil {
+		g.idle++
+	}
+	g.summon()
+	return tries
+}
+
+// rest waits for work. It returns false if the worker must end.
+func (g *gatherer) rest() bool {
+	select {
+	case <-g.wake:
+		return true
+	case <-time.After(streamIdleMax):
+	case <-g.client.life.Done():
+	}
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	select {
+	case <-g.wake:
+		return true
+	default:
+		g.idle--
+		g.workers--
+		return false
+	}
+}
+
+func (g *gatherer) requestOf(tries []*attempt) *pb.AppendBatchRequest {
+	request := &pb.AppendBatchRequest{ClusterId: g.client.clusterID}
+	timeout := attemptTimeout
+	var topic *pb.AppendBatchRequest_Topic
+	for _, try := range tries {
+		if topic == nil || topic.Topic != try.at.topic || topic.GetTopicId() != try.topicID {
+			topic = &pb.AppendBatchRequest_Topic{Topic: try.at.topic, TopicId: unlessZero(try.topicID)}
+			request.Topics = append(request.Topics, topic)
+		}
+		topic.Partitions = append(topic.Partitions, try.entry)
+		timeout = min(timeout, try.timeout)
+	}
+	request.Timeout = durationpb.New(timeout)
+	return request
+}
+
+// exchange uses the stream, or AppendBatch while the cluster has an older node.
+func (g *gatherer) exchange(
+	stream *appendStream, request *pb.AppendBatchRequest,
+) (*pb.AppendBatchResponse, *Error) {
+	g.mutex.Lock()
+	older := time.Now().Before(g.olderUntil)
+	g.mutex.Unlock()
+	if !older {
+		answer, failure := stream.exchange(g.client, request)
+		if failure == nil || failure.Code != codes.Unimplemented {
+			return answer, failure
+		}
+		g.mutex.Lock()
+		g.olderUntil = time.Now().Add(olderNodeMemory)
+		g.mutex.Unlock()
+	}
+	return g.call(g.client.life, request)
+}
+
+func (g *gatherer) call(
+	ctx context.Context, request *pb.AppendBatchRequest,
+) (*pb.AppendBatchResponse, *Error) {
+	ctx, cancel := context.WithTimeout(ctx, request.Timeout.AsDuration()+answerGrace)
+	defer cancel()
+	var node peer.Peer
+	answer, err := g.client.log.AppendBatch(ctx, request, grpc.Peer(&node))
+	switch {
+	case err == nil:
+		return answer, nil
+	case node.Addr == nil:
+		// The call never had a connection.
+		return nil, errorOf(status.Convert(err)).with(ErrRefused)
+	}
+	return nil, appendErrorOf(status.Convert(err))
+}
+
+// appendStream opens a stream when it needs one.
+type appendStream struct {
+	stream pb.LogService_AppendStreamClient
+	cancel context.CancelFunc
+}
+
+func (s *appendStream) close() {
+	if s.cancel != nil {
+		s.cancel()
+	}
+	*s = appendStream{}
+}
+
+func (s *appendStream) exchange(
+	c *Client, request *pb.AppendBatchRequest,
+) (answer *pb.AppendBatchResponse, failure *Error) {
+	var ctx context.Context
+	if s.stream == nil {
+		ctx, s.cancel = context.WithCancel(c.life)
+	}
+	watch := time.AfterFunc(request.Timeout.AsDuration()+answerGrace, s.cancel)
+	defer func() {
+		late := !watch.Stop()
+		if late && failure != nil && failure.Code == codes.Canceled {
+			failure.Code, failure.Message = codes.DeadlineExceeded, "no answer in time: "+failure.Message
+		}
+		if late || failure != nil {
+			s.close()
+		}
+	}()
+	var err error
+	if s.stream == nil {
+		if s.stream, err = c.log.AppendStream(ctx); err != nil {
+			return nil, errorOf(status.Convert(err)).with(ErrRefused)
+		}
+	}
+	// After io.EOF, Recv tells why the stream has ended.
+	if err = s.stream.Send(request); err == nil || err == io.EOF {
+		answer, err = s.stream.Recv()
+	}
+	if err != nil {
+		return nil, appendErrorOf(status.Convert(err))
+	}
+	return answer, nil
+}
+
+func entriesOf(answer *pb.AppendBatchResponse) map[partitionName]*pb.AppendBatchResponse_Partition {
+	entries := map[partitionName]*pb.AppendBatchResponse_Partition{}
+	for _, topic := range answer.GetTopics() {
+		for _, entry := range topic.Partitions {
+			entries[partitionName{topic.Topic, entry.GetPartition()}] = entry
+		}
+	}
+	return entries
+}
+
+func resultOf(entry *pb.AppendBatchResponse_Partition) result {
+	switch committed := entry.GetCommitted(); {
+	case committed != nil && committed.BaseOffset != nil:
+		return result{committed: committed}
+	case entry.GetRefused() != nil:
+		return result{failure: errorOf(status.FromProto(entry.GetRefused())).with(ErrRefused)}
+	case entry.GetUnknown() != nil:
+		return result{failure: errorOf(status.FromProto(entry.GetUnknown())).with(ErrUnknown)}
+	}
+	return result{failure: &Error{
+		Code: codes.Internal, Message: "the node's answer has no outcome", outcome: ErrUnknown}}
+}

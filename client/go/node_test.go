@@ -1,0 +1,237 @@
+package quorum_test
+
+// Tests with a real node. tests/integration/go_client_cases.py has those with a cluster.
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"maps"
+	"reflect"
+	"testing"
+	"time"
+
+	quorum "github.com/quorum-log/quorum/client/go"
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"github.com/quorum-log/quorum/client/go/quorumtest"
+	"go.uber.org/goleak"
+)
+
+// The node of the examples; nil until one needs it.
+var shared *quorumtest.Node
+
+func TestMain(m *testing.M) {
+	m.Run()
+	if shared != nil {
+		check(shared.Stop())
+	}
+	// Every test of the package has closed its client, and many have closed nothing else.
+	check(goleak.Find())
+}
+
+func nodes() string {
+	if shared == nil {
+		shared = must(quorumtest.Run(context.Background()))
+	}
+	return shared.Address
+}
+
+func clientWithTopic(topic string) *quorum.Client {
+	client := must(quorum.Connect(context.Background(), nodes()))
+	check(client.CreateTopic(context.Background(), topic, nil))
+	return client
+}
+
+func check(err error) {
+	if err != nil {
+		log.Panic(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func expect(t *testing.T, err error, targets ...error) {
+	t.Helper()
+	for _, target := range targets {
+		if !errors.Is(err, target) {
+			t.Errorf("got %v, want %v", err, target)
+		}
+	}
+}
+
+func readAll(
+	t *testing.T, client *quorum.Client, partition uint32, start quorum.Start,
+) (entries []quorum.Entry, _ error) {
+	options := &quorum.TailOptions{Start: start, UntilEnd: true}
+	for entry, err := range client.Tail(t.Context(), "t", partition, options) {
+		if err != nil {
+			return entries, err
+		}
+		entries = append(entries, entry)
+	}
+	return entries, nil
+}
+
+func TestRecordsComeBackAsTheyWere(t *testing.T) {
+	client := quorumtest.Start(t, "--record-bytes-max=6MiB", "--batch-bytes-max=8MiB").Connect(t)
+	ctx, then := t.Context(), time.UnixMilli(1234)
+	check(client.CreateTopic(ctx, "t", nil))
+	records := []quorum.Record{
+		{Time: then},
+		{Key: []byte{}, Value: []byte{}, Time: then},
+		{Key: []byte{0xFF}, Time: then, Headers: []quorum.Header{
+			{Name: "a"}, {Name: "a", Value: []byte{}}}},
+		{Value: bytes.Repeat([]byte("v"), 5<<20), Time: then},
+	}
+	committed := must(must(client.Producer(ctx, "t", nil)).Partition(0).Append(ctx, records...))
+	entries := must(readAll(t, client, 0, quorum.Start{}))
+	if len(entries) != len(records) || entries[3].Next != committed.Next {
+		t.Fatalf("got %d entries for %v", len(entries), committed)
+	}
+	for i, entry := range entries {
+		if !reflect.DeepEqual(entry.Record, records[i]) || entry.Offset != committed.Offset+int64(i) {
+			t.Errorf("record %d differs", i)
+		}
+	}
+	for i, c := range []struct {
+		start quorum.Start
+		want  int
+	}{
+		{quorum.FromLatest(), 0}, {quorum.From(committed.Next), 0}, {quorum.FromOffset(1000), 0},
+		{quorum.From(entries[1].Next), 2}, {quorum.FromTime(time.Now().Add(time.Hour)), 0},
+		{quorum.FromTime(then), 4},
+	} {
+		if got, err := readAll(t, client, 0, c.start); len(got) != c.want || err != nil {
+			t.Errorf("start %d: got %d entries and %v", i, len(got), err)
+		}
+	}
+}
+
+func TestBadInputIsRefusedAndTheWriterGoesOn(t *testing.T) {
+	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
+	compact := &quorum.TopicOptions{Config: map[string]string{"cleanup.policy": "compact"}}
+	check(client.CreateTopic(ctx, "t", compact))
+	expect(t, client.CreateTopic(ctx, "t", nil), quorum.ErrTopicExists, quorum.ErrRefused)
+	expect(t, client.CreateTopic(ctx, "no name", nil), quorum.ErrRefused)
+	_, err := client.Producer(ctx, "absent", nil)
+	expect(t, err, quorum.ErrNotFound)
+	_, err = client.Table(ctx, "t", 1, nil)
+	expect(t, err, quorum.ErrNotFound)
+	_, err = readAll(t, client, 1, quorum.Start{})
+	expect(t, err, quorum.ErrNotFound)
+	producer := must(client.Producer(ctx, "t", nil))
+	_, err = producer.Partition(1).Put(ctx, "k", nil)
+	expect(t, err, quorum.ErrNotFound, quorum.ErrRefused)
+	key := []byte("k")
+	for _, c := range []struct {
+		records []quorum.Record
+		reason  string
+	}{
+		{nil, "INVALID_REQUEST"},
+		{[]quorum.Record{{}}, "INVALID_REQUEST"},
+		{[]quorum.Record{{Key: key, Headers: []quorum.Header{{Name: "\xFF"}}}}, "INVALID_REQUEST"},
+		{[]quorum.Record{{Key: key, Value: make([]byte, 2<<20)}}, "RECORD_TOO_LARGE"},
+		{[]quorum.Record{{Key: key, Value: make([]byte, 17<<20)}}, "RECORD_TOO_LARGE"},
+	} {
+		_, err := producer.Partition(0).Append(ctx, c.records...)
+		if expect(t, err, quorum.ErrRefused); quorum.Reason(err) != c.reason {
+			t.Errorf("got %v, want %s", err, c.reason)
+		}
+		must(producer.Put(ctx, "k", nil))
+	}
+	if entries := must(readAll(t, client, 0, quorum.Start{})); len(entries) != 5 {
+		t.Errorf("got %v", entries)
+	}
+}
+
+func TestRecordsWithoutAKeyTakeTurns(t *testing.T) {
+	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
+	check(client.CreateTopic(ctx, "t", &quorum.TopicOptions{Partitions: 3}))
+	producer, used := must(client.Producer(ctx, "t", nil)), map[uint32]bool{}
+	for range 3 {
+		used[must(producer.Append(ctx, quorum.Record{})).Partition] = true
+	}
+	if len(used) != 3 {
+		t.Errorf("got %v", used)
+	}
+}
+
+func TestASavedTableCatchesUpThroughASnapshot(t *testing.T) {
+	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
+	compact := &quorum.TopicOptions{Config: map[string]string{"cleanup.policy": "compact"}}
+	compact.Config["segment.bytes"] = "4096"
+	check(client.CreateTopic(ctx, "t", compact))
+	producer := must(client.Producer(ctx, "t", nil))
+	must(producer.Put(ctx, "gone", []byte("1")))
+	must(producer.Put(ctx, "same", nil))
+	saved := must(client.Table(ctx, "t", 0, nil)).State()
+	must(producer.Delete(ctx, "gone"))
+	must(producer.Put(ctx, "new", []byte("2")))
+	compactNow(t, client, saved.Position)
+
+	changes := map[string]string{}
+	note := func(key string, value []byte) { changes[key] += fmt.Sprintf("%#v", value) }
+	table := must(client.Table(ctx, "t", 0, &quorum.TableOptions{Saved: saved, OnChange: note}))
+	want := map[string]string{"gone": "[]byte(nil)", "new": "[]byte{0x32}"}
+	if _, same := table.Get("same"); !maps.Equal(changes, want) || !same || table.Len() != 2 {
+		t.Errorf("got %v and %v", changes, table.State())
+	}
+	if first := must(readAll(t, client, 0, quorum.Start{}))[0]; first.Next.Offset != 0 {
+		t.Errorf("the tail began with %v instead of the snapshot", first)
+	}
+}
+
+// compactNow appends tombstones until the log no longer has the position.
+func compactNow(t *testing.T, client *quorum.Client, position quorum.Position) {
+	producer := must(client.Producer(t.Context(), "t", nil))
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		if _, err := readAll(t, client, 0, quorum.From(position)); err != nil {
+			expect(t, err, quorum.ErrRecordsGone)
+			return
+		}
+		must(producer.Append(t.Context(), quorum.Record{Key: make([]byte, 4096)}))
+	}
+	t.Fatal("the log was not compacted")
+}
+
+func TestNothingOutlivesItsTopic(t *testing.T) {
+	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
+	check(client.CreateTopic(ctx, "t", nil))
+	producer := must(client.Producer(ctx, "t", nil))
+	old := must(producer.Put(ctx, "k", nil)).Next
+	table := must(client.Table(ctx, "t", 0, nil))
+	must(pb.NewAdminServiceClient(client.Conn()).CreateTopic(
+		ctx, &pb.CreateTopicRequest{Name: "t", ReplaceTopicId: &old.TopicID}))
+	<-table.Done()
+	expect(t, table.Err(), quorum.ErrTopicReplaced)
+	_, err := producer.Put(ctx, "k", nil)
+	expect(t, err, quorum.ErrTopicReplaced, quorum.ErrRefused)
+	_, err = readAll(t, client, 0, quorum.From(old))
+	expect(t, err, quorum.ErrTopicReplaced)
+	_, err = client.NamedProducer(ctx, "t", 0, "name", &quorum.ProducerOptions{TopicID: old.TopicID})
+	expect(t, err, quorum.ErrTopicReplaced)
+}
+
+func TestCloseAndContextsEndReaders(t *testing.T) {
+	client := quorumtest.Start(t).Connect(t)
+	check(client.CreateTopic(t.Context(), "t", nil))
+	must(must(client.Producer(t.Context(), "t", nil)).Put(t.Context(), "k", nil))
+	table := must(client.Table(t.Context(), "t", 0, nil))
+	lastError := func(ctx context.Context, end func()) (last error) {
+		for _, last = range client.Tail(ctx, "t", 0, nil) {
+			end()
+		}
+		return last
+	}
+	expect(t, lastError(context.WithCancel(t.Context())), context.Canceled)
+	expect(t, lastError(t.Context(), func() { check(client.Close()) }), quorum.ErrClosed)
+	expect(t, table.Err(), quorum.ErrClosed)
+	_, err := client.Table(t.Context(), "t", 0, nil)
+	expect(t, err, quorum.ErrClosed)
+	expect(t, client.CreateTopic(t.Context(), "u", nil), quorum.ErrClosed, quorum.ErrRefused)
+}

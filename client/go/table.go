@@ -1,0 +1,318 @@
+package quorum
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+)
+
+// ErrTableFull means that the rows of a table need more than [TableOptions.BytesMax].
+var ErrTableFull = errors.New("the table is full")
+
+// TableOptions are the options of [Client.Table].
+type TableOptions struct {
+	// OnChange is called after a key has got a value, and with nil after it was deleted. It tells
+	// every difference, from the first record on, also the keys that a snapshot no longer has. It
+	// runs on the table's goroutine, so it must not call Sync, WaitFor or a Close.
+	OnChange func(key string, value []byte)
+	// Keep chooses the keys of the table. By default it has all.
+	Keep func(key string) bool
+	// BytesMax limits the memory of the rows, 4 GiB by default. A snapshot that is being loaded may
+	// take as much again.
+	BytesMax int64
+	// Saved is an earlier [Table.State] of the same partition, from which the table continues.
+	Saved TableState
+}
+
+// TableState is the result of all records below its position.
+type TableState struct {
+	Position Position
+	Rows     map[string][]byte
+}
+
+// Table holds the last value of each key of a partition, and follows the log in a goroutine. It is
+// made for topics with cleanup.policy=compact. Do not change the values that it returns.
+//
+// The rows are always the result of all records below some offset. A snapshot is loaded aside, and
+// replaces them in one step. Records without a key are ignored. If retention deletes records that
+// the table has not read, it drops all rows, because it may have missed tombstones.
+//
+// A table that has failed keeps its last rows, which then grow stale. Watch [Table.Done].
+type Table struct {
+	client  *Client
+	at      partitionName
+	options TableOptions
+	end     context.CancelCauseFunc
+	done    chan struct{}
+
+	// The table's goroutine is the only one that writes these, so it reads them without the mutex.
+	mutex sync.RWMutex
+	shown rows
+	// The position up to which OnChange has been called.
+	told Position
+	// Closed and replaced when told moves.
+	moved chan struct{}
+	err   error
+
+	// The rows after a reset, until they are as new as the shown ones.
+	aside *rows
+}
+
+type rows struct {
+	TableState
+	bytes int64
+}
+
+// The memory that a row takes in addition to its key and value.
+const rowOverhead = 96
+
+func bytesOfRow(key string, value []byte) int64 {
+	if value == nil {
+		return 0
+	}
+	return int64(rowOverhead + len(key) + len(value))
+}
+
+// Table returns when the table has every append that was acknowledged before the call. The context
+// limits only this call, and the options may be nil. Close the table when you are done.
+func (c *Client) Table(
+	ctx context.Context, topic string, partition uint32, options *TableOptions,
+) (*Table, error) {
+	t := newTable(c, partitionName{topic, partition}, orZero(options))
+	var life context.Context
+	life, t.end = context.WithCancelCause(c.life)
+	// If the log ends with a record of the system, the table learns that only from a heartbeat.
+	s := &streams{client: c, at: t.at, cursor: newCursor(From(t.told)), to: t, heartbeat: time.Second}
+	run := func() { t.fail(s.follow(life)) }
+	if !c.spawn(run) {
+		run()
+	}
+	if err := t.Sync(ctx); err != nil {
+		t.Close()
+		return nil, err
+	}
+	return t, nil
+}
+
+// newTable returns a reader that any cursor may feed.
+func newTable(c *Client, at partitionName, options TableOptions) *Table {
+	saved := options.Saved
+	options.Saved, options.BytesMax = TableState{}, cmp.Or(options.BytesMax, 4<<30)
+	t := &Table{client: c, at: at, options: options, told: saved.Position,
+		done: make(chan struct{}), moved: make(chan struct{})}
+	t.shown.TableState = TableState{saved.Position, make(map[string][]byte, len(saved.Rows))}
+	for key, value := range saved.Rows {
+		// Some encodings, such as gob, turn an empty value into nil.
+		if value == nil {
+			value = []byte{}
+		}
+		t.shown.Rows[key] = value
+		t.shown.bytes += bytesOfRow(key, value)
+	}
+	return t
+}
+
+// Get returns the value of a key, and whether it has one.
+func (t *Table) Get(key string) ([]byte, bool) {
+	t.mutex.RLock()
+	defer t.mutex.RUnlock()
+	value, found := t.shown.Rows[key]
+	return value, found
+}
+
+// Len returns the number of keys.
+func (t *Table) Len() int {
+	t.mutex.RLock()
+	defer t.mutex.RUnlock()
+	return len(t.shown.Rows)
+}
+
+// All returns the rows as they are when the loop begins, in the order of their keys.
+func (t *Table) All() iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		all := t.State().Rows
+		for _, key := range slices.Sorted(maps.Keys(all)) {
+			if !yield(key, all[key]) {
+				return
+			}
+		}
+	}
+}
+
+// State returns a copy of the rows with their position, for [TableOptions.Saved] or for
+// [Writer.AppendIf].
+func (t *Table) State() TableState {
+	t.mutex.RLock()
+	defer t.mutex.RUnlock()
+	return TableState{t.shown.Position, maps.Clone(t.shown.Rows)}
+}
+
+// Sync waits until the table has every append that was acknowledged before the call. It needs a
+// leader.
+func (t *Table) Sync(ctx context.Context) error {
+	t.mutex.RLock()
+	topicID, err := t.told.TopicID, t.err
+	t.mutex.RUnlock()
+	if err != nil {
+		return err
+	}
+	end, failure := t.client.endOf(ctx, t.at, topicID)
+	if failure != nil {
+		return t.describe(failure)
+	}
+	return t.await(ctx, end)
+}
+
+// WaitFor waits until the table has an append of its partition. It makes no call.
+func (t *Table) WaitFor(ctx context.Context, own Committed) error {
+	if at := (partitionName{own.Topic, own.Partition}); at != t.at {
+		return t.describe(invalid("the append went to " + at.String()))
+	}
+	return t.await(ctx, own.Next)
+}
+
+// await needs the epoch too. After a recovery, the table may be beyond the offset with records that
+// are lost. It then reads on until it is told so.
+func (t *Table) await(ctx context.Context, goal Position) error {
+	for {
+		t.mutex.RLock()
+		at, moved, err := t.told, t.moved, t.err
+		t.mutex.RUnlock()
+		switch {
+		case err != nil:
+			return err
+		case at.TopicID != goal.TopicID && at.TopicID != 0 && goal.TopicID != 0:
+			return t.describe(&Error{Code: codes.FailedPrecondition, Reason: "TOPIC_REPLACED",
+				Message: "the topic was restored or created again; make a new table"})
+		case at.Offset >= goal.Offset && (at.LastEpoch == 0 || at.LastEpoch >= goal.LastEpoch):
+			return nil
+		}
+		select {
+		case <-moved:
+		case <-t.done:
+		case <-ctx.Done():
+			failure := interrupted(ctx, nil)
+			failure.Message = fmt.Sprintf("it is at offset %d, and needs %d", at.Offset, goal.Offset)
+			return t.describe(failure)
+		}
+	}
+}
+
+// Done returns a channel that is closed when the table no longer follows the log.
+func (t *Table) Done() <-chan struct{} { return t.done }
+
+// Err returns nil while the table follows the log, and then the reason why it has stopped. After
+// [ErrTopicReplaced] or [ErrRecordsLost], make a new table without a saved state.
+func (t *Table) Err() error {
+	t.mutex.RLock()
+	defer t.mutex.RUnlock()
+	return t.err
+}
+
+// Close stops the table, and waits for its goroutine. The rows can still be read.
+func (t *Table) Close() {
+	t.end(ErrClosed)
+	<-t.done
+}
+
+func (t *Table) describe(failure *Error) error {
+	return failure.during("table of " + t.at.String())
+}
+
+func (t *Table) fail(failure *Error) {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	t.err, t.aside = t.describe(failure), nil
+	t.end(ErrClosed)
+	close(t.done)
+}
+
+func (t *Table) entry(entry Entry) error {
+	key := string(entry.Key)
+	if entry.Key == nil || t.options.Keep != nil && !t.options.Keep(key) {
+		return nil
+	}
+	into := cmp.Or(t.aside, &t.shown)
+	old := into.Rows[key]
+	if old == nil && entry.Value == nil {
+		return nil
+	}
+	size := into.bytes - bytesOfRow(key, old) + bytesOfRow(key, entry.Value)
+	if size > t.options.BytesMax {
+		return fmt.Errorf("%w with %d bytes; keep fewer keys, or raise BytesMax",
+			ErrTableFull, into.bytes)
+	}
+	t.mutex.Lock()
+	into.bytes, into.Position = size, entry.Next
+	if entry.Value == nil {
+		delete(into.Rows, key)
+	} else {
+		into.Rows[key] = entry.Value
+	}
+	t.mutex.Unlock()
+	if t.aside == nil && t.options.OnChange != nil {
+		t.options.OnChange(key, entry.Value)
+	}
+	return nil
+}
+
+func (t *Table) reset(Reset) error {
+	t.aside = &rows{TableState: TableState{Rows: map[string][]byte{}}}
+	return nil
+}
+
+func (*Table) snapshotData([]byte) error {
+	return fmt.Errorf("%w, which has no keys; a table needs cleanup.policy=compact", errUploaded)
+}
+
+func (t *Table) reached(position Position) error {
+	if t.aside != nil {
+		// The snapshot of a replica that lags can be older than the rows. Its log closes the gap. A
+		// later epoch at a lower offset means that a recovery has given up the shown records.
+		shown := t.shown.Position
+		recovered := shown.LastEpoch != 0 && position.LastEpoch > shown.LastEpoch
+		if position.Offset < shown.Offset && !recovered {
+			return nil
+		}
+		t.swap(position)
+	}
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	if position != t.told {
+		t.shown.Position, t.told = position, position
+		close(t.moved)
+		t.moved = make(chan struct{})
+	}
+	return nil
+}
+
+// swap shows the rows that were loaded aside, and tells the differences.
+func (t *Table) swap(position Position) {
+	before := t.shown.Rows
+	t.mutex.Lock()
+	t.shown, t.aside = *t.aside, nil
+	t.shown.Position = position
+	t.mutex.Unlock()
+	if t.options.OnChange == nil {
+		return
+	}
+	for _, key := range slices.Sorted(maps.Keys(before)) {
+		if t.shown.Rows[key] == nil {
+			t.options.OnChange(key, nil)
+		}
+	}
+	for key, value := range t.All() {
+		if old := before[key]; old == nil || !bytes.Equal(old, value) {
+			t.options.OnChange(key, value)
+		}
+	}
+}

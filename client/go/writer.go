@@ -1,0 +1,176 @@
+package quorum
+
+import (
+	"context"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	// The most bytes that a batch adds to the encoding of a record.
+	recordFraming = 5
+	// gRPC would refuse a larger request without the promise that nothing was appended.
+	appendBytesMax = messageBytesMax - 4<<10
+)
+
+// Writer appends to one partition for a producer. Each append is committed, [ErrRefused] or
+// [ErrUnknown].
+//
+//   - Appends get into the log in the order of the calls. One that fails does not stop the later
+//     ones, unless [ProducerOptions.StopAtFailure] is set or the writer ends.
+//   - An append is in the log at most once, however often it was sent.
+//   - The records of one append are in one batch, so the log has all of them or none.
+//   - The writer ends with [ErrTopicReplaced] if the topic is restored or created again.
+//
+// Batches form without a timer: appends gather while the batch before them is on its way. The
+// batches of several partitions share a request, so a partition that loses its majority delays the
+// others once, by six seconds at most.
+type Writer struct {
+	buffer  *buffer
+	at      partitionName
+	topicID uint64
+
+	// The buffer's mutex guards these.
+	queue []*Pending
+	// Whether a goroutine works on the queue.
+	running bool
+	// The answer to all later appends; nil while the writer works.
+	ended *Error
+	// The newest failed attempt since the last commit. It explains why appends wait.
+	trouble *Error
+
+	// Only the goroutine that works on the queue uses it.
+	stamp stamp
+}
+
+// newWriter needs no call, so the identity may come from any source.
+func newWriter(b *buffer, at partitionName, topicID uint64, id identity) *Writer {
+	return &Writer{buffer: b, at: at, topicID: topicID, stamp: stamp{identity: id}}
+}
+
+// Send copies the records and returns without waiting for their outcome. It blocks only while the
+// producer's buffer is full, and the context limits only that wait.
+func (w *Writer) Send(ctx context.Context, records ...Record) *Pending {
+	return w.enqueue(ctx, &Pending{unwatched: true}, records)
+}
+
+// Append waits until the records are committed. If the context ends before they are sent, they are
+// refused. If it ends later, the error is [ErrUnknown], and the writer completes the batch before
+// it sends the next one.
+func (w *Writer) Append(ctx context.Context, records ...Record) (Committed, error) {
+	return w.finish(ctx, w.enqueue(ctx, &Pending{}, records))
+}
+
+// AppendIf is like Append with a condition: the log must reach the offset, and have no record of a
+// client at or above it. Otherwise it fails with [ErrOffsetMismatch]. Name the offset of the
+// [Position] behind the last record that you have read.
+func (w *Writer) AppendIf(ctx context.Context, offset int64, records ...Record) (Committed, error) {
+	return w.finish(ctx, w.enqueue(ctx, &Pending{expected: &offset, apart: true}, records))
+}
+
+// Put appends a record that sets the value of a key. Nil counts as an empty value.
+func (w *Writer) Put(ctx context.Context, key string, value []byte) (Committed, error) {
+	if value == nil {
+		value = []byte{}
+	}
+	return w.Append(ctx, Record{Key: []byte(key), Value: value})
+}
+
+// Delete appends a tombstone for a key.
+func (w *Writer) Delete(ctx context.Context, key string) (Committed, error) {
+	return w.Append(ctx, Record{Key: []byte(key)})
+}
+
+func (w *Writer) enqueue(ctx context.Context, p *Pending, records []Record) *Pending {
+	b := w.buffer
+	p.writer, p.done, p.deadline = w, make(chan struct{}), time.Now().Add(b.options.Timeout)
+	failure := p.fill(records)
+	if failure == nil {
+		failure = b.reserve(ctx, p)
+	}
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	if failure == nil {
+		failure = w.ended
+	}
+	if failure == nil && !b.closed && !w.running {
+		w.running = b.client.spawn(w.run)
+	}
+	if failure == nil && (b.closed || !w.running) {
+		failure = &Error{Code: codes.Canceled, cause: ErrClosed}
+	}
+	if failure != nil {
+		w.fail([]*Pending{p}, failure.with(ErrRefused))
+		return p
+	}
+	b.open[p] = struct{}{}
+	w.queue = append(w.queue, p)
+	return p
+}
+
+// fill refuses records that would spoil a whole request. The node judges all others.
+func (p *Pending) fill(records []Record) *Error {
+	if len(records) == 0 {
+		return invalid("an append needs a record")
+	}
+	for _, record := range records {
+		if slices.ContainsFunc(record.Headers, func(h Header) bool { return !utf8.ValidString(h.Name) }) {
+			return invalid("the name of a header is not UTF-8")
+		}
+		message := record.message()
+		p.records = append(p.records, message)
+		if p.bytes += proto.Size(message) + recordFraming; p.bytes > appendBytesMax {
+			return &Error{Code: codes.InvalidArgument, Reason: "RECORD_TOO_LARGE",
+				Message: "the append does not fit into a request of 16 MiB"}
+		}
+	}
+	return nil
+}
+
+// finish waits for the outcome. If the context ends, it takes the append back if it still can.
+func (w *Writer) finish(ctx context.Context, p *Pending) (Committed, error) {
+	if p.await(ctx) {
+		return p.committed, p.err
+	}
+	w.buffer.mutex.Lock()
+	defer w.buffer.mutex.Unlock()
+	failure := interrupted(ctx, w.trouble)
+	if i := slices.Index(w.queue, p); i >= 0 {
+		w.queue = slices.Delete(w.queue, i, i+1)
+		w.fail([]*Pending{p}, failure.with(ErrRefused))
+	} else if _, open := w.buffer.open[p]; open {
+		return Committed{}, w.describe(failure.with(ErrUnknown))
+	}
+	return p.committed, p.err
+}
+
+func (w *Writer) describe(failure *Error) *Error {
+	return failure.during("append to " + w.at.String())
+}
+
+// fail decides appends that are not in the queue. The caller holds the mutex.
+func (w *Writer) fail(appends []*Pending, failure *Error) {
+	failure = w.describe(failure)
+	for _, p := range appends {
+		w.buffer.settle(p, Committed{}, failure)
+	}
+	if w.buffer.options.StopAtFailure && len(appends) > 0 {
+		w.stop(failure)
+	}
+}
+
+// stop ends the writer because of a failure, and refuses its queue. The caller holds the mutex.
+func (w *Writer) stop(failure *Error) {
+	if w.ended != nil {
+		return
+	}
+	w.ended = failure.with(ErrRefused)
+	w.ended.cause = ErrEnded
+	waiting := w.queue
+	w.queue = nil
+	w.fail(waiting, w.ended)
+}
