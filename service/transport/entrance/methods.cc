@@ -111,7 +111,8 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.AdminService/UpgradeCluster", kOperating, kPlain, Repeat::kNever},
     {"/quorum.v1.AdminService/RefillReplica", kOperating.On("topic"), kPlain, Repeat::kNever},
     {"/quorum.v1.AdminService/AllocateProducerIds", kOperating, kPlain, Repeat::kAlways},
-    {"/quorum.v1.AdminService/AlterAccess", kAlterAccess, kPlain, Repeat::kAlways},
+    // A second attempt would report a committed change as refused if that has revoked its caller.
+    {"/quorum.v1.AdminService/AlterAccess", kAlterAccess, kPlain, Repeat::kIfMarked},
     {"/quorum.v1.AdminService/DescribeAccess", Needs(Right::kAdmin).Excusing("page_token"), kPlain,
      Repeat::kAlways},
     {"/quorum.v1.AdminService/DescribeCaller", Needs(Right::kNothing).Free(), kName,

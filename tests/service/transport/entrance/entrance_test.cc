@@ -216,6 +216,12 @@ TEST(MethodsTest, OnlyMethodsForNodesTakeAnEnvelope) {
   }
 }
 
+// The controller judges the caller again, so a second attempt could be refused because of the
+// first.
+TEST(MethodsTest, AChangeOfTheAccessIsNotRepeatedAfterAnUnknownOutcome) {
+  EXPECT_EQ(MethodAt("/quorum.v1.AdminService/AlterAccess").repeat, Repeat::kIfMarked);
+}
+
 TEST(MethodsDeathTest, AMethodWithoutARowEndsTheProcess) {
   EXPECT_DEATH((void)MethodAt("/quorum.v1.LogService/Other"), "has no row");
 }
