@@ -38,8 +38,9 @@ std::set<v1::ErrorReason> RepeatedReasons(CallKind kind) {
 
 TEST(RetryPolicyTest, EachKind_IsRepeatedForItsReasons) {
   const std::set<v1::ErrorReason> transient = {
-      v1::ERROR_REASON_NOT_LEADER, v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-      v1::ERROR_REASON_THROTTLED, v1::ERROR_REASON_STORAGE_FULL, v1::ERROR_REASON_SHUTTING_DOWN};
+      v1::ERROR_REASON_NOT_LEADER,    v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+      v1::ERROR_REASON_THROTTLED,     v1::ERROR_REASON_STORAGE_FULL,
+      v1::ERROR_REASON_SHUTTING_DOWN, v1::ERROR_REASON_CREDENTIAL_EXPIRED};
   auto for_changes = transient;
   for_changes.insert(for_changes.end(), v1::ERROR_REASON_PARTITION_CREATING);
   EXPECT_EQ(RepeatedReasons(CallKind::kChange), for_changes);
