@@ -42,6 +42,8 @@ REFLECTION = [
 APPEND = "/quorum.v1.LogService/Append"
 APPEND_BATCH = "/quorum.v1.LogService/AppendBatch"
 APPEND_STREAM = "/quorum.v1.LogService/AppendStream"
+# It does not read its message.
+DESCRIBE_CALLER = "/quorum.v1.AdminService/DescribeCaller"
 MEMORY_MAX = 128 << 20
 MESSAGE_BYTES = 16_000_000
 
@@ -111,7 +113,8 @@ class RequestTest(unittest.TestCase):
         with cluster_of(1) as cluster, cluster.channel(1) as channel:
             for path in [*METHODS, *REFLECTION]:
                 code, _ = call(channel, path, b"\xff\xff\xff")
-                self.assertEqual(code, grpc.StatusCode.INVALID_ARGUMENT, path)
+                self.assertEqual(code.name, "OK" if path == DESCRIBE_CALLER else "INVALID_ARGUMENT",
+                                 path)
 
     def test_no_long_list_of_any_method_exceeds_the_budget(self):
         unknown = [("unknown fields", filled(field(1000, b"")))]
@@ -124,7 +127,7 @@ class RequestTest(unittest.TestCase):
                     with self.within_budget(cluster.processes[1], f"{path}: {name}"):
                         code, _ = call(channel, path, place * (path == APPEND) + request)
                     # The entries of an AppendBatch are refused one by one.
-                    if path not in (APPEND_BATCH, APPEND_STREAM):
+                    if path not in (APPEND_BATCH, APPEND_STREAM, DESCRIBE_CALLER):
                         self.assertEqual(code, grpc.StatusCode.INVALID_ARGUMENT, f"{path}: {name}")
 
     def test_a_record_with_millions_of_headers_is_refused_within_the_budget(self):

@@ -32,7 +32,7 @@ from quorum.v1 import observer_pb2, observer_pb2_grpc, record_pb2
 TOPIC = "orders"
 ATTEMPTS = 5
 READS = {"Tail", "ListOffsets", "ListTopics", "DescribeTopic", "DescribeQuorum", "DescribeCluster"}
-READS |= {"Metadata", "Read"}
+READS |= {"Metadata", "Read", "DescribeAccess", "DescribeCaller"}
 
 
 def channel_to(target):
@@ -67,6 +67,8 @@ def read_calls(channel):
         "DescribeTopic": lambda: admin.DescribeTopic(admin_pb2.DescribeTopicRequest(name=TOPIC)),
         "DescribeQuorum": lambda: admin.DescribeQuorum(quorum),
         "DescribeCluster": lambda: admin.DescribeCluster(admin_pb2.DescribeClusterRequest()),
+        "DescribeAccess": lambda: admin.DescribeAccess(admin_pb2.DescribeAccessRequest()),
+        "DescribeCaller": lambda: admin.DescribeCaller(admin_pb2.DescribeCallerRequest()),
         "Metadata": lambda: observer.Metadata(observer_pb2.MetadataRequest()),
     }
 
@@ -92,6 +94,7 @@ def write_calls(channel):
         "DrainNode": lambda: admin.DrainNode(admin_pb2.DrainNodeRequest()),
         "RemoveNode": lambda: admin.RemoveNode(admin_pb2.RemoveNodeRequest()),
         "ElectLeader": lambda: admin.ElectLeader(admin_pb2.ElectLeaderRequest()),
+        "AlterAccess": lambda: admin.AlterAccess(admin_pb2.AlterAccessRequest()),
         "AllocateProducerIds": lambda: admin.AllocateProducerIds(
             admin_pb2.AllocateProducerIdsRequest()
         ),
