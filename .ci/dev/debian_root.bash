@@ -60,6 +60,8 @@ update_build_root() {
     mv "${root}.new" "${root}"
   fi
   cp --remove-destination -L /etc/resolv.conf /etc/hosts "${root}/etc/"
+  # A mirror that is a snapshot has expired lists. The root takes them only if this machine does.
+  apt-config dump Acquire::Check-Valid-Until >"${root}/etc/apt/apt.conf.d/machine"
   echo "dev: updating the packages of ${root}" >&2
   # shellcheck disable=SC2016 # The inner shell expands it.
   if ! in_root "${root}" sh -ec 'dpkg --configure -a; apt-get update --error-on=any
@@ -72,4 +74,35 @@ update_build_root() {
   in_root "${root}" dpkg-query --show >"${root}.packages.new"
   cmp -s "${root}.packages"{.new,} || rm -rf "${root}/root/.cache"
   mv "${root}.packages"{.new,}
+}
+
+# add_newest_grpc ROOT: gives a build root of testing the gRPC and protobuf of Debian's experimental
+# suite, unless testing has left gRPC 1.51 itself. Debian's Bazel needs the old libraries, which the
+# new ones declare as broken, although both load side by side. So dpkg is forced, and apt cannot
+# update this root again.
+add_newest_grpc() {
+  local root="$1" version
+  version="$(in_root "${root}" dpkg-query --show libgrpc++-dev | cut -f2)"
+  dpkg --compare-versions "${version}" lt 1.52 || return 0
+  echo "dev: testing has gRPC ${version}, so gRPC and protobuf come from experimental" >&2
+  echo "deb $(debian_mirror Debian http://deb.debian.org/debian) experimental main" \
+    >>"${root}/etc/apt/sources.list"
+  if ! in_root "${root}" sh -ec 'apt-get update --error-on=any
+    apt-get install -y --download-only --no-install-recommends --target-release experimental \
+      libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc
+    dpkg --install --force-breaks --force-overwrite /var/cache/apt/archives/*.deb' \
+    >"${root}.log" 2>&1; then
+    tail -n 20 "${root}.log" >&2
+    die "gRPC of experimental could not be installed in ${root} (above)"
+  fi
+}
+
+# adapt_bazel_of_testing ROOT: Bazel 7 would download its rules. The compiler of testing has new
+# warnings at any time, which must not stop a release.
+adapt_bazel_of_testing() {
+  cat >"$1/root/.bazelrc" <<'TEXT'
+common --noenable_bzlmod
+common --override_repository=rules_python=/usr/share/bazel/rules/python
+build --per_file_copt=.*@-Wno-error
+TEXT
 }

@@ -14,7 +14,8 @@ usage: ./dev release [--suite=NAME] [--from=DIR] [--out=DIR] [--check]
 Makes a tarball, an image, a .deb, the chart, the list of libraries and checksums. The build runs in
 a root of Debian below ~/.cache/quorum-tools, so it needs root's rights and a mirror of Debian.
 
-  --suite=NAME  the release of Debian whose libraries are shipped; trixie is Debian 13 (default)
+  --suite=NAME  the release of Debian whose libraries are shipped; trixie is Debian 13 (default),
+                and testing gives the newest gRPC that Debian has
   --from=DIR    build nothing, and pack quorumd and quorumctl of DIR with this machine's libraries
   --out=DIR     the folder for the files (default: dist)
   --check       then install the files and a clone of HEAD, and test three nodes of each
@@ -65,7 +66,13 @@ prepare_roots() {
 build_and_pack() {
   local root="${roots}/build" commit
   commit="$(.ci/workspace_status.sh)"
+  # apt cannot update a root with the gRPC of experimental.
+  ! grep -qs experimental "${root}/etc/apt/sources.list" || rm -rf --one-file-system "${root}"
   update_build_root "${roots}/fresh" "${root}" "${BUILD_PACKAGES[@]}" "${PACK_PACKAGES[@]}"
+  if [[ "${suite}" == testing ]]; then
+    add_newest_grpc "${root}"
+    adapt_bazel_of_testing "${root}"
+  fi
   # The sources have the same path each time, so that Bazel builds only what has changed.
   rm -rf "${root}/quorum" "${root}/dist"
   mkdir "${root}/quorum"
