@@ -81,6 +81,7 @@ LIBRARIES = {
         "service/base/grpc_version/", "service/transport/", "service/server/", "client/",
     ],
     re.compile(r"^google/(protobuf|rpc)/|\.pb\.h$"): [
+        "service/base/grpc_version/",
         "storage/layout/", "storage/rocksdb/", "storage/memory/", "service/controller/",
         "service/transport/", "service/server/", "client/",
     ],

@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "service/base/check.h"
 #include "service/transport/common/call_deadline.h"
 
 namespace quorum::transport {
@@ -130,7 +131,7 @@ google::rpc::Status CallError::ToRpc() const {
   info.set_domain(kErrorDomain);
   info.set_reason(ReasonName(reason_));
   for (const auto& [key, value] : metadata_) (*info.mutable_metadata())[key] = value;
-  status.add_details()->PackFrom(info);
+  CHECK(status.add_details()->PackFrom(info));
   if (!fields_.empty()) {
     google::rpc::BadRequest bad;
     for (const auto& [field, why] : fields_) {
@@ -138,12 +139,12 @@ google::rpc::Status CallError::ToRpc() const {
       violation->set_field(field);
       violation->set_description(why);
     }
-    status.add_details()->PackFrom(bad);
+    CHECK(status.add_details()->PackFrom(bad));
   }
   if (retry_after_.has_value()) {
     google::rpc::RetryInfo retry;
     EncodeDuration(*retry_after_, retry.mutable_retry_delay());
-    status.add_details()->PackFrom(retry);
+    CHECK(status.add_details()->PackFrom(retry));
   }
   return status;
 }

@@ -41,11 +41,12 @@ CallError RequestParser::TooMuchMemory(int field_number) const {
   const bool node_is_small = bytes_max_ < method_.budget.parsed_bytes_max;
   CallError error(
       v1::ERROR_REASON_INVALID_REQUEST,
-      absl::StrCat("the request would take more than ", bytes_max_, " bytes of memory, because ",
-                   field != nullptr ? field->name() + " is too long" : "it has unknown fields",
-                   ": send less in one call", node_is_small ? ", or raise --memory-max" : ""));
+      absl::StrCat(
+          "the request would take more than ", bytes_max_, " bytes of memory, because ",
+          field != nullptr ? absl::StrCat(field->name(), " is too long") : "it has unknown fields",
+          ": send less in one call", node_is_small ? ", or raise --memory-max" : ""));
   error.With("limit", static_cast<int64_t>(bytes_max_)).Refused();
-  if (field != nullptr) error.WithField(field->name(), "is too long");
+  if (field != nullptr) error.WithField(std::string(field->name()), "is too long");
   return error;
 }
 

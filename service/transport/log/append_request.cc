@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/grpc_version/protobuf_forms.h"
 #include "service/base/record_codec.h"
 #include "service/transport/routing/topic_ids.h"
 
@@ -49,10 +50,10 @@ void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic) {
   if (entry.producer != nullptr) *partition.mutable_producer() = *entry.producer;
   // protobuf sends an unknown field as it is, so the records need not be parsed. The receiver sees
   // an element of `partitions`.
-  std::string* encoded = topic->GetReflection()->MutableUnknownFields(topic)->AddLengthDelimited(
-      v1::AppendBatchRequest::Topic::kPartitionsFieldNumber);
-  *encoded = partition.SerializeAsString();
-  entry.records.AppendTo(encoded);
+  std::string encoded = partition.SerializeAsString();
+  entry.records.AppendTo(&encoded);
+  AddUnknownBytes(topic->GetReflection()->MutableUnknownFields(topic),
+                  v1::AppendBatchRequest::Topic::kPartitionsFieldNumber, std::move(encoded));
 }
 
 std::optional<CallError> CheckEntry(const AppendEntry& entry) {
