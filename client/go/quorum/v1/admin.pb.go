@@ -156,7 +156,7 @@ func (ReplicaRole) EnumDescriptor() ([]byte, []int) {
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{1}
 }
 
-// What a grant allows. The first four roles hold for topics, and the others for the cluster.
+// The right of a grant. The first four roles hold for topics, and the others for the cluster.
 type AccessRole int32
 
 const (
@@ -3269,7 +3269,7 @@ func (x *AllocateProducerIdsResponse) GetCount() uint32 {
 	return 0
 }
 
-// Gives a role to a principal. What no grant allows is refused.
+// Gives a role to a principal. A call is refused unless a grant allows it.
 type AccessGrant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// `uri:NAME`, `cn:NAME` or `dns:NAME` for a certificate, `jwt:SUBJECT`, `token:NAME`,
