@@ -41,6 +41,7 @@ run_stage() {
   ((code == 0 || stage_failed > 0)) || stage_failed=1
   all_passed=$((all_passed + stage_passed))
   all_failed=$((all_failed + stage_failed))
+  ((stage_skipped == 0)) || echo "skipped: ${stage_skipped} in the stage \"${name}\""
   stage_names+=("${name}")
   stage_rows+=("$((finished - started)) ${stage_passed} ${stage_failed} ${stage_skipped}")
   return "${code}"
