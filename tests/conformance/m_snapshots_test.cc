@@ -416,6 +416,31 @@ TEST_F(ConformanceSnapshots, C229_ADamagedReplicaKeepsItsLogUntilTheLeaderAllows
   EXPECT_TRUE(Grants(End(1500, 9)));
 }
 
+// The record at 900, of epoch 9, makes the voters two, and is not known to be committed.
+class OneOfTwoVoters : public ConformanceSnapshots {
+ protected:
+  bool GivesUpItsLogFor(OffsetAndEpoch other_end) {
+    Follow(replica_, 9, {{8, 800}});
+    FetchVoters(900, 2, 800);
+    replica_.Step(raft::Damaged{});
+    replica_.Step(raft::RefillWanted{true});
+    AnswerWithEnd(raft::RaftError::kNotLeaderOrFollower, other_end);
+    return !replica_.Effects<raft::BeginRefill>().empty();
+  }
+};
+
+TEST_F(OneOfTwoVoters, C229_IsRefilledFromALogWithTheRecordOfTheSet) {
+  EXPECT_TRUE(GivesUpItsLogFor(End(901, 9)));
+}
+
+TEST_F(OneOfTwoVoters, C229_IsNotRefilledFromALogThatEndsBeforeThatRecord) {
+  EXPECT_FALSE(GivesUpItsLogFor(End(900, 9)));
+}
+
+TEST_F(OneOfTwoVoters, C229_IsNotRefilledFromALongerLogWithAStaleTail) {
+  EXPECT_FALSE(GivesUpItsLogFor(End(950, 8)));
+}
+
 TEST_F(ConformanceSnapshots, C230_AnAcknowledgementFromBeforeTheRefillCommitsNothing) {
   Lead(replica_);
   replica_.Fetch(3, 7, 5);
