@@ -41,9 +41,10 @@ class CiRunTest(unittest.TestCase):
         self.assertEqual(self.lines[-3:-1], ["all together, with 1 skipped:", "skipped: no root"])
 
     def test_the_skipped_cases_of_a_stage_are_counted(self):
-        passes = "echo 2 passed, 0 failed"
-        self.run_ci(f"echo skipped: 13 in sim; {passes}", passes, f"echo skipped: no root; {passes}")
-        self.assertEqual(self.lines[-4:-2], ["all together, with 14 skipped:", "skipped: 13 in sim"])
+        good = "echo 2 passed, 0 failed"
+        self.run_ci(f"echo skipped: 13 in sim; {good}", good, f"echo skipped: no root; {good}")
+        self.assertEqual(self.lines[-4], "all together, with 14 skipped:")
+        self.assertEqual(self.lines[-3], "skipped: 13 in sim")
 
     def test_second_runs_when_the_first_fails(self):
         self.assertEqual(self.run_ci("echo 7 passed, 3 failed; exit 1", "echo 2 passed, 0 failed"),

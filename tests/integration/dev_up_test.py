@@ -307,7 +307,8 @@ class ToolchainTest(unittest.TestCase):
         self.assertEqual(calls, ["same", "changed", "sync --configure", "same"])
 
     def test_a_new_clone_does_not_trust_the_list_of_an_earlier_clone_at_its_path(self):
-        self.assertEqual(self.calls_of("build first; build second"), ["first", "sync --configure", "second"])
+        calls = self.calls_of("build first; build second")
+        self.assertEqual(calls, ["first", "sync --configure", "second"])
 
 
 class PackagesTest(DevCase):
