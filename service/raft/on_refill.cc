@@ -52,7 +52,18 @@ bool AllowsRefill(const State& state, const Leader& leader, const FetchRequest& 
 bool HoldsLatestSet(const State& state, const OffsetAndEpoch& theirs) {
   const std::optional<Offset> set = state.voters.LatestOffset();
   if (!set.has_value() || *set < state.log.start() || state.IsLatestSetCommitted()) return true;
-  return *set < state.log.end() && OffsetAndEpoch{*set, state.log.epochs().EpochAt(*set)} < theirs;
+  // Damage may hide the record. Its epoch is then at most the replica's own.
+  const bool hidden = *set >= state.log.end();
+  const Epoch epoch = hidden ? state.election.epoch : state.log.epochs().EpochAt(*set);
+  return OffsetAndEpoch{*set, epoch} < theirs;
+}
+
+// True if the voters have not changed since the start of the log.
+bool HasKeptItsVoters(const State& state) {
+  const auto& sets = state.voters.entries();
+  return std::none_of(sets.begin(), sets.end(), [&](const auto& entry) {
+    return entry.second.FindDifference(state.voters.Latest()).has_value();
+  });
 }
 
 // The promise with which this replica may give up its log although nobody leads. Absent unless the
@@ -70,7 +81,7 @@ std::optional<OffsetAndEpoch> PromiseWithoutLeader(const State& state,
   // being elected. The commits of a larger set before it may have left the other one out.
   if (state.voters.Latest().size() == 2) {
     if (!state.fetch.demands_refill) return std::nullopt;
-    if (HoldsLatestSet(state, *theirs)) return theirs;
+    if (HasKeptItsVoters(state) || HoldsLatestSet(state, *theirs)) return theirs;
   }
   if (state.end_unknown || *theirs < DefendedEnd(state)) return std::nullopt;
   return WithPromise(state, std::nullopt).promised_end;

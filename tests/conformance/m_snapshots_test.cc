@@ -416,11 +416,14 @@ TEST_F(ConformanceSnapshots, C229_ADamagedReplicaKeepsItsLogUntilTheLeaderAllows
   EXPECT_TRUE(Grants(End(1500, 9)));
 }
 
-// The record at 900, of epoch 9, makes the voters two, and is not known to be committed.
+// The record at 900, of epoch 9, names two voters, and is not known to be committed.
 class OneOfTwoVoters : public ConformanceSnapshots {
  protected:
-  bool GivesUpItsLogFor(OffsetAndEpoch other_end) {
-    Follow(replica_, 9, {{8, 800}});
+  bool GivesUpItsLogFor(OffsetAndEpoch other_end, int voters_before = 3) {
+    replica_.Voters(voters_before);
+    replica_.Recover(Epoch(8));
+    replica_.RecoverLog({{8, 800}});
+    replica_.Follow(2, Epoch(9));
     FetchVoters(900, 2, 800);
     replica_.Step(raft::Damaged{});
     replica_.Step(raft::RefillWanted{true});
@@ -435,6 +438,10 @@ TEST_F(OneOfTwoVoters, C229_IsRefilledFromALogWithTheRecordOfTheSet) {
 
 TEST_F(OneOfTwoVoters, C229_IsNotRefilledFromALogThatEndsBeforeThatRecord) {
   EXPECT_FALSE(GivesUpItsLogFor(End(900, 9)));
+}
+
+TEST_F(OneOfTwoVoters, C229_NeedsNoSuchRecordIfTheVotersWereAlwaysTheseTwo) {
+  EXPECT_TRUE(GivesUpItsLogFor(End(800, 8), 2));
 }
 
 TEST_F(OneOfTwoVoters, C229_IsNotRefilledFromALongerLogWithAStaleTail) {
