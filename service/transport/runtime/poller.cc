@@ -14,6 +14,16 @@
 #include "service/base/check.h"
 #include "service/base/turns/borrower.h"
 
+#ifdef QUORUM_TSAN
+// The inline code of gRPC's C++ client fills an operation after it has got the tag, and reads it
+// before the event runs. Event::tag cannot order these accesses.
+extern "C" const char* __tsan_default_suppressions() {
+  return "race:grpc::internal::Call\n"
+         "race:grpc::internal::Interceptor\n"
+         "race:grpc::ClientAsync\n";
+}
+#endif
+
 namespace quorum::transport {
 namespace {
 
@@ -91,7 +101,11 @@ bool Poller::RunNext(gpr_timespec deadline) {
   void* tag = nullptr;
   bool ok = false;
   if (queue_.AsyncNext(&tag, &ok, deadline) != grpc::CompletionQueue::GOT_EVENT) return false;
-  static_cast<Event*>(static_cast<grpc::internal::CompletionQueueTag*>(tag))->OnEvent(ok);
+  auto* const event = static_cast<Event*>(static_cast<grpc::internal::CompletionQueueTag*>(tag));
+#ifdef QUORUM_TSAN
+  __tsan_acquire(event);
+#endif
+  event->OnEvent(ok);
   return true;
 }
 
