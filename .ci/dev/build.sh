@@ -16,6 +16,6 @@ for argument in "$@"; do
 done
 ((${#targets[@]})) || targets=(//...)
 if [[ " ${flags[*]} " =~ \ --config=(asan|tsan)\  ]]; then
-  ensure_packages "libclang-rt-$(clang -dumpversion | cut -d. -f1)-dev"
+  ensure_packages "${BUILD_PACKAGES[@]}" "libclang-rt-$(clang -dumpversion | cut -d. -f1)-dev"
 fi
 build_with_progress "${flags[@]}" -- "${targets[@]}"

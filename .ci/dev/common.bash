@@ -89,7 +89,7 @@ refresh_toolchain() {
   else
     base="$(bazel info output_base)" || die "bazel info failed (above)"
   fi
-  versions="$(dpkg-query -W "${BUILD_PACKAGES[@]}" 2>/dev/null || true)"
+  versions="$(dpkg-query -W "${BUILD_PACKAGES[@]}" 'libclang-rt-*' 2>/dev/null || true)"
   noted="${base}/quorum-packages"
   [[ ! -f "${noted}" || "$(<"${noted}")" != "${versions}" ]] || return 0
   if [[ -f "${base}/external/local_config_cc/module.modulemap" ]]; then
