@@ -52,8 +52,8 @@ bool AllowsRefill(const State& state, const Leader& leader, const FetchRequest& 
 bool HoldsLatestSet(const State& state, const OffsetAndEpoch& theirs) {
   const std::optional<Offset> set = state.voters.LatestOffset();
   if (!set.has_value() || *set < state.log.start() || state.IsLatestSetCommitted()) return true;
-  // Damage may hide the record. Its epoch is then at most the replica's own.
-  const bool hidden = *set >= state.log.end();
+  // Damage may hide the epoch of the record, which is at most the replica's own.
+  const bool hidden = state.end_unknown || *set >= state.log.end();
   const Epoch epoch = hidden ? state.election.epoch : state.log.epochs().EpochAt(*set);
   return OffsetAndEpoch{*set, epoch} < theirs;
 }
@@ -61,6 +61,8 @@ bool HoldsLatestSet(const State& state, const OffsetAndEpoch& theirs) {
 // True if the voters have not changed since the start of the log.
 bool HasKeptItsVoters(const State& state) {
   const auto& sets = state.voters.entries();
+  // The first set is the second record at the latest. Otherwise damage has hidden earlier sets.
+  if (sets.empty() || sets.front().first > state.log.start() + 1) return false;
   return std::none_of(sets.begin(), sets.end(), [&](const auto& entry) {
     return entry.second.FindDifference(state.voters.Latest()).has_value();
   });

@@ -426,11 +426,38 @@ class OneOfTwoVoters : public ConformanceSnapshots {
     replica_.Follow(2, Epoch(9));
     FetchVoters(900, 2, 800);
     replica_.Step(raft::Damaged{});
+    return IsRefilledFrom(other_end);
+  }
+
+  // The start finds damage. Only the record at 900 names voters, and no row names epoch 9.
+  bool GivesUpItsDamagedLogFor(OffsetAndEpoch other_end) {
+    replica_.Recover(Epoch(9));
+    replica_.RecoverLog({{8, 901}});
+    replica_.RecoverVoters(900, VoterSetOf(2));
+    replica_.RecoverDamage();
+    replica_.Start();
+    return IsRefilledFrom(other_end);
+  }
+
+ private:
+  bool IsRefilledFrom(OffsetAndEpoch other_end) {
     replica_.Step(raft::RefillWanted{true});
     AnswerWithEnd(raft::RaftError::kNotLeaderOrFollower, other_end);
     return !replica_.Effects<raft::BeginRefill>().empty();
   }
 };
+
+TEST_F(OneOfTwoVoters, C229_DoesNotTakeALateSetForTheFirstOne) {
+  EXPECT_FALSE(GivesUpItsDamagedLogFor(End(800, 8)));
+}
+
+TEST_F(OneOfTwoVoters, C229_DoesNotTrustTheEpochsOfADamagedLog) {
+  EXPECT_FALSE(GivesUpItsDamagedLogFor(End(950, 8)));
+}
+
+TEST_F(OneOfTwoVoters, C229_IsRefilledFromALongerLogOfItsOwnEpoch) {
+  EXPECT_TRUE(GivesUpItsDamagedLogFor(End(901, 9)));
+}
 
 TEST_F(OneOfTwoVoters, C229_IsRefilledFromALogWithTheRecordOfTheSet) {
   EXPECT_TRUE(GivesUpItsLogFor(End(901, 9)));

@@ -98,6 +98,10 @@ class ReplicaHarness {
   // Call this after Recover.
   void RecoverPromise(OffsetAndEpoch end) { disk_.election.promised_end = end; }
   void RecoverDamage() { disk_.damaged = true; }
+  // The log has these voters at `offset`, above all other sets.
+  void RecoverVoters(int64_t offset, const VoterSet& set) {
+    disk_.voters.Append(Offset(offset), set);
+  }
   // Only for a new partition: how long the replica waits before it first campaigns.
   void CampaignFirstAfter(Duration wait) { first_campaign_after_ = wait; }
   raft::Config& config() { return config_; }
