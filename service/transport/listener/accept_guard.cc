@@ -27,6 +27,12 @@ int Accept(int listener, sockaddr* address, socklen_t* length, int flags) {
   return static_cast<int>(syscall(SYS_accept4, listener, address, length, flags));
 }
 
+// Counts first, so that a client that has seen the close finds it in the count.
+void CloseAndCount(int connection) {
+  ++g_dropped;
+  close(connection);
+}
+
 int OpenSpare() { return open("/dev/null", O_RDONLY | O_CLOEXEC); }
 
 // A file that is open for no purpose except to be closed when a connection needs its descriptor.
@@ -44,7 +50,7 @@ class Spare {
     if (file_ < 0) return false;
     close(file_);
     const int connection = Accept(listener, nullptr, nullptr, SOCK_CLOEXEC);
-    if (connection >= 0) close(connection);
+    if (connection >= 0) CloseAndCount(connection);
     file_ = OpenSpare();
     return connection >= 0;
   }
@@ -71,7 +77,6 @@ int Translate(int listener, int error) {
     case EMFILE:
     case ENFILE:
       if (!TheSpare().Drop(listener)) return Fail(EAGAIN);
-      ++g_dropped;
       return Fail(EINTR);
     case ENOBUFS:
     case ENOMEM:
@@ -97,8 +102,7 @@ int GuardedAccept(int listener, sockaddr* address, socklen_t* length, int flags)
   const int connection = Accept(listener, address, length, flags);
   if (connection < 0) return Translate(listener, errno);
   if (connection < g_files_max) return connection;
-  close(connection);
-  ++g_dropped;
+  CloseAndCount(connection);
   return Fail(EINTR);
 }
 
