@@ -69,12 +69,33 @@ recovery: false
 # Lets only the following peers, and the pods of this release, reach the nodes.
 networkPolicy:
   enabled: false
-  # May use the gRPC port. Default: all pods of the namespace.
+  # May use the client port. Default: all pods of the namespace.
   clients:
     - podSelector: {}
   # May use the HTTP port, with /metrics. For example:
   #   - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   monitoring: []
+
+# Either secretName or certManager turns on TLS and grants. A running cluster needs `mode` too.
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt, such as the folder of `quorumctl certs node --shared`.
+  secretName: ""
+  # Lets cert-manager make a CA in this namespace, and the Secret NAME-tls.
+  certManager: false
+  # The first administrators, such as cn:admin. They count only when the cluster is founded.
+  # `kubectl exec NAME-1 -- quorumctl access grant` works without one.
+  admins: []
+  # Lets clients use JWTs, such as the tokens of service accounts.
+  jwt:
+    # A ConfigMap with the issuer's public keys as jwks.json. You must refresh it when they change.
+    keysConfigMap: ""
+    issuer: ""
+    # Default: NAME.
+    audience: ""
+  # A running cluster goes through accept, dial, peers and all, with one upgrade for each.
+  mode: all
+  # audit serves the calls that enforce would refuse, and logs them. accept and dial need it.
+  access: enforce
 
 # The time for a pod to stop. A pod waits for all but 30 s of it while a partition needs it.
 terminationGracePeriodSeconds: 600

@@ -17,6 +17,8 @@ DEPLOY = manual.ROOT / "deploy"
 # Turns on each optional object, except those of the recovery.
 EVERYTHING = {"topics": [{"name": "a"}], "backup": {"enabled": True, "restorePod": True},
               "networkPolicy": {"enabled": True}}
+SECRET = {"secretName": "keys"}
+JWT = {"jwt": {"keysConfigMap": "jwks", "issuer": "https://issuer.example"}}
 # Values that must be refused, each after the name that the error must contain.
 WRONG = [
     ("replicas", {"replicas": 0}),
@@ -58,6 +60,23 @@ WRONG = [
     ("extraEnv[0].name", {"extraEnv": [{"name": "POD_IP", "value": "x"}]}),
     ("podLabels", {"podLabels": {"app.kubernetes.io/name": "other"}}),
     ("podLabels", {"podLabels": {"team": "a"}, "commonLabels": {"team": "b"}}),
+    ("enabled", {"tls": {"enabled": True}}),
+    ("tls/secretName", {"tls": {"secretName": "My Keys"}}),
+    ("tls/certManager", {"tls": {"certManager": "yes"}}),
+    ("tls.secretName", {"tls": SECRET | {"certManager": True}}),
+    ("tls/mode", {"tls": SECRET | {"mode": "off"}}),
+    ("tls/access", {"tls": SECRET | {"access": "allow"}}),
+    ("tls.access", {"tls": SECRET | {"mode": "dial"}}),
+    ("tls/admins/0", {"tls": SECRET | {"admins": ["admin"]}}),
+    ("tls/admins/0", {"tls": SECRET | {"admins": ["cn:a,cn:b"]}}),
+    ("tls/admins/0", {"tls": SECRET | {"admins": ["cn:a*b"]}}),
+    ("tls.admins", {"tls": {"admins": ["cn:admin"]}}),
+    ("tls.mode", {"tls": {"mode": "peers"}}),
+    ("tls.jwt.keysConfigMap", {"tls": JWT}),
+    ("tls.jwt.keysConfigMap", {"tls": SECRET | {"jwt": {"issuer": "a"}}}),
+    ("tls.jwt.issuer", {"tls": SECRET | {"jwt": {"keysConfigMap": "a"}}}),
+    ("extraFlags[0]", {"tls": SECRET, "extraFlags": ["--tls_mode=accept"]}),
+    ("extraEnv[0].name", {"tls": SECRET, "extraEnv": [{"name": "QUORUM_TLS_DIR", "value": "x"}]}),
 ]
 
 Objects = dict[tuple[str, str], Any]
@@ -102,7 +121,8 @@ class ChartTest(unittest.TestCase):
     maxDiff = None
 
     def test_lint(self) -> None:
-        for values in ({}, EVERYTHING, {"recovery": True}, manual.example_values()):
+        for values in ({}, EVERYTHING, {"recovery": True}, manual.example_values(),
+                       EVERYTHING | {"tls": {"certManager": True} | JWT}):
             done = helm("lint", "--strict", values=values)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
@@ -197,6 +217,46 @@ class ChartTest(unittest.TestCase):
         (rule,) = policy["NetworkPolicy", "quorum"]["spec"]["ingress"]
         self.assertEqual([peer["podSelector"]["matchLabels"] for peer in rule["from"]],
                          [{"app.kubernetes.io/name": name} for name in ("quorum", "quorum-tools")])
+
+
+class TlsTest(unittest.TestCase):
+    def holders(self, values: object) -> set[str]:
+        """The middle names of the pods that mount the key."""
+        return {f"{name}-node".split("-")[1] for (_, name), pod in pods(render(values)).items()
+                if any("secret" in volume for volume in pod["spec"].get("volumes", []))}
+
+    def test_only_pods_that_call_a_node_get_the_key(self) -> None:
+        self.assertEqual(self.holders(EVERYTHING), set())
+        self.assertEqual(self.holders(EVERYTHING | {"tls": SECRET}),
+                         {"node", "topics", "backup", "restore", "resize", "test"})
+        self.assertEqual(self.holders({"tls": SECRET, "recovery": True}), {"node", "test"})
+
+    def test_the_hook_of_the_first_step_reaches_nodes_without_tls(self) -> None:
+        first = render({"tls": {"certManager": True, "mode": "accept", "access": "audit"}})
+        self.assertEqual(first["Job", "quorum-resize"], render({})["Job", "quorum-resize"])
+
+    def test_clients_do_not_reach_the_peer_port(self) -> None:
+        policy = {"enabled": True, "monitoring": [{"podSelector": {}}]}
+        rules = render({"tls": SECRET, "networkPolicy": policy})["NetworkPolicy", "quorum"]
+        self.assertEqual([[port["port"] for port in rule["ports"]]
+                          for rule in rules["spec"]["ingress"]],
+                         [[7101, 7201, 7301], [7101], [7201]])
+
+    def test_cert_manager_makes_the_secret_and_the_name_that_the_pods_expect(self) -> None:
+        objects = render({"tls": {"certManager": True}, "clusterId": "a:b/c"})
+        pod = pods(objects)["StatefulSet", "quorum"]["spec"]
+        secret = pod["volumes"][0]["secret"]["secretName"]
+        by_secret = {found["spec"]["secretName"]: found["spec"]
+                     for (kind, _), found in objects.items() if kind == "Certificate"}
+        node = by_secret[secret]
+        self.assertEqual(node["uris"], ["urn:quorum:a%3Ab%2Fc:nodes"])
+        self.assertIn({"name": "QUORUM_TLS_SERVER_NAME", "value": node["uris"][0]},
+                      pod["containers"][0]["env"])
+        self.assertIn("quorum", node["dnsNames"])
+        self.assertLessEqual({"server auth", "client auth"}, set(node["usages"]))
+        ca = by_secret[objects["Issuer", node["issuerRef"]["name"]]["spec"]["ca"]["secretName"]]
+        self.assertEqual([ca["isCA"], ca["privateKey"]["rotationPolicy"]], [True, "Never"])
+        self.assertEqual(objects["Issuer", ca["issuerRef"]["name"]]["spec"], {"selfSigned": {}})
 
 
 class HistoryTest(unittest.TestCase):

@@ -26,14 +26,15 @@ def start_client(space: Namespace, service: str) -> None:
 
 
 class Load:
-    def __init__(self, space: Namespace, service: str = "quorum") -> None:
+    """Runs in the pod `client`."""
+
+    def __init__(self, space: Namespace) -> None:
         self.space = space
         self.values: list[str] = []
         self.arrivals: list[float] = []
         self.given = 0
         self.held = False
         self.ending = False
-        start_client(space, service)
         self.writer = self._start("writer", "append orders:0")
         self.reader = self._start("reader", "tail orders:0 -o raw")
         self.feeder = threading.Thread(target=self._feed, daemon=True)

@@ -1,13 +1,14 @@
 """A story is a row of steps in one namespace. It ends at the first step that fails."""
 
 import contextlib
+import threading
 import time
 import traceback
 from collections.abc import Iterator
 from pathlib import Path
 
 import history
-from load import Load
+from load import Load, start_client
 from namespace import Failure, Namespace, expect
 from nodes import Nodes
 
@@ -23,15 +24,28 @@ class Story:
         self.load: Load | None = None
         self.passed = 0
         self.failed = 0
+        self.waiting = threading.Event()
+        self.ended = threading.Event()
+        self.turn_after: list[threading.Event] = []
 
-    def start_load(self) -> Load:
-        self.load = Load(self.space, self.nodes.name)
+    def await_turn(self) -> None:
+        """Each story calls this once. The steps before it run at the same time in all stories."""
+        self.waiting.set()
+        for event in self.turn_after:
+            event.wait()
+
+    def start_load(self, *, has_client: bool = False) -> Load:
+        if not has_client:
+            start_client(self.space, self.nodes.name)
+        self.load = Load(self.space)
         return self.load
 
-    def finish_load(self) -> None:
+    def finish_load(self) -> int:
+        """Returns the number of records."""
         assert self.load
         self.load.finish()
-        self.load = None
+        written, self.load = self.load.given, None
+        return written
 
     @contextlib.contextmanager
     def step(self, name: str, *, may_pause: bool = False) -> Iterator[None]:
@@ -65,6 +79,10 @@ class Story:
             cause = str(error) if isinstance(error, Failure) else traceback.format_exc()
             print(f"{cause}\n{self.space.describe()}", flush=True)
         finally:
-            if self.load:
-                self.load.close()
-            self.space.run(f"kubectl delete namespace {self.space.name} --wait=false")
+            try:
+                if self.load:
+                    self.load.close()
+                self.space.run(f"kubectl delete namespace {self.space.name} --wait=false")
+            finally:
+                self.waiting.set()
+                self.ended.set()

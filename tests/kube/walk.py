@@ -9,35 +9,45 @@ import tempfile
 from pathlib import Path
 
 import manual
-from stories import disasters, old_manifests, routine, trial
+from stories import disasters, old_manifests, routine, secure, trial
 from story import Story
 
 STORIES = {
     "routine": routine.tell,
     "disasters": disasters.tell,
+    "secure": secure.tell,
     "trial": trial.tell,
     "apply": old_manifests.tell_apply,
     "adopt": old_manifests.tell_adoption,
 }
 # This story runs alone, because its pauses are the measurement, and because it cordons the machine.
-# The others mostly wait, so they run at the same time.
+# The others mostly wait, so they run at the same time, after it. But a first start waits up to a
+# minute for the DNS cache, so the long stories install their clusters together with this one.
 ALONE = "routine"
 
 
-def tell(name: str, scratch: Path) -> Story:
-    story = Story(name, scratch)
+def tell(story: Story) -> None:
     with story.told():
-        STORIES[name](story)
-    return story
+        STORIES[story.space.name](story)
+
+
+def arrange(stories: list[Story]) -> None:
+    others = [story for story in stories if story.space.name != ALONE]
+    for alone in set(stories) - set(others):
+        alone.turn_after = [other.waiting for other in others]
+        for other in others:
+            other.turn_after = [alone.ended]
 
 
 def main(names: list[str]) -> int:
     if not set(names) <= set(STORIES):
         print(f"dev: the stories are {', '.join(STORIES)}", file=sys.stderr)
         return 2
-    with tempfile.TemporaryDirectory() as folder, concurrent.futures.ThreadPoolExecutor() as pool:
-        stories = [tell(ALONE, Path(folder))] if ALONE in names else []
-        stories += pool.map(lambda name: tell(name, Path(folder)), sorted(set(names) - {ALONE}))
+    with tempfile.TemporaryDirectory() as folder:
+        stories = [Story(name, Path(folder)) for name in sorted(set(names))]
+        arrange(stories)
+        with concurrent.futures.ThreadPoolExecutor(len(stories)) as pool:
+            list(pool.map(tell, stories))
     failed = sum(story.failed for story in stories)
     unfollowed = set(manual.blocks()).difference(*(story.space.followed for story in stories))
     if unfollowed and not failed and set(names) == set(STORIES):

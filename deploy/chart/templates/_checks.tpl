@@ -25,6 +25,7 @@
 {{- end -}}
 {{- include "quorum.checkTopics" . -}}
 {{- include "quorum.checkOwnFields" . -}}
+{{- include "quorum.checkTls" . -}}
 {{- end }}
 
 {{- define "quorum.checkTopics" -}}
@@ -46,9 +47,16 @@
   {{- if regexMatch "^--(data-dir|cluster-id|node-id|(listen|http|advertised)-address)(=|$)" (replace "_" "-" $flag) -}}
     {{- fail (printf "extraFlags[%d]: the chart sets this flag itself; remove %s" $place $flag) -}}
   {{- end -}}
+  {{- if regexMatch "^--(tls-(dir|mode)|access|peer-(names|(listen|advertised)-address)|jwt-(keys-file|issuer|audience))(=|$)" (replace "_" "-" $flag) -}}
+    {{- fail (printf "extraFlags[%d]: the values below tls decide this flag; remove %s" $place $flag) -}}
+  {{- end -}}
+{{- end -}}
+{{- $own := list "QUORUM_NODE_ID" "NAMESPACE" "POD_IP" "RACK" -}}
+{{- if include "quorum.tlsSecret" . -}}
+  {{- $own = concat $own (list "QUORUM_BOOTSTRAP" "QUORUM_TLS_DIR" "QUORUM_TLS_SERVER_NAME" "QUORUM_DIRECT") -}}
 {{- end -}}
 {{- range $place, $variable := .Values.extraEnv -}}
-  {{- if has .name (list "QUORUM_NODE_ID" "NAMESPACE" "POD_IP" "RACK") -}}
+  {{- if has .name $own -}}
     {{- fail (printf "extraEnv[%d].name: the chart sets this variable itself; remove %s" $place .name) -}}
   {{- end -}}
 {{- end -}}

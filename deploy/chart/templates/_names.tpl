@@ -43,6 +43,10 @@ app.kubernetes.io/part-of: quorum
 {{- end -}}
 {{- end }}
 
+{{- define "quorum.clusterId" -}}
+{{ .Values.clusterId | default (include "quorum.name" .) }}
+{{- end }}
+
 {{- define "quorum.backupClaim" -}}
 {{ .Values.backup.existingClaim | default (printf "%s-backups" (include "quorum.name" .)) }}
 {{- end }}

@@ -9,7 +9,7 @@
 
 {{- define "quorum.identityFlags" -}}
 - --data-dir=/var/lib/quorum/data
-- {{ printf "--cluster-id=%s" (.Values.clusterId | default (include "quorum.name" .)) | quote }}
+- {{ printf "--cluster-id=%s" (include "quorum.clusterId" .) | quote }}
 - --node-id=$(QUORUM_NODE_ID)
 {{- end }}
 
@@ -26,11 +26,14 @@ all pods at each scaling.
     {{- if eq .Values.founding "never" }}
     - --join
     {{- else }}
-    - --founder=1@{{ include "quorum.addresses" (list . (list 1) 7101) }}
+    - --founder=1@{{ include "quorum.addresses" (list . (list 1) (include "quorum.dialPort" .)) }}
     {{- if gt (int .Values.replicas) 1 }}
     - --found-with={{ include "quorum.addresses" (list . (list 2 3) 7201) }}
     {{- end }}
     - --also-ask={{ include "quorum.name" . }}-peers.$(NAMESPACE).svc:7201
+    {{- with .Values.tls.admins }}
+    - {{ printf "--admin=%s" (join "," .) | quote }}
+    {{- end }}
     {{- end }}
     {{- if include "quorum.marks" . }}
     - --founding-mark={{ include "quorum.name" . }}-founded
@@ -55,8 +58,11 @@ all pods at each scaling.
     - --http-address=[::]:7201
     # A name would lead to the pod's last address for as long as a DNS cache keeps that.
     - --advertised-address=$(POD_IP):7101
-    - --bootstrap={{ include "quorum.addresses" (list . (ternary (list 1 2 3) (list 1) (gt (int .Values.replicas) 1)) 7101) }}
+    - --bootstrap={{ include "quorum.addresses" (list . (ternary (list 1 2 3) (list 1) (gt (int .Values.replicas) 1)) (include "quorum.dialPort" .)) }}
     - --rack=$(RACK)
+    {{- if include "quorum.tlsSecret" . }}
+    {{- include "quorum.tlsFlags" . | nindent 4 }}
+    {{- end }}
     {{- if eq .Values.profile "small" }}
     - --shards=1
     {{- end }}
@@ -71,12 +77,20 @@ all pods at each scaling.
     # Empty unless Kubernetes copies this label from the machine to the pod.
     - name: RACK
       valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+    {{- if include "quorum.dialsTls" . }}
+    # For the hook before a stop, and for `kubectl exec`.
+    - {name: QUORUM_BOOTSTRAP, value: "127.0.0.1:7301"}
+    {{- include "quorum.callAsNode" . | nindent 4 }}
+    {{- end }}
     {{- with .Values.extraEnv }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
   ports:
     - {name: grpc, containerPort: 7101}
     - {name: http, containerPort: 7201}
+    {{- if include "quorum.tlsSecret" . }}
+    - {name: peer, containerPort: 7301}
+    {{- end }}
   {{- include "quorum.probes" . | nindent 2 }}
   # Kubernetes stops a pod even if a partition then loses its majority, so the pod waits here.
   # A hook expands no variable, so the command reads QUORUM_NODE_ID itself.
@@ -92,24 +106,39 @@ all pods at each scaling.
   resources: {{- include "quorum.resources" . | nindent 4 }}
   volumeMounts:
     - {name: data, mountPath: /var/lib/quorum}
+    {{- if include "quorum.tlsSecret" . }}
+    {{- include "quorum.tlsMount" . | nindent 4 }}
+    {{- end }}
+    {{- if .Values.tls.jwt.keysConfigMap }}
+    - {name: jwt, mountPath: /etc/quorum-jwt, readOnly: true}
+    {{- end }}
+{{- end }}
+
+{{/* Takes (list ROOT SERVICE PAGE). The kubelet speaks no TLS to gRPC, so it then asks the page. */}}
+{{- define "quorum.probe" -}}
+{{- if include "quorum.tlsSecret" (first .) -}}
+httpGet: {port: 7201, path: {{ index . 2 }}}
+{{- else -}}
+grpc: {port: 7101, service: {{ index . 1 }}}
+{{- end -}}
 {{- end }}
 
 {{- define "quorum.probes" -}}
 # A node may need minutes to read a large data directory.
 startupProbe:
-  grpc: {port: 7101, service: startup}
+  {{ include "quorum.probe" (list . "startup" "/livez") }}
   periodSeconds: 1
   timeoutSeconds: 3
   failureThreshold: 600
 # Fails only if the node's own threads hang, and never because of other nodes.
 livenessProbe:
-  grpc: {port: 7101, service: liveness}
+  {{ include "quorum.probe" (list . "liveness" "/livez") }}
   periodSeconds: 10
   timeoutSeconds: 5
   failureThreshold: 6
 # Succeeds when the node has caught up. Rolling updates and evictions wait for that.
 readinessProbe:
-  grpc: {port: 7101, service: readiness}
+  {{ include "quorum.probe" (list . "readiness" "/readyz") }}
   periodSeconds: 2
   timeoutSeconds: 3
   failureThreshold: 3

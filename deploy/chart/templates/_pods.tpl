@@ -48,8 +48,11 @@ The spec of a pod that runs one command. Takes a dict:
   service   optional: the Service at which quorumctl finds the nodes; default: that of ready pods
   volume    optional: the source of a volume, which the pod has at `path`
   resources optional: in YAML; default: jobResources
+  offline   optional: the command calls no node, so the pod gets no key
+  early     optional: the pod may start before cert-manager has made the Secret
 */}}
 {{- define "quorum.toolPod" -}}
+{{- $tls := and (include "quorum.dialsTls" .root) (not .offline) -}}
 {{ include "quorum.pod" .root }}
 restartPolicy: Never
 containers:
@@ -58,13 +61,26 @@ containers:
     {{- include "quorum.container" .root | nindent 4 }}
     env:
       - name: QUORUM_BOOTSTRAP
-        value: {{ .service | default (include "quorum.name" .root) }}:7101
+        value: {{ .service | default (include "quorum.name" .root) }}:{{ include "quorum.dialPort" .root }}
+      {{- if $tls }}
+      {{- include "quorum.callAsNode" .root | nindent 6 }}
+      {{- end }}
     resources: {{- .resources | default (toYaml .root.Values.jobResources) | nindent 6 }}
-{{- if .volume }}
+{{- if or .volume $tls }}
     volumeMounts:
+      {{- if .volume }}
       - {name: files, mountPath: {{ .path }}}
+      {{- end }}
+      {{- if $tls }}
+      {{- include "quorum.tlsMount" .root | nindent 6 }}
+      {{- end }}
 volumes:
+  {{- with .volume }}
   - name: files
-    {{- toYaml .volume | nindent 4 }}
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- if $tls }}
+  {{- include "quorum.tlsVolume" . | nindent 2 }}
+  {{- end }}
 {{- end }}
 {{- end }}

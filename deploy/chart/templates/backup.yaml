@@ -43,7 +43,7 @@ spec:
 ---
 # Most storage classes bind a claim only for its first pod. Without this Job, `--wait` and Argo CD
 # would wait for the first backup.
-{{ include "quorum.job" (merge (dict "name" "bind" "command" (list "quorumctl" "--version")) $pod) }}
+{{ include "quorum.job" (merge (dict "name" "bind" "offline" true "command" (list "quorumctl" "--version")) $pod) }}
 {{- end }}
 {{- if $backup.restorePod }}
 ---

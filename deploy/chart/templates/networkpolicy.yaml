@@ -9,7 +9,7 @@ spec:
     matchLabels: {{- include "quorum.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 7101}, {port: 7201}]
+    - ports: [{port: 7101}, {port: 7201}{{ if include "quorum.tlsSecret" . }}, {port: 7301}{{ end }}]
       from:
         - podSelector: {matchLabels: { {{- include "quorum.selector" . }}}}
         - podSelector: {matchLabels: { {{- include "quorum.toolSelector" . }}}}

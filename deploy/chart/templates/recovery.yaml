@@ -12,6 +12,6 @@ kind: Pod
 metadata:
   name: {{ $name }}-recovery-{{ $node }}
   labels: {{- include "quorum.toolLabels" $ | nindent 4 }}
-spec: {{- include "quorum.toolPod" (dict "root" $ "command" (list "quorumd" "idle") "volume" $volume "path" "/var/lib/quorum" "resources" (include "quorum.resources" $)) | nindent 2 }}
+spec: {{- include "quorum.toolPod" (dict "root" $ "offline" true "command" (list "quorumd" "idle") "volume" $volume "path" "/var/lib/quorum" "resources" (include "quorum.resources" $)) | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -11,7 +11,10 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "quorum.selector" . | nindent 4 }}
   ports:
-    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7101, appProtocol: {{ include "quorum.appProtocol" . }}}
+    {{- if include "quorum.tlsSecret" . }}
+    - {name: peer, port: 7301, appProtocol: tcp}
+    {{- end }}
 ---
 # The addresses of all ready pods under one name, for clients that spread their calls themselves.
 apiVersion: v1
@@ -23,7 +26,7 @@ spec:
   clusterIP: None
   selector: {{- include "quorum.selector" . | nindent 4 }}
   ports:
-    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7101, appProtocol: {{ include "quorum.appProtocol" . }}}
 ---
 # One address that leads to any ready pod. It never changes, so no DNS cache can make it stale.
 apiVersion: v1
@@ -34,4 +37,4 @@ metadata:
 spec:
   selector: {{- include "quorum.selector" . | nindent 4 }}
   ports:
-    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7101, appProtocol: {{ include "quorum.appProtocol" . }}}

@@ -33,8 +33,18 @@ spec:
       {{- include "quorum.placement" . | nindent 6 }}
       initContainers: {{- include "quorum.formatContainer" . | nindent 8 }}
       containers: {{- include "quorum.serveContainer" . | nindent 8 }}
-      {{- if include "quorum.marks" . }}
+      {{- if or (include "quorum.marks" .) (include "quorum.tlsSecret" .) }}
       volumes:
+      {{- end }}
+      {{- if include "quorum.tlsSecret" . }}
+        {{- include "quorum.tlsVolume" (dict "root" .) | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tls.jwt.keysConfigMap }}
+        # Optional, because replication must not depend on the keys of tokens.
+        - name: jwt
+          configMap: {name: {{ quote . }}, optional: true}
+      {{- end }}
+      {{- if include "quorum.marks" . }}
         # Only the init container gets this token, for the mark.
         - name: account
           projected:

@@ -19,7 +19,8 @@ def tell(story: Story) -> None:
         space.write_values(manual.example_values())
         space.follow("Install")
         nodes.await_whole(3)
-        load = story.start_load()
+    story.await_turn()
+    load = story.start_load()
     with story.step("uninstall, and install again", may_pause=True):
         directories = nodes.directories()
         space.follow("Uninstall")
@@ -27,15 +28,6 @@ def tell(story: Story) -> None:
         space.follow("Install")
         nodes.await_whole(3)
         expect(nodes.directories() == directories, "a node has a new directory")
-    with story.step("recover from the loss of two volumes", may_pause=True):
-        # A recovery may lose the newest records, so there must be none on their way.
-        load.hold()
-        nodes.lose_volumes(2, 3)
-        space.follow("Recover from a lost majority", 0)
-        space.follow("Recover from a lost majority", 1,
-                     lost=f"--lost={directories[2]} --lost={directories[3]}")
-        space.follow("Recover from a lost majority", 2)
-        nodes.await_whole(3)
     with story.step("back up"):
         saved = len(load.values)
         space.follow("Back up")

@@ -9,6 +9,7 @@ from pathlib import Path
 import manual
 import yaml
 from namespace import HASTE, expect
+from stories import secure
 from story import Story
 
 ARCHIVE = manual.ROOT / "tests/kube/manifests-13b958d.tar.gz"
@@ -29,6 +30,7 @@ def fit_to_test_cluster(story: Story, path: Path) -> None:
 
 def start_old_cluster(story: Story) -> None:
     space = story.space
+    story.await_turn()
     with story.step("start the manifests of 13b958d"):
         with tarfile.open(ARCHIVE) as archive:
             archive.extractall(space.folder / "old")
@@ -72,8 +74,5 @@ def tell_adoption(story: Story) -> None:
         story.space.write_values({"profile": "small"})
         story.space.follow("From the plain manifests to Helm")
         check_upgraded(story)
-    with story.step("a pod starts without the old ConfigMaps", may_pause=True):
-        story.nodes.evict(1)
-        story.nodes.await_whole(3)
-    with story.step("check the whole history"):
-        story.finish_load()
+    # Its rolling updates also show that the pods start without the old ConfigMaps.
+    secure.migrate(story)

@@ -19,7 +19,8 @@ def tell(story: Story) -> None:
         space.follow("Install")
         nodes.await_whole(3)
         space.get("configmap quorum-founded")
-        story.start_load()
+    story.await_turn()
+    story.start_load()
     with story.step("helm test"):
         space.follow("Check the cluster")
     with story.step("evict each pod"):

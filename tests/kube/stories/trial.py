@@ -13,6 +13,7 @@ LITTLE = {"requests": {"cpu": "20m", "memory": "128Mi"}, "limits": {"memory": "5
 
 def tell(story: Story) -> None:
     space, first = story.space, story.nodes
+    story.await_turn()
     space.write_values({"resources": LITTLE})
     with story.step("correct a start that has failed"):
         space.run("helm install quorum deploy/chart -f values.yaml")

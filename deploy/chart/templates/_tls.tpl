@@ -1,0 +1,108 @@
+{{/* The name of the Secret with the nodes' certificate. Empty without TLS. */}}
+{{- define "quorum.tlsSecret" -}}
+{{ .Values.tls.certManager | ternary (printf "%s-tls" (include "quorum.name" .)) .Values.tls.secretName }}
+{{- end }}
+
+{{/* The name that makes a certificate that of all nodes. */}}
+{{- define "quorum.nodeName" -}}
+urn:quorum:{{ include "quorum.clusterId" . | urlquery }}:nodes
+{{- end }}
+
+{{/*
+Not empty if nodes and tools call the peer port with TLS. In the mode `accept` they do not, because
+pods without TLS still run beside them, and the hook runs before the first pod has TLS.
+*/}}
+{{- define "quorum.dialsTls" -}}
+{{ if and (include "quorum.tlsSecret" .) (ne .Values.tls.mode "accept") }}true{{ end }}
+{{- end }}
+
+{{- define "quorum.dialPort" -}}
+{{ if include "quorum.dialsTls" . }}7301{{ else }}7101{{ end }}
+{{- end }}
+
+{{/* A proxy or a mesh must pass TLS through, because the node judges the caller's certificate. */}}
+{{- define "quorum.appProtocol" -}}
+{{ if include "quorum.tlsSecret" . }}tcp{{ else }}kubernetes.io/h2c{{ end }}
+{{- end }}
+
+{{- define "quorum.tlsFlags" -}}
+- --tls-dir=/etc/quorum-tls
+- --tls-mode={{ .Values.tls.mode }}
+- --access={{ .Values.tls.access }}
+- --peer-listen-address=[::]:7301
+- --peer-advertised-address=$(POD_IP):7301
+{{- with .Values.tls.jwt }}
+{{- if .keysConfigMap }}
+- --jwt-keys-file=/etc/quorum-jwt/jwks.json
+- {{ printf "--jwt-issuer=%s" .issuer | quote }}
+- {{ printf "--jwt-audience=%s" (.audience | default (include "quorum.name" $)) | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Makes quorumctl call as a node, which needs neither a grant nor the catalog. */}}
+{{- define "quorum.callAsNode" -}}
+- {name: QUORUM_TLS_DIR, value: /etc/quorum-tls}
+- {name: QUORUM_TLS_SERVER_NAME, value: {{ include "quorum.nodeName" . | quote }}}
+- {name: QUORUM_DIRECT, value: "1"}
+{{- end }}
+
+{{/* No mount has a subPath, because the kubelet would not bring it a renewed Secret. */}}
+{{- define "quorum.tlsMount" -}}
+- {name: tls, mountPath: /etc/quorum-tls, readOnly: true}
+{{- end }}
+
+{{/* Takes `root` and `early` as "quorum.toolPod" does. The mode is 0440, for the pod's fsGroup. */}}
+{{- define "quorum.tlsVolume" -}}
+- name: tls
+  secret:
+    secretName: {{ include "quorum.tlsSecret" .root | quote }}
+    defaultMode: 288
+    {{- if and .early .root.Values.tls.certManager }}
+    optional: true
+    {{- end }}
+{{- end }}
+
+{{- define "quorum.checkTls" -}}
+{{- $tls := .Values.tls -}}
+{{- if and $tls.certManager $tls.secretName -}}
+  {{- fail "tls.secretName: cert-manager makes the Secret itself; remove this value or tls.certManager" -}}
+{{- end -}}
+{{- if not (include "quorum.tlsSecret" .) -}}
+  {{- range $value, $set := dict "mode" (ne $tls.mode "all") "access" (ne $tls.access "enforce") "admins" $tls.admins "jwt.keysConfigMap" $tls.jwt.keysConfigMap -}}
+    {{- if $set -}}
+      {{- fail (printf "tls.%s: this value needs TLS; set tls.secretName or tls.certManager" $value) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- if and (has $tls.mode (list "accept" "dial")) (ne $tls.access "audit") -}}
+  {{- fail (printf "tls.access: the mode %s cannot tell nodes from strangers; set tls.access=audit" $tls.mode) -}}
+{{- end -}}
+{{- if and $tls.jwt.keysConfigMap (not $tls.jwt.issuer) -}}
+  {{- fail "tls.jwt.issuer: the keys need their issuer; `kubectl get --raw /.well-known/openid-configuration` shows that of service accounts" -}}
+{{- end -}}
+{{- if and (or $tls.jwt.issuer $tls.jwt.audience) (not $tls.jwt.keysConfigMap) -}}
+  {{- fail "tls.jwt.keysConfigMap: no token can be verified without keys; name a ConfigMap with jwks.json" -}}
+{{- end -}}
+{{- include "quorum.checkTlsStep" . -}}
+{{- end }}
+
+{{/*
+Only nodes of neighbouring modes work together. `lookup` finds nothing under `helm template` and
+Argo CD, so this check may refuse an upgrade, but must never change an object.
+*/}}
+{{- define "quorum.checkTlsStep" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorum.name" .) -}}
+  {{- $args := (first .spec.template.spec.containers).args | default list | join " " -}}
+  {{- $old := regexFind "--tls-mode=[a-z]+" $args | trimPrefix "--tls-mode=" | default "none" -}}
+  {{- $new := empty (include "quorum.tlsSecret" $) | ternary "none" $.Values.tls.mode -}}
+  {{- $steps := dict "none" 0 "accept" 1 "dial" 2 "peers" 3 "all" 4 -}}
+  {{- $distance := sub (get $steps $new) (get $steps $old) -}}
+  {{- if and (eq $new "none") (ne $old "none") -}}
+    {{- fail "tls.secretName: a node that has run with TLS does not start without it; keep this value or tls.certManager" -}}
+  {{- end -}}
+  {{- if and (gt (int .spec.replicas) 1) (gt (mul $distance $distance) 1) -}}
+    {{- fail (printf "tls.mode: running nodes cannot go from %s to %s at once; upgrade through none, accept, dial, peers and all, one at a time" $old $new) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}

@@ -1,0 +1,51 @@
+{{- if .Values.tls.certManager -}}
+{{- $name := include "quorum.name" . -}}
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ $name }}-self-signed
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  selfSigned: {}
+---
+# The CA keeps its key at a renewal, so that the certificates that it has signed stay valid.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $name }}-ca
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  secretName: {{ $name }}-ca
+  isCA: true
+  commonName: {{ $name }}-ca
+  duration: 87600h
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
+  issuerRef: {kind: Issuer, name: {{ $name }}-self-signed}
+---
+# Not a ClusterIssuer, because the right to have the nodes' name signed gives the whole cluster.
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ $name }}-ca
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  ca: {secretName: {{ $name }}-ca}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $name }}-tls
+  labels: {{- include "quorum.labels" . | nindent 4 }}
+spec:
+  secretName: {{ include "quorum.tlsSecret" . }}
+  commonName: {{ $name }}
+  uris: [{{ include "quorum.nodeName" . | quote }}]
+  dnsNames:
+    - quorum
+    - {{ $name }}.{{ .Release.Namespace }}.svc
+    - {{ $name }}-any.{{ .Release.Namespace }}.svc
+  usages: [digital signature, server auth, client auth]
+  duration: 2160h
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
+  issuerRef: {kind: Issuer, name: {{ $name }}-ca}
+{{- end }}
