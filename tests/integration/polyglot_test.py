@@ -1,6 +1,6 @@
 """Tests the example programs in five languages with a cluster whose leaders are killed, and
-whose voters change. The commands of client/examples/README.md build the programs. Also tests the Go
-module, the generated stubs, grpcurl and `buf curl`.
+whose voters change. The commands of client/examples/README.md build the programs. Also tests them
+with TLS, and the Go module, the generated stubs, grpcurl and `buf curl`.
 
 usage: polyglot_test.py QUORUMD GRPCURL BUF
 """
@@ -26,6 +26,7 @@ import generated_stubs
 import scripted_log
 from controller_scenario import ControllerScenario
 from local_cluster import WAIT_SECONDS, LocalCluster
+from secure_cluster import SecureCluster
 
 QUORUMD, GRPCURL, BUF = (os.path.abspath(path) for path in sys.argv[1:4])
 ROOT = generated_stubs.ROOT
@@ -171,6 +172,72 @@ class ControllerTest(unittest.TestCase):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_exhausted(self, commands(language)[1])
+
+
+class SecuredTest(unittest.TestCase):
+    """Each language and grpcurl append with a certificate, and with a token."""
+
+    TOPIC = "shop.orders"
+
+    @classmethod
+    def setUpClass(cls):
+        from quorum.v1 import admin_pb2, admin_pb2_grpc
+
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.cluster = cls.enterClassContext(SecureCluster(QUORUMD, str(cls.folder), nodes=1))
+        cls.cluster.start()
+        cls.cluster.create_topic(cls.TOPIC, replicas=1)
+        grants = [admin_pb2.AccessGrant(principal=principal, role=role, topic=cls.TOPIC)
+                  for principal in ("cn:shop", "jwt:shop")
+                  for role in ("ACCESS_ROLE_READ", "ACCESS_ROLE_FENCE")]
+        with cls.cluster.channel(1) as channel:
+            admin_pb2_grpc.AdminServiceStub(channel).AlterAccess(
+                admin_pb2.AlterAccessRequest(put_grants=grants), timeout=WAIT_SECONDS)
+        cls.cluster.authority.issue("shop")
+        (cls.folder / "trust").mkdir()
+        (cls.folder / "trust/ca.crt").write_bytes(cls.cluster.authority.root)
+        for name in ("shop", "stranger"):
+            (cls.folder / f"{name}.token").write_text(cls.cluster.issuer.token(name) + "\n")
+        cls.shards = 0
+
+    def decide_one_more(self, language, tls_dir, token=""):
+        BUILDS[language].result()
+        words = [*commands(language)[1], self.cluster.addresses[1], self.TOPIC,
+                 str(self.shards + 1)]
+        output = run(shlex.join(["timeout", str(WAIT_SECONDS), *words]),
+                     QUORUM_TLS_DIR=str(self.folder / tls_dir), QUORUM_TLS_SERVER_NAME="quorum",
+                     QUORUM_TOKEN_FILE=token and str(self.folder / token))
+        self.assertIn("decided 1\n", output)
+        type(self).shards += 1
+
+    def check(self, language):
+        self.decide_one_more(language, "pki/shop")
+        self.decide_one_more(language, "trust", "shop.token")
+        # The token decides, although the certificate has the grants.
+        with self.assertRaisesRegex(AssertionError, r"(?s)^exit 1 .*jwt:stranger"):
+            self.decide_one_more(language, "pki/shop", "stranger.token")
+
+    def test_cpp(self):
+        self.check("C++")
+
+    def test_go(self):
+        self.check("Go")
+
+    def test_java(self):
+        self.check("Java")
+
+    def test_node(self):
+        self.check("Node.js")
+
+    def test_python(self):
+        self.check("Python")
+
+    def test_grpcurl_as_in_the_manual(self):
+        page = pathlib.Path(ROOT, "docs/clients.md").read_text()
+        block = re.search(r"### grpcurl with TLS\n.*?\n\n((?:    [^\n]*\n)+)", page, re.DOTALL)[1]
+        script = block.replace("127.0.0.1:8101", self.cluster.addresses[1])
+        output = run(script, self.folder, PATH=f"{os.path.dirname(GRPCURL)}:{os.environ['PATH']}")
+        self.assertEqual(output.count('"baseOffset"'), 2, output)
 
 
 class ReleasedExamplesTest(unittest.TestCase):

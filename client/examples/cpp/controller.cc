@@ -15,6 +15,7 @@
 
 #include "client/bootstrap.h"
 #include "client/consumer.h"
+#include "client/credentials.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
 
@@ -23,6 +24,8 @@ using quorum::client::AppendOutcome;
 using quorum::client::ClientOptions;
 using quorum::client::Committed;
 using quorum::client::Consumer;
+using quorum::client::CredentialOptions;
+using quorum::client::Credentials;
 using quorum::client::ParseBootstrap;
 using quorum::client::PartitionName;
 using quorum::client::Producer;
@@ -41,6 +44,11 @@ namespace {
 [[noreturn]] void Stop(const quorum::client::Error& error) {
   std::cerr << error.ToString() << "\n";
   std::exit(1);
+}
+
+std::string Variable(const char* name) {
+  const char* value = std::getenv(name);
+  return value == nullptr ? "" : value;
 }
 
 class Controller {
@@ -100,8 +108,18 @@ int main(int argc, char** argv) {
     std::cerr << "usage: controller HOST:PORT,... TOPIC SHARDS\n";
     return 2;
   }
+  CredentialOptions files;
+  files.tls_dir = Variable("QUORUM_TLS_DIR");
+  files.tls_server_name = Variable("QUORUM_TLS_SERVER_NAME");
+  files.token_file = Variable("QUORUM_TOKEN_FILE");
+  const auto credentials = Credentials::Load(files);
+  if (!credentials.ok()) {
+    std::cerr << credentials.status().message() << "\n";
+    return 2;
+  }
   ClientOptions options;
   options.bootstrap = *nodes;
+  options.credentials = *credentials;
   const QuorumClient client(options);
   Controller controller(client, {argv[2], 0});
   const auto state = controller.TakeOver();

@@ -24,7 +24,11 @@ func main() {
 		log.Fatal("usage: controller HOST:PORT,... TOPIC SHARDS")
 	}
 	topic, partition, shards := os.Args[2], uint32(0), must(strconv.Atoi(os.Args[3]))
-	ctx, stub := context.Background(), pb.NewLogServiceClient(must(quorum.Dial(os.Args[1])))
+	connection := must(quorum.Dial(os.Args[1],
+		quorum.WithTLSDir(os.Getenv("QUORUM_TLS_DIR")),
+		quorum.WithTLSServerName(os.Getenv("QUORUM_TLS_SERVER_NAME")),
+		quorum.WithTokenFile(os.Getenv("QUORUM_TOKEN_FILE"))))
+	ctx, stub := context.Background(), pb.NewLogServiceClient(connection)
 	// From here on, the log refuses every append of a predecessor, even if it was sent before.
 	me := must(quorum.Retry(ctx, stub.InitProducer, &pb.InitProducerRequest{
 		Name: "controller", Topic: topic, Partition: &partition}))

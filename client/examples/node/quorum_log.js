@@ -2,7 +2,8 @@
 // retry repeats a call until it is answered, and follow reads a log without end. Copy this file
 // into your program, and change it as you like.
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import grpc from '@grpc/grpc-js';
@@ -16,10 +17,35 @@ const schemas = loadSync('quorum/v1/log.proto', {
 });
 const { LogService } = grpc.loadPackageDefinition(schemas).quorum.v1;
 
-/** Returns a stub for all nodes. Their addresses are numeric: "HOST:PORT,HOST:PORT". */
+/** The folder has ca.crt, and for a client with a certificate also tls.key and tls.crt. */
+function credentials(folder, tokenFile) {
+  if (!folder && tokenFile) throw new Error('a token needs TLS; set QUORUM_TLS_DIR');
+  if (!folder) return grpc.credentials.createInsecure();
+  const names = ['ca.crt', ...(existsSync(`${folder}/tls.crt`) ? ['tls.key', 'tls.crt'] : [])];
+  const tls = grpc.credentials.createSsl(...names.map((name) => readFileSync(`${folder}/${name}`)));
+  if (!tokenFile) return tls;
+  // The file is read for each call, because Kubernetes replaces a token before it expires.
+  const header = async () => {
+    const metadata = new grpc.Metadata();
+    metadata.set('authorization', `Bearer ${(await readFile(tokenFile, 'utf8')).trim()}`);
+    return metadata;
+  };
+  const token = grpc.credentials.createFromMetadataGenerator((_, give) => {
+    header().then((metadata) => give(null, metadata), give);
+  });
+  return grpc.credentials.combineChannelCredentials(tls, token);
+}
+
+/**
+ * Returns a stub for all nodes. Their addresses are numeric: "HOST:PORT,HOST:PORT".
+ * QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME and QUORUM_TOKEN_FILE reach a secured cluster.
+ */
 export function connect(nodes) {
-  return new LogService(`ipv4:${nodes}`, grpc.credentials.createInsecure(), {
+  const { QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME, QUORUM_TOKEN_FILE } = process.env;
+  return new LogService(`ipv4:${nodes}`, credentials(QUORUM_TLS_DIR, QUORUM_TOKEN_FILE), {
     'grpc.service_config': readFileSync(path('../../service_config.json'), 'utf8'),
+    // gRPC checks one name for all addresses of a channel.
+    'grpc.ssl_target_name_override': QUORUM_TLS_SERVER_NAME || 'quorum',
     // If a node hangs, calls to it fail after 15 seconds, so that they can go to another node.
     'grpc.keepalive_time_ms': 10_000,
     'grpc.keepalive_timeout_ms': 5_000,

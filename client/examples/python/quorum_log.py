@@ -4,6 +4,7 @@ connect makes a channel to all nodes, retry repeats a call until it is answered,
 log without end. Copy this file into your program, and change it as you like.
 """
 
+import os
 import pathlib
 import time
 
@@ -33,8 +34,24 @@ def passing(error: grpc.RpcError) -> bool:
     return error.code() in PASSING
 
 
+def credentials(folder: pathlib.Path, token_file: str | None) -> grpc.ChannelCredentials:
+    """The folder has ca.crt, and for a client with a certificate also tls.key and tls.crt."""
+    own = ["tls.key", "tls.crt"] if (folder / "tls.crt").exists() else []
+    tls = grpc.ssl_channel_credentials(*((folder / name).read_bytes() for name in ["ca.crt", *own]))
+    if not token_file:
+        return tls
+
+    def add_token(_context, give):
+        # The file is read for each call, because Kubernetes replaces a token before it expires.
+        give([("authorization", "Bearer " + pathlib.Path(token_file).read_text().strip())], None)
+
+    # On the channel, the token also goes with gRPC's own health checks.
+    return grpc.composite_channel_credentials(tls, grpc.metadata_call_credentials(add_token))
+
+
 def connect(nodes):
-    """Returns a stub for all nodes. Their addresses are numeric: "HOST:PORT,HOST:PORT"."""
+    """Returns a stub for all nodes. Their addresses are numeric: "HOST:PORT,HOST:PORT".
+    QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME and QUORUM_TOKEN_FILE reach a secured cluster."""
     options = [
         ("grpc.service_config", SERVICE_CONFIG.read_text()),
         # If a node hangs, calls to it fail after 15 seconds, so that they can go to another node.
@@ -43,6 +60,15 @@ def connect(nodes):
         # By default, gRPC tries an address that was dead for long only every two minutes.
         ("grpc.max_reconnect_backoff_ms", 1_000),
     ]
+    folder, token_file = os.getenv("QUORUM_TLS_DIR"), os.getenv("QUORUM_TOKEN_FILE")
+    if folder:
+        # gRPC checks one name for all addresses of a channel.
+        name = os.getenv("QUORUM_TLS_SERVER_NAME") or "quorum"
+        options.append(("grpc.ssl_target_name_override", name))
+        secured = credentials(pathlib.Path(folder), token_file)
+        return log_pb2_grpc.LogServiceStub(grpc.secure_channel("ipv4:" + nodes, secured, options))
+    if token_file:
+        raise ValueError("a token must not travel without TLS; set QUORUM_TLS_DIR")
     return log_pb2_grpc.LogServiceStub(grpc.insecure_channel("ipv4:" + nodes, options))
 
 

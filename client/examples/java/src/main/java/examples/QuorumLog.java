@@ -3,28 +3,39 @@ package examples;
 import com.google.gson.Gson;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.rpc.ErrorInfo;
+import io.grpc.CallCredentials;
+import io.grpc.ChannelCredentials;
+import io.grpc.CompositeChannelCredentials;
 import io.grpc.Context;
 import io.grpc.EquivalentAddressGroup;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
-import io.grpc.ManagedChannelBuilder;
+import io.grpc.Metadata;
 import io.grpc.NameResolver;
 import io.grpc.NameResolverProvider;
 import io.grpc.NameResolverRegistry;
+import io.grpc.Status;
 import io.grpc.StatusOr;
 import io.grpc.StatusRuntimeException;
+import io.grpc.TlsChannelCredentials;
 import io.grpc.protobuf.StatusProto;
 import io.quorum.v1.LogServiceGrpc.LogServiceBlockingStub;
 import io.quorum.v1.Record;
 import io.quorum.v1.RecordBatch;
 import io.quorum.v1.TailRequest;
+import java.io.File;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.net.InetSocketAddress;
 import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
@@ -37,24 +48,76 @@ import java.util.function.Function;
 final class QuorumLog {
   private QuorumLog() {}
 
-  /** Returns a channel to all nodes. Their addresses are given as "HOST:PORT,HOST:PORT". */
+  /**
+   * Returns a channel to all nodes. Their addresses are given as "HOST:PORT,HOST:PORT".
+   * QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME and QUORUM_TOKEN_FILE reach a secured cluster.
+   */
   static ManagedChannel connect(String nodes) throws IOException {
     NameResolverRegistry.getDefaultRegistry().register(new NodeList());
     try (var config =
         new InputStreamReader(QuorumLog.class.getResourceAsStream("/service_config.json"))) {
       @SuppressWarnings("unchecked")
       Map<String, ?> serviceConfig = new Gson().fromJson(config, Map.class);
+      var credentials =
+          credentials(variable("QUORUM_TLS_DIR", ""), variable("QUORUM_TOKEN_FILE", ""));
       ManagedChannel channel =
-          ManagedChannelBuilder.forTarget("nodes:///" + nodes)
+          Grpc.newChannelBuilder("nodes:///" + nodes, credentials)
+              // gRPC checks one name for all addresses of a channel.
+              .overrideAuthority(variable("QUORUM_TLS_SERVER_NAME", "quorum"))
               .defaultServiceConfig(serviceConfig)
               // If a node hangs, calls to it fail after 15 seconds, so that they can go to another
               // node.
               .keepAliveTime(10, TimeUnit.SECONDS)
               .keepAliveTimeout(5, TimeUnit.SECONDS)
-              .usePlaintext()
               .build();
       reconnectEverySecond(channel);
       return channel;
+    }
+  }
+
+  private static String variable(String name, String otherwise) {
+    String value = System.getenv(name);
+    return value == null || value.isEmpty() ? otherwise : value;
+  }
+
+  /** The folder has ca.crt, and for a client with a certificate also tls.crt and tls.key. */
+  private static ChannelCredentials credentials(String folder, String tokenFile)
+      throws IOException {
+    if (folder.isEmpty()) {
+      if (tokenFile.isEmpty()) return InsecureChannelCredentials.create();
+      throw new IllegalArgumentException("a token needs TLS; set QUORUM_TLS_DIR");
+    }
+    var tls = TlsChannelCredentials.newBuilder().trustManager(new File(folder, "ca.crt"));
+    File certificate = new File(folder, "tls.crt");
+    if (certificate.exists()) tls.keyManager(certificate, new File(folder, "tls.key"));
+    if (tokenFile.isEmpty()) return tls.build();
+    // On the channel, the token also goes with gRPC's own health checks.
+    return CompositeChannelCredentials.create(tls.build(), new TokenFile(Path.of(tokenFile)));
+  }
+
+  /** Reads the file for each call, because Kubernetes replaces a token before it expires. */
+  private static final class TokenFile extends CallCredentials {
+    private static final Metadata.Key<String> HEADER =
+        Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
+
+    private final Path file;
+
+    TokenFile(Path file) {
+      this.file = file;
+    }
+
+    @Override
+    public void applyRequestMetadata(RequestInfo call, Executor executor, MetadataApplier applier) {
+      executor.execute(
+          () -> {
+            try {
+              var headers = new Metadata();
+              headers.put(HEADER, "Bearer " + Files.readString(file).strip());
+              applier.apply(headers);
+            } catch (IOException error) {
+              applier.fail(Status.UNAUTHENTICATED.withCause(error));
+            }
+          });
     }
   }
 
