@@ -94,6 +94,7 @@ class Shell:
             os.symlink(program, os.path.join(bin_folder, os.path.basename(program)))
         environment = dict(os.environ, PATH=f"{bin_folder}:{os.environ['PATH']}")
         environment.pop("QUORUM_BOOTSTRAP", None)
+        environment["XDG_CONFIG_HOME"] = folder
         self._bash = subprocess.Popen(
             ["bash", "-e", "-o", "pipefail"], cwd=folder, env=environment, text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True,
