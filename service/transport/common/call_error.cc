@@ -35,6 +35,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_NODE_UNFIT:
     case v1::ERROR_REASON_NODE_IN_USE:
     case v1::ERROR_REASON_QUOTA_EXCEEDED:
+    case v1::ERROR_REASON_GROUP_LIMIT_REACHED:
       return grpc::StatusCode::FAILED_PRECONDITION;
     case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
     case v1::ERROR_REASON_VOTER_NOT_FOUND:
@@ -47,6 +48,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_REPLICA_BEHIND:
     case v1::ERROR_REASON_CREDENTIAL_EXPIRED:
     case v1::ERROR_REASON_WRONG_PORT:
+    case v1::ERROR_REASON_MEMBER_EXPIRED:
       return grpc::StatusCode::UNAVAILABLE;
     case v1::ERROR_REASON_UNAUTHENTICATED:
       return grpc::StatusCode::UNAUTHENTICATED;
@@ -63,6 +65,7 @@ grpc::StatusCode CodeOf(v1::ErrorReason reason) {
     case v1::ERROR_REASON_OFFSET_MISMATCH:
     case v1::ERROR_REASON_SNAPSHOT_SUPERSEDED:
     case v1::ERROR_REASON_PLAN_CHANGED:
+    case v1::ERROR_REASON_MEMBER_REPLACED:
       return grpc::StatusCode::ABORTED;
     case v1::ERROR_REASON_TOPIC_ALREADY_EXISTS:
     case v1::ERROR_REASON_DUPLICATE_VOTER:
