@@ -119,8 +119,10 @@ std::optional<CallError> JudgedCaller::RecheckRequest() {
 std::optional<CallError> JudgedCaller::RecheckStream() {
   MutexLock lock(&mutex_);
   if (!rules_.rights().checked_again || !IsOutdated()) return std::nullopt;
-  const bool expired = expires_ms_.has_value() && gate_.clock.WallTimeMs() >= *expires_ms_;
-  return expired || gate_.tables.Get() != nullptr ? Check() : std::nullopt;
+  if (gate_.tables.Get() != nullptr) return Check();
+  // The grants are not known now, but a token can expire or lose its key.
+  if (credential_.kind == Credential::Kind::kBearer) jwts_ = gate_.Jwts();
+  return CheckIdentity();
 }
 
 bool JudgedCaller::IsOutdated() const {

@@ -25,6 +25,7 @@
 #include "service/transport/gate/guarded_call.h"
 #include "service/transport/gate/judged_caller.h"
 #include "service/transport/gate/quota_ledger.h"
+#include "tests/service/access/signer.h"
 
 namespace quorum::transport {
 namespace {
@@ -174,6 +175,26 @@ TEST_F(GateTest, AStreamOutlivesTheLoadingOfTheCatalogButNotItsToken) {
   EXPECT_FALSE(tail->RecheckStream().has_value());
   clock_.passed += milliseconds(1);
   EXPECT_EQ(ReasonOf(tail->RecheckStream()), v1::ERROR_REASON_CREDENTIAL_EXPIRED);
+}
+
+TEST_F(GateTest, AStreamEndsWithTheKeyOfItsJwtWhileTheCatalogLoads) {
+  const access::Signer signer;
+  const auto trust = [this](const std::string& keys) {
+    gate_.SetJwts(std::make_shared<const access::JwtVerifier>(
+        access::KeySet::Parse(absl::StrCat(R"({"keys":[)", keys, "]}")).value(),
+        access::JwtClaims{"I", "A"}));
+  };
+  trust(signer.Jwk(R"("kid":"k",)"));
+  entries_.grants = {{"jwt:a", access::Role::kRead, "orders"}};
+  Publish();
+  const ArrivedCall call(
+      signer.Jwt(R"({"alg":"ES256","kid":"k"})", R"({"iss":"I","aud":"A","sub":"a","exp":2000})"));
+  JudgedCaller tail(gate_, tail_, call);
+  ASSERT_FALSE(tail.Admit().has_value());
+  tables_.Set(nullptr);
+  EXPECT_FALSE(tail.RecheckStream().has_value());
+  trust("");
+  EXPECT_EQ(ReasonOf(tail.RecheckStream()), v1::ERROR_REASON_UNAUTHENTICATED);
 }
 
 TEST_F(GateTest, APrincipalAtTenTimesItsQuotaGetsItsQuota) {
