@@ -275,7 +275,8 @@ class RightsTest(unittest.TestCase):
         """Case 10."""
         cluster = self.cluster
         token, entry = new_token("gone")
-        grants = [grant("jwt:revoked", "write", "*"), grant("token:gone", "write", "*")]
+        grants = [grant("jwt:revoked", "write", "*"), grant("token:gone", "write", "*"),
+                  grant("jwt:revoked", "write", "unused")]
         alter_access(cluster, put_tokens=[entry], put_grants=grants)
         controller, epoch = cluster.leader("__metadata", 0)
         homes = {cluster.leader(topic, 0)[0]: topic for topic in ("orders", "other", "secret")}
@@ -291,12 +292,15 @@ class RightsTest(unittest.TestCase):
         alter_access(cluster, [controller, home], delete_grants=grants[:1], delete_tokens=["gone"])
         reasons = [call(writer, "Append", **record(homes[home])).reason for writer in writers]
         self.assertEqual(reasons, ["ACCESS_DENIED", "UNAUTHENTICATED"])
+        for method in ("ListOffsets", "DescribeQuorum"):
+            answer = must(writers[0], method, topics=[{"topic": homes[home]}])
+            self.assertEqual({error.reason for error in entry_errors(answer)}, {"ACCESS_DENIED"})
         still_granted = [len(getattr(call(writer, "DescribeCaller").response, "grants", ()))
                          for writer in writers]
         cluster.diverted.clear()
         # Under another controller, the node may have learnt of the change.
         if cluster.leader("__metadata", 0)[1] == epoch:
-            self.assertEqual(still_granted, [1, 1])
+            self.assertEqual(still_granted, [2, 1])
 
     def test_a_denied_topic_looks_like_a_missing_one(self) -> None:
         """Case 11."""

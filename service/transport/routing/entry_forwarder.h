@@ -128,16 +128,26 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
       ++index;
       const bool fits =
           topic != nullptr && static_cast<size_t>(topic->partitions_size()) == entries.done.size();
+      const google::rpc::Status* denial = topic == nullptr ? nullptr : DenialIn(topic);
       for (size_t i = 0; i < entries.done.size(); ++i) {
         // If the whole call failed, then so did each of its entries.
         if (ok && fits) {
           entries.done[i](status, topic->partitions(static_cast<int>(i)));
         } else {
-          entries.done[i](ok ? malformed : status, Answer());
+          entries.done[i](!ok ? status : denial != nullptr ? *denial : malformed, Answer());
         }
       }
     }
   }
+
+  // Some calls have an error for a whole topic. Only a denial is final, because the other errors
+  // may come from a node whose catalog is behind.
+  template <typename Answered>
+  static auto DenialIn(const Answered* topic) -> decltype(&topic->error()) {
+    const bool denied = HasReason(topic->error(), v1::ERROR_REASON_ACCESS_DENIED);
+    return denied ? &topic->error() : nullptr;
+  }
+  static const google::rpc::Status* DenialIn(const void*) { return nullptr; }
 
   static google::rpc::Status Malformed() {
     google::rpc::Status status;
