@@ -70,7 +70,22 @@ update_build_root() {
     tail -n 20 "${root}.log" >&2
     die "apt-get failed in ${root} (above)"
   fi
-  # Bazel does not notice a new compiler or new headers, so it would keep objects of the old ones.
+}
+
+# remove_build_root ROOT: deletes a root, but keeps its objects for use_build_cache.
+remove_build_root() {
+  if [[ -d "$1/root/.cache" ]]; then
+    rm -rf "$1.cache"
+    mv "$1/root/.cache" "$1.cache"
+  fi
+  rm -rf --one-file-system "$1"
+}
+
+# use_build_cache ROOT: lets a root keep the objects of its last build if it has the same packages.
+# Bazel does not notice a new compiler or new headers by itself.
+use_build_cache() {
+  local root="$1"
+  [[ ! -d "${root}.cache" ]] || mv -T "${root}.cache" "${root}/root/.cache"
   in_root "${root}" dpkg-query --show >"${root}.packages.new"
   cmp -s "${root}.packages"{.new,} || rm -rf "${root}/root/.cache"
   mv "${root}.packages"{.new,}

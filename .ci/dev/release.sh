@@ -67,12 +67,13 @@ build_and_pack() {
   local root="${roots}/build" commit
   commit="$(.ci/workspace_status.sh)"
   # apt cannot update a root with the gRPC of experimental.
-  ! grep -qs experimental "${root}/etc/apt/sources.list" || rm -rf --one-file-system "${root}"
+  ! grep -qs experimental "${root}/etc/apt/sources.list" || remove_build_root "${root}"
   update_build_root "${roots}/fresh" "${root}" "${BUILD_PACKAGES[@]}" "${PACK_PACKAGES[@]}"
   if [[ "${suite}" == testing ]]; then
     add_newest_grpc "${root}"
     adapt_bazel_of_testing "${root}"
   fi
+  use_build_cache "${root}"
   # The sources have the same path each time, so that Bazel builds only what has changed.
   rm -rf "${root}/quorum" "${root}/dist"
   mkdir "${root}/quorum"
