@@ -2,6 +2,7 @@
 // that the replica leads (proofs.h).
 
 #include <utility>
+#include <variant>
 
 #include "service/shard/router.h"
 #include "service/shard/state/caller.h"
@@ -51,6 +52,9 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.hint = HintOf(replica);
   description.role = replica.role();
   description.ready_leader = replica.is_ready_leader();
+  if (const auto* leader = std::get_if<raft::Leader>(&replica.state().role)) {
+    description.leads_since = leader->since;
+  }
   description.hands_over = replica.hands_over();
   description.hears_leader = replica.HearsLeader();
   description.high_watermark = replica.high_watermark();

@@ -372,6 +372,8 @@ struct PartitionDescription {
   bool released = false;
   // The epoch for the position of a reader that has read `image`.
   Epoch image_epoch = {};
+  // Only from the leader: when its leadership began.
+  std::optional<MonoTime> leads_since = std::nullopt;
 };
 
 // Describes the replica of this node.

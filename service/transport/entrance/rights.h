@@ -56,6 +56,7 @@ struct Rights {
   constexpr Rights SentBy(const char* path) const { return With(&Rights::sender, path); }
   constexpr Rights Unaudited() const { return With(&Rights::audited, false); }
   constexpr Rights Free() const { return With(&Rights::metered, false); }
+  constexpr Rights FreeOfRates() const { return With(&Rights::rated, false); }
   constexpr Rights OnlyAtTheStart() const { return With(&Rights::checked_again, false); }
   constexpr Rights ChangingAccess() const { return With(&Rights::changes_access, true); }
 
@@ -77,6 +78,8 @@ struct Rights {
   bool audited = true;
   // The call counts towards the quota of its principal.
   bool metered = true;
+  // The bytes of a metered call count too, and not only the open call.
+  bool rated = true;
   // An open stream ends when its caller loses the right.
   bool checked_again = true;
   // The call needs TLS, is refused under --access=audit too, and its audit line lists its changes.

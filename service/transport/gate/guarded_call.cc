@@ -44,6 +44,11 @@ bool GuardedCall::IsCancelled() const {
   return interrupted_ || call_.IsCancelled();
 }
 
+bool GuardedCall::IsInterrupted() const {
+  MutexLock lock(&mutex_);
+  return interrupted_;
+}
+
 void GuardedCall::AddTrailer(const char* key, const std::string& value) {
   MutexLock lock(&mutex_);
   if (!interrupted_) call_.AddTrailer(key, value);

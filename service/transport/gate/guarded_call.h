@@ -70,6 +70,7 @@ class GuardedCall final : public ServerCall, private Reactor {
   const CallOrigin& origin() const override { return call_.origin(); }
   std::string RemoteAddress() const override { return call_.RemoteAddress(); }
   bool IsCancelled() const override;
+  bool IsInterrupted() const override;
   bool IsStopping() const override { return call_.IsStopping(); }
   void AddTrailer(const char* key, const std::string& value) override;
   void Keep(std::shared_ptr<void> object) override { call_.Keep(std::move(object)); }

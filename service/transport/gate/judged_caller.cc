@@ -141,6 +141,7 @@ std::optional<CallError> JudgedCaller::Check() {
   const bool metered = table_ != nullptr && comes_in_here() && rules_.rights().metered;
   if (const access::Quota* quota = metered ? table_->QuotaOf(principal_) : nullptr) {
     rate_ = meter() == Meter::kReads ? quota->read_bytes_per_second : quota->write_bytes_per_second;
+    if (!rules_.rights().rated) rate_.reset();
     calls_max_ = quota->calls_max;
   }
   const Right right = rules_.rights().right;

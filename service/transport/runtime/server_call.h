@@ -66,6 +66,8 @@ class ServerCall {
   void set_caller(std::shared_ptr<Caller> caller) { caller_ = std::move(caller); }
   // The caller has gone, or the deadline has passed.
   virtual bool IsCancelled() const = 0;
+  // The gate has ended the call. IsCancelled is true too, although the caller has not gone.
+  virtual bool IsInterrupted() const { return false; }
   // The server has begun to shut down.
   virtual bool IsStopping() const = 0;
 
