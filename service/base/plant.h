@@ -146,6 +146,18 @@ enum class Plant {
   kRecoveryRepeatsProducerEpochs,
   // A reader that has seen lost records goes on at its offset.
   kLostPositionIsServed,
+  // The binding for a grant is answered before it is committed.
+  kGrantLeavesBeforeCommit,
+  // The binding for a grant replaces any binding.
+  kBindingIgnoresItsCondition,
+  // A coordinator believes a claim that the partition's leader has not confirmed.
+  kClaimIsBelievedUnchecked,
+  // A coordinator answers a heartbeat without proof of its leadership.
+  kAliveWithoutReadRound,
+  // A member whose relay was lost gets only the grace time.
+  kLostRelayCountsAsClose,
+  // A new coordinator gives away bound partitions before their owners could claim them.
+  kNewCoordinatorDoesNotWait,
 };
 
 #ifdef QUORUM_PLANTS

@@ -82,6 +82,12 @@ constexpr NamedPlant kPlants[] = {
     {"RecoveredCatalogBuries", Plant::kRecoveredCatalogBuries},
     {"RecoveryRepeatsProducerEpochs", Plant::kRecoveryRepeatsProducerEpochs},
     {"LostPositionIsServed", Plant::kLostPositionIsServed},
+    {"GrantLeavesBeforeCommit", Plant::kGrantLeavesBeforeCommit},
+    {"BindingIgnoresItsCondition", Plant::kBindingIgnoresItsCondition},
+    {"ClaimIsBelievedUnchecked", Plant::kClaimIsBelievedUnchecked},
+    {"AliveWithoutReadRound", Plant::kAliveWithoutReadRound},
+    {"LostRelayCountsAsClose", Plant::kLostRelayCountsAsClose},
+    {"NewCoordinatorDoesNotWait", Plant::kNewCoordinatorDoesNotWait},
 };
 
 }  // namespace

@@ -25,6 +25,7 @@ LAYERS = {
     "service/base/grpc_version/": ["service/base/"],
     "service/base/": ["service/base/"],
     "service/access/": ["service/base/", "service/access/"],
+    "service/lead/": ["service/base/", "service/lead/"],
     "service/raft/": ["service/base/", "service/raft/"],
     "storage/api/": ["service/base/", "storage/api/"],
     "storage/layout/": ["service/base/", "storage/api/", "storage/layout/", "quorum/storage/"],
@@ -132,7 +133,10 @@ _HASH_MAP = re.compile(
     r"\b(?:std::unordered_(?:map|set)|absl::(?:flat|node)_hash_(?:map|set))\s*<"
 )
 _LEFTOVER = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b(?!\(#\d+\))")
-_ORDERED = ("service/raft/", "service/shard/", "service/controller/", "storage/", "tests/sim/")
+_ORDERED = (
+    "service/lead/", "service/raft/", "service/shard/", "service/controller/", "storage/",
+    "tests/sim/",
+)
 
 
 class Source:
@@ -244,7 +248,7 @@ def shard_parts(source):
 
 
 def lock_free(source):
-    if not source.below("service/raft/", "service/shard/"):
+    if not source.below("service/lead/", "service/raft/", "service/shard/"):
         return
     for number, line in enumerate(source.code_lines, 1):
         if re.search(r"\b\w*[mM]utex\w*\b|\bcondition_variable\b|\w*_lock\b", line):
@@ -256,7 +260,7 @@ def lock_free(source):
 
 def pure_core(source):
     """Logging, threads and streams have no place in the layers that the simulator replays."""
-    if not source.below("service/raft/", "storage/api/"):
+    if not source.below("service/lead/", "service/raft/", "storage/api/"):
         return
     for number, path in cpp_text.includes(source.text):
         if path in ("glog/logging.h", "thread", "iostream", "fstream", "future"):
@@ -264,7 +268,7 @@ def pure_core(source):
 
 
 def switch_default(source):
-    if not source.below("service/raft/", "service/shard/"):
+    if not source.below("service/lead/", "service/raft/", "service/shard/"):
         return
     for number, line in enumerate(source.code_lines, 1):
         if re.match(r"\s*default\s*:", line):

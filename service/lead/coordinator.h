@@ -1,0 +1,54 @@
+// Coordinator: decides which member of a group owns which partition of one topic.
+//
+// It only decides whose turn it is. Safety lies in the log of each partition, where a grant is a
+// binding of a producer name. So the state is in memory, and a new coordinator rebuilds it from the
+// claims of the members.
+//
+// A coordinator lives for one leadership of partition 0: one node, one epoch. It has no thread,
+// clock or socket. Step changes its state and lists effects, and the caller carries them out.
+//
+// Thread: one at a time.
+
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "service/base/time.h"
+#include "service/lead/effects.h"
+#include "service/lead/events.h"
+#include "service/lead/owners.h"
+#include "service/lead/values.h"
+
+namespace quorum::lead {
+
+class Coordinator {
+ public:
+  // This node has led partition 0 in the present epoch since `leads_since` or longer. A bound
+  // partition that nobody claims is free one timeout after that moment. So keep the coordinator for
+  // the whole epoch, also without members: it is small then, and wants no wake-up.
+  Coordinator(uint32_t partition_count, const Settings& settings, MonoTime leads_since);
+  ~Coordinator();
+
+  Coordinator(const Coordinator&) = delete;
+  Coordinator& operator=(const Coordinator&) = delete;
+
+  // `now` never goes back.
+  [[nodiscard]] Effects Step(const Event& event, MonoTime now);
+
+  // When TimePassed is due, or kNever. Each step may change it.
+  MonoTime wake_at() const;
+
+  // Walks all partitions. A group that is not known has no members.
+  Owners Describe(const std::string& group) const;
+  // Changes whenever Describe(group) does, and sometimes without that.
+  uint64_t VersionOf(const std::string& group) const;
+  Census Count() const;
+
+ private:
+  class Groups;
+  std::unique_ptr<Groups> groups_;
+};
+
+}  // namespace quorum::lead

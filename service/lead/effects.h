@@ -1,0 +1,119 @@
+// Everything that a coordinator (coordinator.h) asks its caller to do. The messages of one stream
+// must reach the member in the order of their effects, and none may be left out while the stream
+// goes on.
+//
+// Thread: plain values.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/lead/values.h"
+
+namespace quorum::lead {
+
+// --- To members (proto/quorum/v1/lead.proto)
+
+struct Joined {
+  std::vector<Holding> claims;
+  Settings settings;
+};
+
+struct Standby {
+  std::vector<uint32_t> add;
+  std::vector<uint32_t> remove;
+};
+
+struct Grant {
+  struct Partition {
+    Holding holding;
+    Producer producer;
+    Offset data_end;
+  };
+  std::vector<Partition> partitions;
+};
+
+struct Revoke {
+  std::vector<Holding> partitions;
+};
+
+struct Lost {
+  std::vector<Holding> partitions;
+};
+
+struct Alive {
+  uint64_t number = 0;
+};
+
+using Message = std::variant<Joined, Standby, Grant, Revoke, Lost, Alive>;
+
+struct Send {
+  StreamId stream = 0;
+  Message message;
+};
+
+// Ends a stream after the messages before it.
+struct EndStream {
+  enum class Reason {
+    // After Leave: the member owns nothing any more.
+    kLeft,
+    // Another instance has taken the member's id.
+    kReplaced,
+    // The same instance has joined on another stream.
+    kSuperseded,
+    // No heartbeat has come for the timeout.
+    kExpired,
+    // The timeout or the grace time has changed. The member learns them by joining again.
+    kSettingsChanged,
+    // kMembersMax and kGroupsMax.
+    kTooManyMembers,
+    kTooManyGroups,
+    kLeadershipEnded,
+    kTopicDeleted,
+  };
+  StreamId stream = 0;
+  Reason reason = Reason::kLeft;
+};
+
+// --- To partitions. Each call must be answered, at the latest soon after its deadline.
+
+// Begins a read round on partition 0. It has proved the leadership only if this node still leads in
+// the epoch for which the coordinator was made. At most one is out at a time.
+struct ProveLeadership {
+  uint64_t round = 0;
+  MonoTime deadline;
+};
+
+// Asks the leader of each partition for the newest binding of the name `group`. The answer must be
+// linearizable: committed, and no older than this effect.
+struct AskBindings {
+  std::string group;
+  uint64_t call = 0;
+  std::vector<uint32_t> partitions;
+  MonoTime deadline;
+};
+
+// Binds the name `group` in each partition, if its newest binding there is `replaces`.
+struct Bind {
+  struct Entry {
+    uint32_t partition = 0;
+    uint64_t instance = 0;
+    // Absent: the name must not be bound.
+    std::optional<Producer> replaces;
+  };
+  std::string group;
+  uint64_t call = 0;
+  std::vector<Entry> entries;
+  MonoTime deadline;
+};
+
+using Effect = std::variant<Send, EndStream, ProveLeadership, AskBindings, Bind>;
+using Effects = std::vector<Effect>;
+
+}  // namespace quorum::lead

@@ -1,0 +1,122 @@
+// Everything that can happen to a coordinator (coordinator.h).
+//
+// The caller has checked the messages of members: ids and names have allowed lengths, the instance
+// is not 0, each partition exists, no claim is named twice, and Join is the first message of its
+// stream and only that. An event of a stream that has ended is ignored.
+//
+// Thread: plain values.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "service/base/ids.h"
+#include "service/lead/values.h"
+
+namespace quorum::lead {
+
+// --- From members (proto/quorum/v1/lead.proto)
+
+struct Join {
+  StreamId stream = 0;
+  std::string group;
+  std::string member;
+  uint64_t instance = 0;
+  std::string address = {};
+  std::vector<Holding> claims = {};
+};
+
+struct Heartbeat {
+  StreamId stream = 0;
+  uint64_t number = 0;
+};
+
+struct Ready {
+  StreamId stream = 0;
+  std::vector<uint32_t> partitions;
+};
+
+struct Release {
+  StreamId stream = 0;
+  std::vector<Holding> partitions;
+};
+
+struct Leave {
+  StreamId stream = 0;
+};
+
+// The stream is over, and the coordinator has not ended it. No EndStream follows.
+struct StreamGone {
+  enum class Cause {
+    // The node that holds the member's own connection has seen the member close it. The member has
+    // the grace time to return.
+    kClosedByMember,
+    // Anything else: a lost relay, a node that stops, a full queue, an expired token, a bad
+    // message. This proves nothing about the member, so it has the rest of its timeout.
+    kInterrupted,
+  };
+  StreamId stream = 0;
+  Cause cause = Cause::kInterrupted;
+};
+
+// --- Answers to effects
+
+// Answers ProveLeadership.
+struct RoundEnded {
+  uint64_t round = 0;
+  bool proved = false;
+};
+
+// Answers AskBindings. An answer may come in parts, such as one for each node, so that a slow node
+// delays only its own partitions. Each partition of the call must be in exactly one part.
+struct BindingsTold {
+  struct Entry {
+    uint32_t partition = 0;
+    // False: no leader has answered in time.
+    bool answered = false;
+    // Absent if the name is not bound.
+    std::optional<Binding> binding = std::nullopt;
+  };
+  std::string group;
+  uint64_t call = 0;
+  std::vector<Entry> entries;
+};
+
+// Answers Bind, and may come in parts too.
+struct BindEnded {
+  struct Entry {
+    uint32_t partition = 0;
+    // The binding that this call has made, if it is committed. Absent after a failed condition,
+    // any other refusal, and an unknown outcome.
+    std::optional<Binding> committed = std::nullopt;
+    // With `committed`: the offset after the last record of a client below the binding.
+    Offset data_end = {};
+  };
+  std::string group;
+  uint64_t call = 0;
+  std::vector<Entry> entries;
+};
+
+// --- From the node
+
+// The time of Coordinator::wake_at has come. An early or needless one does no harm.
+struct TimePassed {};
+
+struct SettingsChanged {
+  Settings settings;
+};
+
+// Both end all streams. The coordinator then has no further effect, except that it refuses each
+// Join, and may be destroyed.
+struct LeadershipEnded {};
+struct TopicDeleted {};
+
+using Event =
+    std::variant<Join, Heartbeat, Ready, Release, Leave, StreamGone, RoundEnded, BindingsTold,
+                 BindEnded, TimePassed, SettingsChanged, LeadershipEnded, TopicDeleted>;
+
+}  // namespace quorum::lead
