@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import time
+import traceback
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Generic, TypeVar
@@ -54,12 +55,24 @@ INIT_PRODUCER = Method(_LOG + "InitProducer", log_pb2.InitProducerResponse)
 LIST_OFFSETS = Method(_LOG + "ListOffsets", log_pb2.ListOffsetsResponse)
 TAIL = Method(_LOG + "Tail", log_pb2.TailResponse)
 
+_CALL_ERRORS = (
+    grpc.aio.AioRpcError,
+    grpc.aio.UsageError,
+    TimeoutError,
+    asyncio.InvalidStateError,
+    asyncio.CancelledError,
+)
+
 
 @contextlib.contextmanager
 def failures() -> Iterator[None]:
     """Turns each way in which a call of gRPC can fail into a Failure."""
     try:
-        yield
+        try:
+            yield
+        except _CALL_ERRORS as error:
+            _forget_call(error)
+            raise
     except grpc.aio.AioRpcError as error:
         raise Failure.of_call(error) from None
     except TimeoutError:
@@ -72,6 +85,13 @@ def failures() -> Iterator[None]:
         if task is None or task.cancelling():
             raise
         raise Failure.lost("the connection was closed") from None
+
+
+def _forget_call(error: BaseException | None) -> None:
+    """The frames of an error hold its call, and a call keeps even a closed channel connected."""
+    while isinstance(error, _CALL_ERRORS):
+        traceback.clear_frames(error.__traceback__)
+        error = error.__cause__
 
 
 def _serialize(message: Message) -> bytes:

@@ -1,6 +1,7 @@
 """Tests the client with a node whose failures follow a script."""
 
 import asyncio
+import gc
 import signal
 import subprocess
 import sys
@@ -241,6 +242,26 @@ class TailTest(Scripted):
         tail = client.tail("t", 0)
         client.close()
         self.assertRaisesRegex(RefusedError, "client is closed", next, tail)
+
+
+class ClosingTest(Scripted):
+    def test_no_call_keeps_the_connection_of_a_closed_client(self) -> None:
+        def calls() -> int:
+            return sum(type(thing).__name__ == "_AioCall" for thing in gc.get_objects())
+
+        gc.collect()
+        gc.disable()
+        self.addCleanup(gc.enable)
+        before, client = calls(), self.connect()
+        self.node.tails.append([START])
+        self.node.appends.append(refuse("RESTORING"))
+        tail, producer = client.tail("t", 0), client.producer()
+        tail.poll(0.01)
+        self.assertRaises(RefusedError, producer.append, "t", "a", partition=0)
+        for value in "bc":
+            producer.append("t", value, partition=0)
+        client.close()
+        until("the calls are gone", lambda: calls() <= before)
 
 
 class AsyncioTest(Scripted, unittest.IsolatedAsyncioTestCase):
