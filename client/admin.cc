@@ -256,6 +256,20 @@ Result<TopicOffsets> Admin::ListOffsetsAt(const std::string& topic,
                    partitions.size());
 }
 
+Result<v1::Owners> Admin::DescribeOwners(const std::string& topic, const std::string& name,
+                                         CallOptions options) const {
+  v1::DescribeOwnersRequest request;
+  request.set_topic(topic);
+  request.set_name(name);
+  auto steps = StepsOf<v1::DescribeOwnersRequest, v1::DescribeOwnersResponse>();
+  steps.set_timeout = &SetTimeout<v1::DescribeOwnersRequest>;
+  auto result = Call<v1::DescribeOwnersRequest, v1::DescribeOwnersResponse>(
+      core_, CallSettings{CallKind::kRead, std::nullopt, std::move(options)}, std::move(request),
+      std::move(steps));
+  if (!result.ok()) return result.error();
+  return std::move(*result.value().mutable_owners());
+}
+
 Result<ClusterDescription> Admin::DescribeCluster(CallOptions options) const {
   return Read<v1::DescribeClusterResponse>(core_, v1::DescribeClusterRequest(), std::move(options));
 }

@@ -33,6 +33,7 @@
 #include "client/error.h"
 #include "client/partition_name.h"
 #include "quorum/v1/admin.pb.h"
+#include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/ids.h"
 
@@ -159,6 +160,12 @@ class Admin {
   // retries entries with an error that may pass; errors that remain are in the entries.
   Result<TopicOffsets> ListOffsets(const std::string& topic, std::vector<uint32_t> partitions = {},
                                    CallOptions options = {}) const;
+
+  // The members of a group and their partitions, as the topic's coordinator knows them. An empty
+  // `name` means "lead". Errors: those of DescribeOwners in lead.proto. A node of an earlier
+  // release answers UNIMPLEMENTED.
+  Result<v1::Owners> DescribeOwners(const std::string& topic, const std::string& name = "",
+                                    CallOptions options = {}) const;
 
   // The cluster's id, controller and nodes, as one node knows them.
   Result<ClusterDescription> DescribeCluster(CallOptions options = {}) const;

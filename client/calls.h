@@ -15,6 +15,7 @@
 #include "client/unary_call.h"
 #include "client/waiter.h"
 #include "quorum/v1/admin.pb.h"
+#include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/check.h"
 
@@ -31,6 +32,7 @@ QUORUM_PREPARE(Append, log)
 QUORUM_PREPARE(InitProducer, log)
 QUORUM_PREPARE(ListOffsets, log)
 QUORUM_PREPARE(Read, log)
+QUORUM_PREPARE(DescribeOwners, lead)
 QUORUM_PREPARE(CreateTopic, admin)
 QUORUM_PREPARE(DeleteTopic, admin)
 QUORUM_PREPARE(AlterTopic, admin)

@@ -67,6 +67,7 @@ ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
   stubs.channel = MakeChannel(address, credentials_.get(), Arguments());
   stubs.log = v1::LogService::NewStub(stubs.channel);
   stubs.admin = v1::AdminService::NewStub(stubs.channel);
+  stubs.lead = v1::LeadService::NewStub(stubs.channel);
   node.made_at = loop_.Now();
   return node;
 }

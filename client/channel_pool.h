@@ -30,6 +30,7 @@
 #include "client/credentials.h"
 #include "client/event_loop.h"
 #include "quorum/v1/admin.grpc.pb.h"
+#include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/time.h"
 
@@ -40,6 +41,7 @@ struct NodeStubs {
   std::shared_ptr<grpc::Channel> channel;
   std::unique_ptr<v1::LogService::Stub> log;
   std::unique_ptr<v1::AdminService::Stub> admin;
+  std::unique_ptr<v1::LeadService::Stub> lead;
 };
 
 class ChannelPool {
