@@ -64,6 +64,7 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("DescribeQuorum", {"topics": [{"topic": "__metadata"}]}, {*CLUSTER_ROLES}),
     ("ListOffsets", LISTED, DESCRIBERS),
     ("Tail", {**PLACE, "earliest": True}, {"read", *MANAGERS}),
+    ("TailMany", {"add": [{"tail": {**PLACE, "offset": 0, "end_offset": 0}}]}, {"read", *MANAGERS}),
     ("Read", {**PLACE, "earliest": True, "linearizable": True}, {"read", *MANAGERS}),
     ("Tail", {"topic": "__metadata", "partition": 0, "earliest": True}, {"admin"}),
     ("Read", {"topic": "__metadata", "partition": 0, "earliest": True}, {"admin"}),
@@ -133,6 +134,7 @@ def token_of(cluster: SecureCluster, subject: str) -> str:
 
 def entry_errors(response: Any) -> Iterator[Outcome]:
     """The errors in the entries of a batch."""
+    yield from (Outcome(entry.end) for entry in getattr(response, "entries", ()) if entry.end.code)
     for topic in getattr(response, "topics", ()):
         for entry in (topic, *getattr(topic, "partitions", ())):
             for field, value in entry.ListFields():

@@ -81,6 +81,7 @@ def write_calls(channel):
         "AppendBatch": lambda: log.AppendBatch(log_pb2.AppendBatchRequest()),
         "InitProducer": lambda: log.InitProducer(log_pb2.InitProducerRequest()),
         "AppendStream": lambda: list(log.AppendStream(iter([log_pb2.AppendBatchRequest()]))),
+        "TailMany": lambda: list(log.TailMany(iter([log_pb2.TailManyRequest()]))),
         "UploadSnapshot": lambda: log.UploadSnapshot(iter([log_pb2.UploadSnapshotRequest()])),
         "CreateTopic": lambda: admin.CreateTopic(admin_pb2.CreateTopicRequest()),
         "DeleteTopic": lambda: admin.DeleteTopic(admin_pb2.DeleteTopicRequest()),

@@ -185,12 +185,13 @@ void AddLatencies(const NodeStats& stats, Page* page) {
 
 void AddTraffic(const NodeStats& stats, Page* page) {
   page->Gauge("quorum_open_calls", "Calls and streams that are open, by method.");
-  uint64_t tails = 0;
+  uint64_t tails = stats.many_tails;
   for (const transport::MethodReading& row : stats.calls) {
     page->Row(row.open, {{"method", row.method}});
-    if (row.method == "quorum.v1.LogService/Tail") tails = row.open;
+    if (row.method == "quorum.v1.LogService/Tail") tails += row.open;
   }
-  page->Gauge("quorum_open_tails", "Open Tail streams, also those that another node relays.");
+  page->Gauge("quorum_open_tails",
+              "Open Tail streams and tails of TailMany, also those that another node relays.");
   page->Row(tails);
   page->Counter("quorum_topic_appended_records_total",
                 "Records appended by leaders of this node, by topic.");

@@ -36,6 +36,8 @@ struct NodeStats {
   storage::LogWriterThread::Counts writer;
   MeterReadings meters;
   std::vector<transport::MethodReading> calls;
+  // The open tails of all TailMany streams.
+  uint64_t many_tails = 0;
   // See HealthWatch::reachable.
   std::map<NodeId, bool> reachable;
   // How long the present sync has taken so far.

@@ -139,6 +139,8 @@ const transport::ErrorCounts& Front::errors() const { return impl_->errors; }
 
 const transport::CallMeter& Front::calls() const { return impl_->calls; }
 
+size_t Front::many_tails() const { return impl_->client_parts.many_tails.load(); }
+
 const transport::MemoryBudget& Front::memory() const { return impl_->client_parts.memory; }
 
 std::optional<CredentialStats> Front::credentials() const {

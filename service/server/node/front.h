@@ -63,6 +63,8 @@ class Front {
   std::optional<CredentialStats> credentials() const;
   // The memory that calls of clients hold.
   const transport::MemoryBudget& memory() const;
+  // The open tails of all TailMany streams.
+  size_t many_tails() const;
 
   // From now on, new calls of clients are refused, and calls that wait give up.
   void Drain();

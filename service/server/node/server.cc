@@ -497,6 +497,7 @@ NodeStats Server::Node::Stats() const {
     stats.errors = front->errors().Counts();
     stats.credentials = front->credentials();
     stats.calls = front->calls().Read();
+    stats.many_tails = front->many_tails();
     const transport::MemoryBudget& memory = front->memory();
     for (size_t i = 0; i < transport::kMemoryUses; ++i) {
       const auto use = static_cast<transport::MemoryUse>(i);

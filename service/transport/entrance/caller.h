@@ -29,6 +29,9 @@ class Caller {
   virtual bool is_node() const = 0;
   // Whether a list may show this topic to the caller.
   virtual bool Sees(absl::string_view topic) const = 0;
+  // For a method with Rights::Naming::kParts: returns the denial if the caller lacks the method's
+  // right on this topic now.
+  virtual std::optional<CallError> JudgeTopic(const std::string& topic) = 0;
   // Fills the fields that a node without TLS has no value for.
   virtual void Describe(v1::DescribeCallerResponse* response) const = 0;
 

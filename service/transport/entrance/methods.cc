@@ -38,6 +38,10 @@ constexpr Rights kAppendBatch =
             "topics.partitions.text_records.headers.name")
         .Unaudited();
 constexpr Rights kReading = Needs(Right::kRead).On("topic").Excusing("topic_id resume_token");
+constexpr Rights kTailMany = Needs(Right::kRead)
+                                 .On("add.tail.topic", Rights::Naming::kParts)
+                                 .Excusing("add.tail.topic_id add.tail.resume_token")
+                                 .SentBy("add.tail.forwarded_by");
 constexpr Rights kInitProducer = Needs(Right::kWrite)
                                      .On("topic", Rights::Naming::kOptional)
                                      .RaisedBy("name", Right::kFence)
@@ -81,6 +85,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.LogService/AppendBatch", kAppendBatch, kRecords, Repeat::kIfMarked},
     {"/quorum.v1.LogService/AppendStream", kAppendBatch, kRecords, Repeat::kNever},
     {"/quorum.v1.LogService/Tail", kReading, kPlain, Repeat::kAlways},
+    {"/quorum.v1.LogService/TailMany", kTailMany, kLists, Repeat::kNever},
     {"/quorum.v1.LogService/Read", kReading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/ListOffsets", kDescribing.Excusing("topics.topic_id"), kLists,
      Repeat::kAlways},

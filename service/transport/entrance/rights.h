@@ -35,6 +35,9 @@ struct Rights {
     kOptional,
     // The request and the response have a list `topics`, and each entry has its own outcome.
     kEntries,
+    // Each name begins a part of a stream with an outcome of its own, which may come days later.
+    // The handler asks Caller::JudgeTopic for it, at its start and from then on.
+    kParts,
   };
 
   template <typename Value>

@@ -28,8 +28,8 @@ void GuardedCall::Review() {
   std::optional<Delay> delay;
   {
     MutexLock lock(&mutex_);
-    if (ended_ || interrupted_ || (judged_.rules().streams_requests() && !reading_)) return;
-    delay = delay_;
+    if (ended_ || interrupted_ || (!judged_.rules().is_tail() && !reading_)) return;
+    if (!delays_.empty()) delay = delays_.front();
   }
   if (std::optional<CallError> error = judged_.RecheckStream()) return Interrupt(*std::move(error));
   // Other calls may keep the principal in debt, so the stream waits only for the debt that it saw.
@@ -94,7 +94,7 @@ void GuardedCall::Close(grpc::ByteBuffer* last, const grpc::Status& status) {
 
 bool GuardedCall::MarkEnded() {
   ended_ = true;
-  if (delay_.has_value()) Later([this] { EndDelay(); });
+  if (!delays_.empty()) Later([this] { EndDelay(); });
   // Ends the hold of Interrupt.
   if (interrupted_) Later([this] { call_.Release(); });
   return !interrupted_;
@@ -102,9 +102,9 @@ bool GuardedCall::MarkEnded() {
 
 void GuardedCall::OnReadDone(bool ok) {
   const MethodRules& rules = judged_.rules();
-  const bool is_tail = rules.streams_responses() && !rules.streams_requests();
   const bool is_piece = rules.streams_requests() && !rules.streams_responses() && requests_ > 0;
-  if (!ok || !(is_tail || is_piece) || !Slow(Operation::kRead)) Deliver(Operation::kRead, ok);
+  if (!ok || !(rules.is_tail() || is_piece) || !Slow(Operation::kRead))
+    Deliver(Operation::kRead, ok);
 }
 
 void GuardedCall::OnWriteDone(bool ok) {
@@ -114,7 +114,7 @@ void GuardedCall::OnWriteDone(bool ok) {
 void GuardedCall::OnCancel() {
   {
     MutexLock lock(&mutex_);
-    if (delay_.has_value()) Later([this] { EndDelay(); });
+    if (!delays_.empty()) Later([this] { EndDelay(); });
   }
   if (handler_ != nullptr) handler_->OnCancel();
 }
@@ -122,7 +122,7 @@ void GuardedCall::OnCancel() {
 void GuardedCall::OnStop() {
   {
     MutexLock lock(&mutex_);
-    if (delay_.has_value()) Later([this] { EndDelay(); });
+    if (!delays_.empty()) Later([this] { EndDelay(); });
   }
   if (handler_ != nullptr) handler_->OnStop();
 }
@@ -139,21 +139,22 @@ bool GuardedCall::Slow(Operation operation) {
   const Duration wait = judged_.QuotaWait();
   if (wait == Duration::zero()) return false;
   MutexLock lock(&mutex_);
-  if (ended_ || interrupted_ || delay_.has_value()) return false;
-  delay_ = Delay{operation, clock_.Now() + wait};
+  if (ended_ || interrupted_) return false;
+  delays_.push_back({operation, clock_.Now() + wait});
   call_.Hold();
   return true;
 }
 
 void GuardedCall::EndDelay() {
-  std::optional<Delay> delay;
+  std::vector<Delay> delays;
   {
     MutexLock lock(&mutex_);
-    delay.swap(delay_);
+    delays.swap(delays_);
   }
-  if (!delay.has_value()) return;
-  Deliver(delay->operation, !call_.IsCancelled());
-  call_.Release();
+  for (const Delay& delay : delays) {
+    Deliver(delay.operation, !call_.IsCancelled());
+    call_.Release();
+  }
 }
 
 void GuardedCall::Deliver(Operation operation, bool ok) {

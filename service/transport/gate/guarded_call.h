@@ -24,6 +24,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
@@ -123,8 +124,8 @@ class GuardedCall final : public ServerCall, private Reactor {
   bool interrupted_ ABSL_GUARDED_BY(mutex_) = false;
   // By the handler.
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
-  // A delay holds the call.
-  std::optional<Delay> delay_ ABSL_GUARDED_BY(mutex_);
+  // At most a read and a write, the older one first. Each holds the call.
+  std::vector<Delay> delays_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

@@ -242,8 +242,8 @@ std::optional<CallError> JudgedCaller::Judge(google::protobuf::Message* request)
   if (is_between_nodes()) return std::nullopt;
   if (rules_.rights().naming == Rights::Naming::kEntries) {
     JudgeEntries(request);
-  } else if (auto error = JudgeWhole(*request)) {
-    return error;
+  } else if (rules_.rights().naming != Rights::Naming::kParts) {
+    if (auto error = JudgeWhole(*request)) return error;
   }
   const bool is_piece = requests_ > 1 && !rules_.streams_responses();
   if (!counted_ && !is_piece && comes_in_here()) gate_.Count(Decision::kAllow);
@@ -297,6 +297,12 @@ void JudgedCaller::JudgeEntries(google::protobuf::Message* request) {
   line_ = std::move(line);
 }
 
+// The table is that of the last check, which an open stream repeats whenever the grants change.
+std::optional<CallError> JudgedCaller::JudgeTopic(const std::string& topic) {
+  MutexLock lock(&mutex_);
+  return CheckNeed({rules_.rights().right, topic});
+}
+
 void JudgedCaller::AddDenials(google::protobuf::Message* response) const {
   MutexLock lock(&mutex_);
   for (const DeniedEntry& denied : denied_) {
@@ -347,7 +353,7 @@ std::optional<CallError> JudgedCaller::OpenQuota() {
 
 std::optional<CallError> JudgedCaller::CheckDebt() const {
   // A Tail waits instead (guarded_call.h).
-  if (rules_.streams_responses() && !rules_.streams_requests()) return std::nullopt;
+  if (rules_.is_tail()) return std::nullopt;
   const Duration wait = Debt();
   if (wait == Duration::zero()) return std::nullopt;
   const uint64_t rate = rate_.value_or(0);

@@ -58,6 +58,7 @@ class JudgedCaller final : public Caller {
   const std::string& principal() const override { return principal_; }
   bool is_node() const override { return credential_.is_node(); }
   bool Sees(absl::string_view topic) const override;
+  std::optional<CallError> JudgeTopic(const std::string& topic) override;
   void Describe(v1::DescribeCallerResponse* response) const override;
   void NoteRequest(size_t bytes) override;
   std::optional<CallError> Judge(google::protobuf::Message* request) override;

@@ -45,6 +45,11 @@ class MethodRules {
   const char* name() const { return method_.path + 1; }
   bool streams_requests() const { return declared_.client_streaming(); }
   bool streams_responses() const { return declared_.server_streaming(); }
+  // The method sends responses without being asked for each, as Tail does.
+  bool is_tail() const {
+    return streams_responses() &&
+           (!streams_requests() || rights().naming == Rights::Naming::kParts);
+  }
   // The method belongs to LogService or AdminService.
   bool is_for_clients() const { return is_for_clients_; }
 

@@ -18,6 +18,7 @@
 #include "service/transport/log/list_offsets.h"
 #include "service/transport/log/range_read.h"
 #include "service/transport/log/tail_feeds.h"
+#include "service/transport/log/tail_many.h"
 #include "service/transport/log/tail_stream.h"
 #include "service/transport/log/unencoded_text.h"
 #include "service/transport/log/upload_stream.h"
@@ -227,6 +228,10 @@ LogService::LogService(ClientParts& parts, size_t shards)
   AddStream<v1::TailRequest>("Tail", [this](const auto& request, const CallOptions& options) {
     TailStream::Start(parts_, *tail_feeds_, request, options);
   });
+  AddRequestStream<v1::TailManyRequest>("TailMany",
+                                        [this](ServerCall& call, const RequestReader& reader) {
+                                          ServeTailMany(parts_, *tail_feeds_, call, reader);
+                                        });
   Add("Read", ServeRead);
   Add("ListOffsets", ServeListOffsets);
   Add("InitProducer", InitProducer);

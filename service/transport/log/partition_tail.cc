@@ -197,6 +197,7 @@ void PartitionTail::OnDescribed(const shard::PartitionDescription& description) 
     return;
   }
   stalls_at_ = description.currency.stalls_at;
+  exposed_ = description.exposed;
   // A relay would not help here, because the other replicas wait for the same upload.
   if (description.image.IsAwaited()) return Stall(description, v1::ERROR_REASON_RESTORING);
   if (description.loading) return RelayOrStall(description, ReplicaLoading());
@@ -303,6 +304,11 @@ void PartitionTail::ReadImage() {
     message.mutable_snapshot_end()->set_next_offset(plan_->next().value());
     return SendWithPosition(std::move(message));
   }
+  outlet_->AwaitTurn([self = shared_from_this()] { self->PostImageRead(); });
+}
+
+void PartitionTail::PostImageRead() {
+  const ImageCursor& cursor = plan_->cursor();
   shard::ReadImageCall call = cursor.NextRead(MessageBytes(parts_));
   if (!Hold(cursor.pending_bytes() + call.max_bytes)) return;
   call.done = [self = shared_from_this()](shard::ReadImageResult read) {
@@ -337,6 +343,14 @@ bool PartitionTail::Hold(size_t bytes) {
 
 void PartitionTail::Read() {
   if (seen_.has_value() && plan_->MustWaitAfter(*seen_) && HandleStall(*seen_)) return;
+  if (plan_->next() < exposed_) {
+    return outlet_->AwaitTurn([self = shared_from_this()] { self->PostRead(); });
+  }
+  outlet_->GiveUpTurn();
+  PostRead();
+}
+
+void PartitionTail::PostRead() {
   shard::ReadCall call;
   call.partition = partition_;
   call.from = plan_->next();
@@ -399,6 +413,7 @@ void PartitionTail::GoOn(SharedRead& shared) {
   // The plan alone knows how far the stream has got in these batches.
   seen_->next = Offset(0);
   stalls_at_ = read.currency.stalls_at;
+  exposed_ = read.exposed;
   const bool may_leave = read.currency.stall != shard::Stall::kNone && !request_.stale_ok();
   if (may_leave && MayRefuse() && plan_->MustWaitAfter(read)) return Leave(read.currency.stall);
   // The client must learn of a new epoch before it gets records behind the change. The records of
@@ -407,6 +422,7 @@ void PartitionTail::GoOn(SharedRead& shared) {
     SendProgress(read);
     return;
   }
+  if (!read.batches.empty() && !outlet_->TakesRecords()) return Read();
   SharedRead::Taken taken = shared.Take(&*plan_, parts_.memory);
   if (taken.records.unreadable.has_value()) {
     End(Unreadable(*taken.records.unreadable).ToGrpc());
@@ -523,7 +539,9 @@ void PartitionTail::Send(std::shared_ptr<const TailMessage> message) {
 
 void PartitionTail::OnSent() {
   const std::shared_ptr<TailRelay> relay = GetRelay();
-  if (relay != nullptr) {
+  if (relay != nullptr && relay->is_behind()) {
+    outlet_->AwaitTurn([relay] { relay->Next(); });
+  } else if (relay != nullptr) {
     relay->Next();
   } else if (plan_->phase() == TailPlan::Phase::kNew ||
              plan_->phase() == TailPlan::Phase::kResetDue) {

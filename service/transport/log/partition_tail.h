@@ -89,10 +89,12 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   bool IsProgressDue() const;
   MonoTime ReadDeadline() const;
   void ReadImage();
+  void PostImageRead();
   void OnImageRead(shard::ReadImageResult read);
   // Sets the memory that the stream is charged for. Returns false if the stream has ended.
   bool Hold(size_t bytes);
   void Read();
+  void PostRead();
   // Returns false if the stream has ended.
   bool JoinFeed();
   // Returns true if the replica has refused the position of the reader.
@@ -147,6 +149,8 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   shard::Stall told_cause_ = shard::Stall::kNone;
   // From the last answer of the replica; see shard::Currency.
   MonoTime stalls_at_ = kNever;
+  // From the same answer. A read below this offset brings records at once.
+  Offset exposed_;
 
   Mutex mutex_;
   std::shared_ptr<TailRelay> relay_ ABSL_GUARDED_BY(mutex_);

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "service/base/check.h"
 #include "service/transport/common/wire_rope.h"
 
 namespace quorum::transport {
@@ -63,6 +64,24 @@ grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message) {
   WireRope rope;
   rope.AddBytes(message.SerializeAsString());
   return rope.Finish();
+}
+
+void AddTailEntry(const v1::TailManyResponse::Entry& entry, const grpc::ByteBuffer* response,
+                  std::vector<grpc::Slice>* message) {
+  const std::string head = entry.SerializeAsString();
+  WireRope rope;
+  rope.AddPrefix(v1::TailManyResponse::kEntriesFieldNumber,
+                 head.size() + (response == nullptr ? 0 : DelimitedSize(response->Length())));
+  rope.AddBytes(head);
+  if (response != nullptr) {
+    rope.AddPrefix(v1::TailManyResponse::Entry::kResponseFieldNumber, response->Length());
+  }
+  const grpc::ByteBuffer prefix = rope.Finish();
+  for (const grpc::ByteBuffer* part : {&prefix, response}) {
+    std::vector<grpc::Slice> slices;
+    if (part != nullptr) CHECK(part->Dump(&slices).ok());
+    message->insert(message->end(), slices.begin(), slices.end());
+  }
 }
 
 }  // namespace quorum::transport

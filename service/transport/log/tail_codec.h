@@ -5,9 +5,11 @@
 #pragma once
 
 #include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/slice.h>
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "quorum/v1/log.pb.h"
 #include "service/transport/log/image_cursor.h"
@@ -19,5 +21,10 @@ grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
                                    std::optional<Offset> high_watermark);
 grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token);
 grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message);
+
+// Adds an entry to the bytes of a v1::TailManyResponse. `response` is the encoded field of that
+// name, which is not copied; null if `entry` is whole.
+void AddTailEntry(const v1::TailManyResponse::Entry& entry, const grpc::ByteBuffer* response,
+                  std::vector<grpc::Slice>* message);
 
 }  // namespace quorum::transport

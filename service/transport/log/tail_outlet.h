@@ -8,6 +8,7 @@
 #include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/status.h>
 
+#include <functional>
 #include <memory>
 
 #include "service/transport/routing/memory_budget.h"
@@ -33,6 +34,17 @@ class TailOutlet {
   // Ends the tail, after the message that is being sent. Only the first call has an effect.
   virtual void End(const grpc::Status& status) = 0;
   virtual bool HasEnded() = 0;
+
+  // The tails of one call share its memory, so they take turns (tail_turns.h). A tail that has a
+  // call to itself always has the turn.
+
+  // Runs `read`, which fetches records that exist already, at once or when the tail has its turn.
+  // The turn lasts until the next call of a function that is not HasEnded or TakesRecords.
+  virtual void AwaitTurn(const std::function<void()>& read) { read(); }
+  // The tail waits for records that do not exist yet.
+  virtual void GiveUpTurn() {}
+  // If false, the tail must drop the records that it has read, and await its turn.
+  virtual bool TakesRecords() { return true; }
 };
 
 }  // namespace quorum::transport

@@ -244,6 +244,7 @@ void TailRelay::OnCallMessage(const grpc::ByteBuffer& message) {
     small.mutable_progress()->clear_as_of();
     progress = small.SerializeAsString();
   }
+  if (small.has_reset() || small.has_progress()) is_behind_ = expects_bulk_;
   const MonoTime now = parts_.clock.Now();
   // Half a heartbeat early, because the next chance may be too late for the client.
   const bool due = now - passed_at_ + kRelayHeartbeat / 2 >= progress_interval_ ||

@@ -55,6 +55,8 @@ class TailRelay : public RoutedCall {
 
   void Next();
   void Cancel();
+  // The other node has a backlog or a snapshot for this stream, so Next brings records at once.
+  bool is_behind() const { return is_behind_; }
 
  private:
   class Call;
@@ -94,6 +96,7 @@ class TailRelay : public RoutedCall {
   // The next message begins a backlog or a snapshot. It is not watched, so that a stream gets at
   // least one message of any size through.
   bool expects_bulk_ = false;
+  bool is_behind_ = false;
   // When the last message was passed on, and its content without `as_of` if it was a progress.
   MonoTime passed_at_;
   std::string passed_progress_;

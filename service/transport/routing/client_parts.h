@@ -53,6 +53,8 @@ struct ClientParts {
   MemoryBudget memory{limits.memory_max};
   // Producer ids that the controller has allocated to this process and that no client has yet.
   ProducerIds producer_ids{};
+  // The open tails of all TailMany streams.
+  std::atomic<size_t> many_tails{0};
   // Set when the node begins to shut down: new calls are refused, waiting ones give up.
   std::atomic<bool> shutting_down{false};
   // Declared last, so that it is destroyed first: its queued work uses the parts above.
