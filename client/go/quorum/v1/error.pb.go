@@ -191,7 +191,7 @@ func (ErrorCode) EnumDescriptor() ([]byte, []int) {
 	return file_quorum_v1_error_proto_rawDescGZIP(), []int{0}
 }
 
-// The reason of a failed call, for clients. A failed call of LogService or AdminService carries a
+// The reason of a failed call, for clients. A failed call of a service for clients carries a
 // google.rpc.Status with one google.rpc.ErrorInfo. Its `domain` is "quorum.v1", its `reason` is the
 // name of one of these values without the prefix ERROR_REASON_, and its `metadata` has the keys
 // that the value's comment names. Entries of batched calls carry the same Status. If a retry may
@@ -350,6 +350,16 @@ const (
 	// FAILED_PRECONDITION: the new topic would take its pattern above a quota of partitions.
 	// Metadata: quota (the pattern), limit, size (the partitions with the new topic).
 	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 46
+	// ABORTED: another instance has joined the group with the same member id. Do not join again,
+	// because two processes with one id would replace each other in turn. Metadata: member.
+	ErrorReason_ERROR_REASON_MEMBER_REPLACED ErrorReason = 47
+	// UNAVAILABLE: the coordinator has got no heartbeat of the member for `lead.timeout.ms`, or the
+	// same instance has joined on another stream. Join again, unless that stream is open. The answer
+	// names the claims that still hold. Metadata: member.
+	ErrorReason_ERROR_REASON_MEMBER_EXPIRED ErrorReason = 48
+	// FAILED_PRECONDITION: the group has the most members that it may have, or the topic the most
+	// groups. Metadata: limit.
+	ErrorReason_ERROR_REASON_GROUP_LIMIT_REACHED ErrorReason = 49
 )
 
 // Enum value maps for ErrorReason.
@@ -402,6 +412,9 @@ var (
 		44: "ERROR_REASON_CREDENTIAL_EXPIRED",
 		45: "ERROR_REASON_WRONG_PORT",
 		46: "ERROR_REASON_QUOTA_EXCEEDED",
+		47: "ERROR_REASON_MEMBER_REPLACED",
+		48: "ERROR_REASON_MEMBER_EXPIRED",
+		49: "ERROR_REASON_GROUP_LIMIT_REACHED",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":                0,
@@ -451,6 +464,9 @@ var (
 		"ERROR_REASON_CREDENTIAL_EXPIRED":         44,
 		"ERROR_REASON_WRONG_PORT":                 45,
 		"ERROR_REASON_QUOTA_EXCEEDED":             46,
+		"ERROR_REASON_MEMBER_REPLACED":            47,
+		"ERROR_REASON_MEMBER_EXPIRED":             48,
+		"ERROR_REASON_GROUP_LIMIT_REACHED":        49,
 	}
 )
 
@@ -516,7 +532,7 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1aERROR_CODE_DUPLICATE_VOTER\x10~\x12\x1e\n" +
 	"\x1aERROR_CODE_VOTER_NOT_FOUND\x10\x7f\x12\"\n" +
 	"\x1dERROR_CODE_FENCED_INCARNATION\x10\xe8\a\x12'\n" +
-	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\xd9\f\n" +
+	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\xc2\r\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cERROR_REASON_INVALID_REQUEST\x10\x01\x12(\n" +
@@ -565,7 +581,10 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1aERROR_REASON_ACCESS_DENIED\x10+\x12#\n" +
 	"\x1fERROR_REASON_CREDENTIAL_EXPIRED\x10,\x12\x1b\n" +
 	"\x17ERROR_REASON_WRONG_PORT\x10-\x12\x1f\n" +
-	"\x1bERROR_REASON_QUOTA_EXCEEDED\x10.B|\n" +
+	"\x1bERROR_REASON_QUOTA_EXCEEDED\x10.\x12 \n" +
+	"\x1cERROR_REASON_MEMBER_REPLACED\x10/\x12\x1f\n" +
+	"\x1bERROR_REASON_MEMBER_EXPIRED\x100\x12$\n" +
+	" ERROR_REASON_GROUP_LIMIT_REACHED\x101B|\n" +
 	"\fio.quorum.v1B\n" +
 	"ErrorProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
 	"Quorum::V1b\x06proto3"

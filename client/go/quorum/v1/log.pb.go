@@ -1339,6 +1339,128 @@ func (*TailResponse_SnapshotPiece_) isTailResponse_Message() {}
 
 func (*TailResponse_SnapshotEnd_) isTailResponse_Message() {}
 
+// Changes the tails of a stream. The node first removes, and then adds.
+type TailManyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The tails to open.
+	Add []*TailManyRequest_Add `protobuf:"bytes,1,rep,name=add,proto3" json:"add,omitempty"`
+	// The ids of the tails to close. They get no `end`. Entries that are on their way still arrive,
+	// so ignore an entry whose id you have removed. An id that is not open is ignored.
+	Remove []uint64 `protobuf:"varint,2,rep,packed,name=remove,proto3" json:"remove,omitempty"`
+	// How often to send `progress` while there is nothing else to send. At least 100 ms. Absent: as
+	// before, and 5 s on a new stream.
+	ProgressInterval *durationpb.Duration `protobuf:"bytes,3,opt,name=progress_interval,json=progressInterval,proto3" json:"progress_interval,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *TailManyRequest) Reset() {
+	*x = TailManyRequest{}
+	mi := &file_quorum_v1_log_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailManyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailManyRequest) ProtoMessage() {}
+
+func (x *TailManyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailManyRequest.ProtoReflect.Descriptor instead.
+func (*TailManyRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *TailManyRequest) GetAdd() []*TailManyRequest_Add {
+	if x != nil {
+		return x.Add
+	}
+	return nil
+}
+
+func (x *TailManyRequest) GetRemove() []uint64 {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
+}
+
+func (x *TailManyRequest) GetProgressInterval() *durationpb.Duration {
+	if x != nil {
+		return x.ProgressInterval
+	}
+	return nil
+}
+
+// One message of the stream. It has entries, or a `progress`.
+type TailManyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Messages of the tails. Apply them in this order.
+	Entries []*TailManyResponse_Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// Sent when the stream opens, and after each `progress_interval` without another message. It
+	// stands for all tails: each is open, and has no news since its last entry.
+	Progress      *TailManyResponse_Progress `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailManyResponse) Reset() {
+	*x = TailManyResponse{}
+	mi := &file_quorum_v1_log_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailManyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailManyResponse) ProtoMessage() {}
+
+func (x *TailManyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailManyResponse.ProtoReflect.Descriptor instead.
+func (*TailManyResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *TailManyResponse) GetEntries() []*TailManyResponse_Entry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *TailManyResponse) GetProgress() *TailManyResponse_Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
 // Reads a bounded range of one partition.
 type ReadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1389,7 +1511,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[9]
+	mi := &file_quorum_v1_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1523,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[9]
+	mi := &file_quorum_v1_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1536,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{9}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReadRequest) GetTopic() string {
@@ -1608,7 +1730,7 @@ type ReadResponse struct {
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[10]
+	mi := &file_quorum_v1_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1742,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[10]
+	mi := &file_quorum_v1_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1755,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{10}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReadResponse) GetBatches() []*RecordBatch {
@@ -1738,7 +1860,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[11]
+	mi := &file_quorum_v1_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +1872,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[11]
+	mi := &file_quorum_v1_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +1885,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{11}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListOffsetsRequest) GetTopics() []*ListOffsetsRequest_Topic {
@@ -1826,7 +1948,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[12]
+	mi := &file_quorum_v1_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1960,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[12]
+	mi := &file_quorum_v1_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +1973,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListOffsetsResponse) GetTopics() []*ListOffsetsResponse_Topic {
@@ -1898,7 +2020,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[13]
+	mi := &file_quorum_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +2032,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[13]
+	mi := &file_quorum_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2045,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *InitProducerRequest) GetName() string {
@@ -2003,7 +2125,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[14]
+	mi := &file_quorum_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2015,7 +2137,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[14]
+	mi := &file_quorum_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2028,7 +2150,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -2072,7 +2194,7 @@ type UploadSnapshotRequest struct {
 
 func (x *UploadSnapshotRequest) Reset() {
 	*x = UploadSnapshotRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[15]
+	mi := &file_quorum_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2206,7 @@ func (x *UploadSnapshotRequest) String() string {
 func (*UploadSnapshotRequest) ProtoMessage() {}
 
 func (x *UploadSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[15]
+	mi := &file_quorum_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2219,7 @@ func (x *UploadSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UploadSnapshotRequest) GetHeader() *UploadSnapshotRequest_Header {
@@ -2130,7 +2252,7 @@ type UploadSnapshotResponse struct {
 
 func (x *UploadSnapshotResponse) Reset() {
 	*x = UploadSnapshotResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[16]
+	mi := &file_quorum_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2264,7 @@ func (x *UploadSnapshotResponse) String() string {
 func (*UploadSnapshotResponse) ProtoMessage() {}
 
 func (x *UploadSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[16]
+	mi := &file_quorum_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2277,7 @@ func (x *UploadSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UploadSnapshotResponse) GetAdopted() bool {
@@ -2195,7 +2317,7 @@ type AppendBatchRequest_Topic struct {
 
 func (x *AppendBatchRequest_Topic) Reset() {
 	*x = AppendBatchRequest_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[17]
+	mi := &file_quorum_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2329,7 @@ func (x *AppendBatchRequest_Topic) String() string {
 func (*AppendBatchRequest_Topic) ProtoMessage() {}
 
 func (x *AppendBatchRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[17]
+	mi := &file_quorum_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2266,7 +2388,7 @@ type AppendBatchRequest_Partition struct {
 
 func (x *AppendBatchRequest_Partition) Reset() {
 	*x = AppendBatchRequest_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[18]
+	mi := &file_quorum_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2400,7 @@ func (x *AppendBatchRequest_Partition) String() string {
 func (*AppendBatchRequest_Partition) ProtoMessage() {}
 
 func (x *AppendBatchRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[18]
+	mi := &file_quorum_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2471,7 @@ type AppendBatchResponse_Topic struct {
 
 func (x *AppendBatchResponse_Topic) Reset() {
 	*x = AppendBatchResponse_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[19]
+	mi := &file_quorum_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2483,7 @@ func (x *AppendBatchResponse_Topic) String() string {
 func (*AppendBatchResponse_Topic) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[19]
+	mi := &file_quorum_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2413,7 +2535,7 @@ type AppendBatchResponse_Partition struct {
 
 func (x *AppendBatchResponse_Partition) Reset() {
 	*x = AppendBatchResponse_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[20]
+	mi := &file_quorum_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2425,7 +2547,7 @@ func (x *AppendBatchResponse_Partition) String() string {
 func (*AppendBatchResponse_Partition) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[20]
+	mi := &file_quorum_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2657,7 @@ type AppendBatchResponse_Committed struct {
 
 func (x *AppendBatchResponse_Committed) Reset() {
 	*x = AppendBatchResponse_Committed{}
-	mi := &file_quorum_v1_log_proto_msgTypes[21]
+	mi := &file_quorum_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2669,7 @@ func (x *AppendBatchResponse_Committed) String() string {
 func (*AppendBatchResponse_Committed) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[21]
+	mi := &file_quorum_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2616,7 +2738,7 @@ type TailResponse_Records struct {
 
 func (x *TailResponse_Records) Reset() {
 	*x = TailResponse_Records{}
-	mi := &file_quorum_v1_log_proto_msgTypes[22]
+	mi := &file_quorum_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2628,7 +2750,7 @@ func (x *TailResponse_Records) String() string {
 func (*TailResponse_Records) ProtoMessage() {}
 
 func (x *TailResponse_Records) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[22]
+	mi := &file_quorum_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2680,7 +2802,7 @@ type TailResponse_TextRecords struct {
 
 func (x *TailResponse_TextRecords) Reset() {
 	*x = TailResponse_TextRecords{}
-	mi := &file_quorum_v1_log_proto_msgTypes[23]
+	mi := &file_quorum_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2814,7 @@ func (x *TailResponse_TextRecords) String() string {
 func (*TailResponse_TextRecords) ProtoMessage() {}
 
 func (x *TailResponse_TextRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[23]
+	mi := &file_quorum_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +2882,7 @@ type TailResponse_Progress struct {
 
 func (x *TailResponse_Progress) Reset() {
 	*x = TailResponse_Progress{}
-	mi := &file_quorum_v1_log_proto_msgTypes[24]
+	mi := &file_quorum_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2772,7 +2894,7 @@ func (x *TailResponse_Progress) String() string {
 func (*TailResponse_Progress) ProtoMessage() {}
 
 func (x *TailResponse_Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[24]
+	mi := &file_quorum_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +2982,7 @@ type TailResponse_Reset struct {
 
 func (x *TailResponse_Reset) Reset() {
 	*x = TailResponse_Reset{}
-	mi := &file_quorum_v1_log_proto_msgTypes[25]
+	mi := &file_quorum_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +2994,7 @@ func (x *TailResponse_Reset) String() string {
 func (*TailResponse_Reset) ProtoMessage() {}
 
 func (x *TailResponse_Reset) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[25]
+	mi := &file_quorum_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2964,7 +3086,7 @@ type TailResponse_SnapshotPiece struct {
 
 func (x *TailResponse_SnapshotPiece) Reset() {
 	*x = TailResponse_SnapshotPiece{}
-	mi := &file_quorum_v1_log_proto_msgTypes[26]
+	mi := &file_quorum_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2976,7 +3098,7 @@ func (x *TailResponse_SnapshotPiece) String() string {
 func (*TailResponse_SnapshotPiece) ProtoMessage() {}
 
 func (x *TailResponse_SnapshotPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[26]
+	mi := &file_quorum_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3010,7 +3132,7 @@ type TailResponse_SnapshotEnd struct {
 
 func (x *TailResponse_SnapshotEnd) Reset() {
 	*x = TailResponse_SnapshotEnd{}
-	mi := &file_quorum_v1_log_proto_msgTypes[27]
+	mi := &file_quorum_v1_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3022,7 +3144,7 @@ func (x *TailResponse_SnapshotEnd) String() string {
 func (*TailResponse_SnapshotEnd) ProtoMessage() {}
 
 func (x *TailResponse_SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[27]
+	mi := &file_quorum_v1_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3045,6 +3167,224 @@ func (x *TailResponse_SnapshotEnd) GetNextOffset() int64 {
 	return 0
 }
 
+// Opens one tail.
+type TailManyRequest_Add struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The reader's name for this tail. No open tail of the stream may have it. Count upwards, so
+	// that no late entry of a removed tail is taken for one of a new tail.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The partition, the start, the end and all options, as for Tail. Without its own
+	// `progress_interval`, the tail sends a `progress` only if it has news.
+	Tail          *TailRequest `protobuf:"bytes,2,opt,name=tail,proto3" json:"tail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailManyRequest_Add) Reset() {
+	*x = TailManyRequest_Add{}
+	mi := &file_quorum_v1_log_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailManyRequest_Add) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailManyRequest_Add) ProtoMessage() {}
+
+func (x *TailManyRequest_Add) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailManyRequest_Add.ProtoReflect.Descriptor instead.
+func (*TailManyRequest_Add) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{9, 0}
+}
+
+func (x *TailManyRequest_Add) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *TailManyRequest_Add) GetTail() *TailRequest {
+	if x != nil {
+		return x.Tail
+	}
+	return nil
+}
+
+// One message of one tail.
+type TailManyResponse_Entry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the tail.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The topic that the tail has named.
+	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The partition that the tail has named.
+	Partition *uint32 `protobuf:"varint,3,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// The content. A reader ignores a kind that it does not know.
+	//
+	// Types that are valid to be assigned to Content:
+	//
+	//	*TailManyResponse_Entry_Response
+	//	*TailManyResponse_Entry_End
+	Content       isTailManyResponse_Entry_Content `protobuf_oneof:"content"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailManyResponse_Entry) Reset() {
+	*x = TailManyResponse_Entry{}
+	mi := &file_quorum_v1_log_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailManyResponse_Entry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailManyResponse_Entry) ProtoMessage() {}
+
+func (x *TailManyResponse_Entry) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailManyResponse_Entry.ProtoReflect.Descriptor instead.
+func (*TailManyResponse_Entry) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{10, 0}
+}
+
+func (x *TailManyResponse_Entry) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *TailManyResponse_Entry) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *TailManyResponse_Entry) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *TailManyResponse_Entry) GetContent() isTailManyResponse_Entry_Content {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+func (x *TailManyResponse_Entry) GetResponse() *TailResponse {
+	if x != nil {
+		if x, ok := x.Content.(*TailManyResponse_Entry_Response); ok {
+			return x.Response
+		}
+	}
+	return nil
+}
+
+func (x *TailManyResponse_Entry) GetEnd() *status.Status {
+	if x != nil {
+		if x, ok := x.Content.(*TailManyResponse_Entry_End); ok {
+			return x.End
+		}
+	}
+	return nil
+}
+
+type isTailManyResponse_Entry_Content interface {
+	isTailManyResponse_Entry_Content()
+}
+
+type TailManyResponse_Entry_Response struct {
+	// The next message, as Tail would send it.
+	Response *TailResponse `protobuf:"bytes,4,opt,name=response,proto3,oneof"`
+}
+
+type TailManyResponse_Entry_End struct {
+	// The tail has ended with the status with which Tail would end. The code is 0 if the tail has
+	// reached the end that it named.
+	End *status.Status `protobuf:"bytes,5,opt,name=end,proto3,oneof"`
+}
+
+func (*TailManyResponse_Entry_Response) isTailManyResponse_Entry_Content() {}
+
+func (*TailManyResponse_Entry_End) isTailManyResponse_Entry_Content() {}
+
+// The heartbeat of the stream.
+type TailManyResponse_Progress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of open tails.
+	OpenTails     uint32 `protobuf:"varint,1,opt,name=open_tails,json=openTails,proto3" json:"open_tails,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailManyResponse_Progress) Reset() {
+	*x = TailManyResponse_Progress{}
+	mi := &file_quorum_v1_log_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailManyResponse_Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailManyResponse_Progress) ProtoMessage() {}
+
+func (x *TailManyResponse_Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailManyResponse_Progress.ProtoReflect.Descriptor instead.
+func (*TailManyResponse_Progress) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{10, 1}
+}
+
+func (x *TailManyResponse_Progress) GetOpenTails() uint32 {
+	if x != nil {
+		return x.OpenTails
+	}
+	return 0
+}
+
 // The partitions of one topic.
 type ListOffsetsRequest_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3061,7 +3401,7 @@ type ListOffsetsRequest_Topic struct {
 
 func (x *ListOffsetsRequest_Topic) Reset() {
 	*x = ListOffsetsRequest_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[28]
+	mi := &file_quorum_v1_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3413,7 @@ func (x *ListOffsetsRequest_Topic) String() string {
 func (*ListOffsetsRequest_Topic) ProtoMessage() {}
 
 func (x *ListOffsetsRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[28]
+	mi := &file_quorum_v1_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3426,7 @@ func (x *ListOffsetsRequest_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest_Topic.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{11, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{13, 0}
 }
 
 func (x *ListOffsetsRequest_Topic) GetTopic() string {
@@ -3127,7 +3467,7 @@ type ListOffsetsResponse_Topic struct {
 
 func (x *ListOffsetsResponse_Topic) Reset() {
 	*x = ListOffsetsResponse_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[29]
+	mi := &file_quorum_v1_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3139,7 +3479,7 @@ func (x *ListOffsetsResponse_Topic) String() string {
 func (*ListOffsetsResponse_Topic) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[29]
+	mi := &file_quorum_v1_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3152,7 +3492,7 @@ func (x *ListOffsetsResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse_Topic.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *ListOffsetsResponse_Topic) GetTopic() string {
@@ -3215,7 +3555,7 @@ type ListOffsetsResponse_Partition struct {
 
 func (x *ListOffsetsResponse_Partition) Reset() {
 	*x = ListOffsetsResponse_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[30]
+	mi := &file_quorum_v1_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3227,7 +3567,7 @@ func (x *ListOffsetsResponse_Partition) String() string {
 func (*ListOffsetsResponse_Partition) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[30]
+	mi := &file_quorum_v1_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3240,7 +3580,7 @@ func (x *ListOffsetsResponse_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse_Partition.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12, 1}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14, 1}
 }
 
 func (x *ListOffsetsResponse_Partition) GetPartition() uint32 {
@@ -3351,7 +3691,7 @@ type UploadSnapshotRequest_Header struct {
 
 func (x *UploadSnapshotRequest_Header) Reset() {
 	*x = UploadSnapshotRequest_Header{}
-	mi := &file_quorum_v1_log_proto_msgTypes[31]
+	mi := &file_quorum_v1_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3363,7 +3703,7 @@ func (x *UploadSnapshotRequest_Header) String() string {
 func (*UploadSnapshotRequest_Header) ProtoMessage() {}
 
 func (x *UploadSnapshotRequest_Header) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[31]
+	mi := &file_quorum_v1_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3376,7 +3716,7 @@ func (x *UploadSnapshotRequest_Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotRequest_Header.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotRequest_Header) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *UploadSnapshotRequest_Header) GetTopic() string {
@@ -3691,7 +4031,29 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"nextOffset\x88\x01\x01B\x0e\n" +
 	"\f_next_offsetB\t\n" +
 	"\amessageB\r\n" +
-	"\v_last_epoch\"\xcf\x05\n" +
+	"\v_last_epoch\"\xe6\x01\n" +
+	"\x0fTailManyRequest\x120\n" +
+	"\x03add\x18\x01 \x03(\v2\x1e.quorum.v1.TailManyRequest.AddR\x03add\x12\x16\n" +
+	"\x06remove\x18\x02 \x03(\x04R\x06remove\x12F\n" +
+	"\x11progress_interval\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x10progressInterval\x1aA\n" +
+	"\x03Add\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12*\n" +
+	"\x04tail\x18\x02 \x01(\v2\x16.quorum.v1.TailRequestR\x04tail\"\x87\x03\n" +
+	"\x10TailManyResponse\x12;\n" +
+	"\aentries\x18\x01 \x03(\v2!.quorum.v1.TailManyResponse.EntryR\aentries\x12@\n" +
+	"\bprogress\x18\x02 \x01(\v2$.quorum.v1.TailManyResponse.ProgressR\bprogress\x1a\xc8\x01\n" +
+	"\x05Entry\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12!\n" +
+	"\tpartition\x18\x03 \x01(\rH\x01R\tpartition\x88\x01\x01\x125\n" +
+	"\bresponse\x18\x04 \x01(\v2\x17.quorum.v1.TailResponseH\x00R\bresponse\x12&\n" +
+	"\x03end\x18\x05 \x01(\v2\x12.google.rpc.StatusH\x00R\x03endB\t\n" +
+	"\acontentB\f\n" +
+	"\n" +
+	"_partition\x1a)\n" +
+	"\bProgress\x12\x1d\n" +
+	"\n" +
+	"open_tails\x18\x01 \x01(\rR\topenTails\"\xcf\x05\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x01R\tpartition\x88\x01\x01\x12\x18\n" +
@@ -3855,13 +4217,14 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x19SNAPSHOT_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17SNAPSHOT_KIND_COMPACTED\x10\x01\x12\x1a\n" +
 	"\x16SNAPSHOT_KIND_UPLOADED\x10\x02\x12\x1a\n" +
-	"\x16SNAPSHOT_KIND_RESTORED\x10\x032\xd8\x04\n" +
+	"\x16SNAPSHOT_KIND_RESTORED\x10\x032\xa1\x05\n" +
 	"\n" +
 	"LogService\x12=\n" +
 	"\x06Append\x12\x18.quorum.v1.AppendRequest\x1a\x19.quorum.v1.AppendResponse\x12L\n" +
 	"\vAppendBatch\x12\x1d.quorum.v1.AppendBatchRequest\x1a\x1e.quorum.v1.AppendBatchResponse\x12Q\n" +
 	"\fAppendStream\x12\x1d.quorum.v1.AppendBatchRequest\x1a\x1e.quorum.v1.AppendBatchResponse(\x010\x01\x129\n" +
-	"\x04Tail\x12\x16.quorum.v1.TailRequest\x1a\x17.quorum.v1.TailResponse0\x01\x127\n" +
+	"\x04Tail\x12\x16.quorum.v1.TailRequest\x1a\x17.quorum.v1.TailResponse0\x01\x12G\n" +
+	"\bTailMany\x12\x1a.quorum.v1.TailManyRequest\x1a\x1b.quorum.v1.TailManyResponse(\x010\x01\x127\n" +
 	"\x04Read\x12\x16.quorum.v1.ReadRequest\x1a\x17.quorum.v1.ReadResponse\x12L\n" +
 	"\vListOffsets\x12\x1d.quorum.v1.ListOffsetsRequest\x1a\x1e.quorum.v1.ListOffsetsResponse\x12O\n" +
 	"\fInitProducer\x12\x1e.quorum.v1.InitProducerRequest\x1a\x1f.quorum.v1.InitProducerResponse\x12W\n" +
@@ -3882,7 +4245,7 @@ func file_quorum_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorum_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_quorum_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_quorum_v1_log_proto_goTypes = []any{
 	(SnapshotKind)(0),                     // 0: quorum.v1.SnapshotKind
 	(*ProducerStamp)(nil),                 // 1: quorum.v1.ProducerStamp
@@ -3894,103 +4257,117 @@ var file_quorum_v1_log_proto_goTypes = []any{
 	(*AppendBatchResponse)(nil),           // 7: quorum.v1.AppendBatchResponse
 	(*TailRequest)(nil),                   // 8: quorum.v1.TailRequest
 	(*TailResponse)(nil),                  // 9: quorum.v1.TailResponse
-	(*ReadRequest)(nil),                   // 10: quorum.v1.ReadRequest
-	(*ReadResponse)(nil),                  // 11: quorum.v1.ReadResponse
-	(*ListOffsetsRequest)(nil),            // 12: quorum.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),           // 13: quorum.v1.ListOffsetsResponse
-	(*InitProducerRequest)(nil),           // 14: quorum.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),          // 15: quorum.v1.InitProducerResponse
-	(*UploadSnapshotRequest)(nil),         // 16: quorum.v1.UploadSnapshotRequest
-	(*UploadSnapshotResponse)(nil),        // 17: quorum.v1.UploadSnapshotResponse
-	(*AppendBatchRequest_Topic)(nil),      // 18: quorum.v1.AppendBatchRequest.Topic
-	(*AppendBatchRequest_Partition)(nil),  // 19: quorum.v1.AppendBatchRequest.Partition
-	(*AppendBatchResponse_Topic)(nil),     // 20: quorum.v1.AppendBatchResponse.Topic
-	(*AppendBatchResponse_Partition)(nil), // 21: quorum.v1.AppendBatchResponse.Partition
-	(*AppendBatchResponse_Committed)(nil), // 22: quorum.v1.AppendBatchResponse.Committed
-	(*TailResponse_Records)(nil),          // 23: quorum.v1.TailResponse.Records
-	(*TailResponse_TextRecords)(nil),      // 24: quorum.v1.TailResponse.TextRecords
-	(*TailResponse_Progress)(nil),         // 25: quorum.v1.TailResponse.Progress
-	(*TailResponse_Reset)(nil),            // 26: quorum.v1.TailResponse.Reset
-	(*TailResponse_SnapshotPiece)(nil),    // 27: quorum.v1.TailResponse.SnapshotPiece
-	(*TailResponse_SnapshotEnd)(nil),      // 28: quorum.v1.TailResponse.SnapshotEnd
-	(*ListOffsetsRequest_Topic)(nil),      // 29: quorum.v1.ListOffsetsRequest.Topic
-	(*ListOffsetsResponse_Topic)(nil),     // 30: quorum.v1.ListOffsetsResponse.Topic
-	(*ListOffsetsResponse_Partition)(nil), // 31: quorum.v1.ListOffsetsResponse.Partition
-	(*UploadSnapshotRequest_Header)(nil),  // 32: quorum.v1.UploadSnapshotRequest.Header
-	(*Record)(nil),                        // 33: quorum.v1.Record
-	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
-	(*RecordBatch)(nil),                   // 35: quorum.v1.RecordBatch
-	(*status.Status)(nil),                 // 36: google.rpc.Status
-	(*errdetails.ErrorInfo)(nil),          // 37: google.rpc.ErrorInfo
-	(*SnapshotId)(nil),                    // 38: quorum.v1.SnapshotId
+	(*TailManyRequest)(nil),               // 10: quorum.v1.TailManyRequest
+	(*TailManyResponse)(nil),              // 11: quorum.v1.TailManyResponse
+	(*ReadRequest)(nil),                   // 12: quorum.v1.ReadRequest
+	(*ReadResponse)(nil),                  // 13: quorum.v1.ReadResponse
+	(*ListOffsetsRequest)(nil),            // 14: quorum.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),           // 15: quorum.v1.ListOffsetsResponse
+	(*InitProducerRequest)(nil),           // 16: quorum.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),          // 17: quorum.v1.InitProducerResponse
+	(*UploadSnapshotRequest)(nil),         // 18: quorum.v1.UploadSnapshotRequest
+	(*UploadSnapshotResponse)(nil),        // 19: quorum.v1.UploadSnapshotResponse
+	(*AppendBatchRequest_Topic)(nil),      // 20: quorum.v1.AppendBatchRequest.Topic
+	(*AppendBatchRequest_Partition)(nil),  // 21: quorum.v1.AppendBatchRequest.Partition
+	(*AppendBatchResponse_Topic)(nil),     // 22: quorum.v1.AppendBatchResponse.Topic
+	(*AppendBatchResponse_Partition)(nil), // 23: quorum.v1.AppendBatchResponse.Partition
+	(*AppendBatchResponse_Committed)(nil), // 24: quorum.v1.AppendBatchResponse.Committed
+	(*TailResponse_Records)(nil),          // 25: quorum.v1.TailResponse.Records
+	(*TailResponse_TextRecords)(nil),      // 26: quorum.v1.TailResponse.TextRecords
+	(*TailResponse_Progress)(nil),         // 27: quorum.v1.TailResponse.Progress
+	(*TailResponse_Reset)(nil),            // 28: quorum.v1.TailResponse.Reset
+	(*TailResponse_SnapshotPiece)(nil),    // 29: quorum.v1.TailResponse.SnapshotPiece
+	(*TailResponse_SnapshotEnd)(nil),      // 30: quorum.v1.TailResponse.SnapshotEnd
+	(*TailManyRequest_Add)(nil),           // 31: quorum.v1.TailManyRequest.Add
+	(*TailManyResponse_Entry)(nil),        // 32: quorum.v1.TailManyResponse.Entry
+	(*TailManyResponse_Progress)(nil),     // 33: quorum.v1.TailManyResponse.Progress
+	(*ListOffsetsRequest_Topic)(nil),      // 34: quorum.v1.ListOffsetsRequest.Topic
+	(*ListOffsetsResponse_Topic)(nil),     // 35: quorum.v1.ListOffsetsResponse.Topic
+	(*ListOffsetsResponse_Partition)(nil), // 36: quorum.v1.ListOffsetsResponse.Partition
+	(*UploadSnapshotRequest_Header)(nil),  // 37: quorum.v1.UploadSnapshotRequest.Header
+	(*Record)(nil),                        // 38: quorum.v1.Record
+	(*durationpb.Duration)(nil),           // 39: google.protobuf.Duration
+	(*RecordBatch)(nil),                   // 40: quorum.v1.RecordBatch
+	(*status.Status)(nil),                 // 41: google.rpc.Status
+	(*errdetails.ErrorInfo)(nil),          // 42: google.rpc.ErrorInfo
+	(*SnapshotId)(nil),                    // 43: quorum.v1.SnapshotId
 }
 var file_quorum_v1_log_proto_depIdxs = []int32{
 	3,  // 0: quorum.v1.TextRecord.headers:type_name -> quorum.v1.TextHeader
-	33, // 1: quorum.v1.AppendRequest.records:type_name -> quorum.v1.Record
+	38, // 1: quorum.v1.AppendRequest.records:type_name -> quorum.v1.Record
 	1,  // 2: quorum.v1.AppendRequest.producer:type_name -> quorum.v1.ProducerStamp
-	34, // 3: quorum.v1.AppendRequest.timeout:type_name -> google.protobuf.Duration
+	39, // 3: quorum.v1.AppendRequest.timeout:type_name -> google.protobuf.Duration
 	2,  // 4: quorum.v1.AppendRequest.text_records:type_name -> quorum.v1.TextRecord
-	18, // 5: quorum.v1.AppendBatchRequest.topics:type_name -> quorum.v1.AppendBatchRequest.Topic
-	34, // 6: quorum.v1.AppendBatchRequest.timeout:type_name -> google.protobuf.Duration
-	20, // 7: quorum.v1.AppendBatchResponse.topics:type_name -> quorum.v1.AppendBatchResponse.Topic
-	34, // 8: quorum.v1.TailRequest.progress_interval:type_name -> google.protobuf.Duration
-	23, // 9: quorum.v1.TailResponse.records:type_name -> quorum.v1.TailResponse.Records
-	25, // 10: quorum.v1.TailResponse.progress:type_name -> quorum.v1.TailResponse.Progress
-	26, // 11: quorum.v1.TailResponse.reset:type_name -> quorum.v1.TailResponse.Reset
-	24, // 12: quorum.v1.TailResponse.text_records:type_name -> quorum.v1.TailResponse.TextRecords
-	27, // 13: quorum.v1.TailResponse.snapshot_piece:type_name -> quorum.v1.TailResponse.SnapshotPiece
-	28, // 14: quorum.v1.TailResponse.snapshot_end:type_name -> quorum.v1.TailResponse.SnapshotEnd
-	34, // 15: quorum.v1.ReadRequest.timeout:type_name -> google.protobuf.Duration
-	35, // 16: quorum.v1.ReadResponse.batches:type_name -> quorum.v1.RecordBatch
-	2,  // 17: quorum.v1.ReadResponse.text_records:type_name -> quorum.v1.TextRecord
-	34, // 18: quorum.v1.ReadResponse.as_of:type_name -> google.protobuf.Duration
-	26, // 19: quorum.v1.ReadResponse.snapshot_begin:type_name -> quorum.v1.TailResponse.Reset
-	29, // 20: quorum.v1.ListOffsetsRequest.topics:type_name -> quorum.v1.ListOffsetsRequest.Topic
-	30, // 21: quorum.v1.ListOffsetsResponse.topics:type_name -> quorum.v1.ListOffsetsResponse.Topic
-	34, // 22: quorum.v1.InitProducerRequest.timeout:type_name -> google.protobuf.Duration
-	34, // 23: quorum.v1.InitProducerResponse.expiry:type_name -> google.protobuf.Duration
-	32, // 24: quorum.v1.UploadSnapshotRequest.header:type_name -> quorum.v1.UploadSnapshotRequest.Header
-	19, // 25: quorum.v1.AppendBatchRequest.Topic.partitions:type_name -> quorum.v1.AppendBatchRequest.Partition
-	33, // 26: quorum.v1.AppendBatchRequest.Partition.records:type_name -> quorum.v1.Record
-	1,  // 27: quorum.v1.AppendBatchRequest.Partition.producer:type_name -> quorum.v1.ProducerStamp
-	2,  // 28: quorum.v1.AppendBatchRequest.Partition.text_records:type_name -> quorum.v1.TextRecord
-	21, // 29: quorum.v1.AppendBatchResponse.Topic.partitions:type_name -> quorum.v1.AppendBatchResponse.Partition
-	22, // 30: quorum.v1.AppendBatchResponse.Partition.committed:type_name -> quorum.v1.AppendBatchResponse.Committed
-	36, // 31: quorum.v1.AppendBatchResponse.Partition.refused:type_name -> google.rpc.Status
-	36, // 32: quorum.v1.AppendBatchResponse.Partition.unknown:type_name -> google.rpc.Status
-	35, // 33: quorum.v1.TailResponse.Records.batches:type_name -> quorum.v1.RecordBatch
-	2,  // 34: quorum.v1.TailResponse.TextRecords.records:type_name -> quorum.v1.TextRecord
-	37, // 35: quorum.v1.TailResponse.Progress.stalled:type_name -> google.rpc.ErrorInfo
-	34, // 36: quorum.v1.TailResponse.Progress.as_of:type_name -> google.protobuf.Duration
-	38, // 37: quorum.v1.TailResponse.Reset.snapshot:type_name -> quorum.v1.SnapshotId
-	0,  // 38: quorum.v1.TailResponse.Reset.kind:type_name -> quorum.v1.SnapshotKind
-	36, // 39: quorum.v1.ListOffsetsResponse.Topic.error:type_name -> google.rpc.Status
-	31, // 40: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
-	36, // 41: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
-	34, // 42: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
-	1,  // 43: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
-	34, // 44: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
-	4,  // 45: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
-	6,  // 46: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
-	6,  // 47: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
-	8,  // 48: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
-	10, // 49: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
-	12, // 50: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
-	14, // 51: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
-	16, // 52: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
-	5,  // 53: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
-	7,  // 54: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
-	7,  // 55: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
-	9,  // 56: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
-	11, // 57: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
-	13, // 58: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
-	15, // 59: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
-	17, // 60: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
-	53, // [53:61] is the sub-list for method output_type
-	45, // [45:53] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	20, // 5: quorum.v1.AppendBatchRequest.topics:type_name -> quorum.v1.AppendBatchRequest.Topic
+	39, // 6: quorum.v1.AppendBatchRequest.timeout:type_name -> google.protobuf.Duration
+	22, // 7: quorum.v1.AppendBatchResponse.topics:type_name -> quorum.v1.AppendBatchResponse.Topic
+	39, // 8: quorum.v1.TailRequest.progress_interval:type_name -> google.protobuf.Duration
+	25, // 9: quorum.v1.TailResponse.records:type_name -> quorum.v1.TailResponse.Records
+	27, // 10: quorum.v1.TailResponse.progress:type_name -> quorum.v1.TailResponse.Progress
+	28, // 11: quorum.v1.TailResponse.reset:type_name -> quorum.v1.TailResponse.Reset
+	26, // 12: quorum.v1.TailResponse.text_records:type_name -> quorum.v1.TailResponse.TextRecords
+	29, // 13: quorum.v1.TailResponse.snapshot_piece:type_name -> quorum.v1.TailResponse.SnapshotPiece
+	30, // 14: quorum.v1.TailResponse.snapshot_end:type_name -> quorum.v1.TailResponse.SnapshotEnd
+	31, // 15: quorum.v1.TailManyRequest.add:type_name -> quorum.v1.TailManyRequest.Add
+	39, // 16: quorum.v1.TailManyRequest.progress_interval:type_name -> google.protobuf.Duration
+	32, // 17: quorum.v1.TailManyResponse.entries:type_name -> quorum.v1.TailManyResponse.Entry
+	33, // 18: quorum.v1.TailManyResponse.progress:type_name -> quorum.v1.TailManyResponse.Progress
+	39, // 19: quorum.v1.ReadRequest.timeout:type_name -> google.protobuf.Duration
+	40, // 20: quorum.v1.ReadResponse.batches:type_name -> quorum.v1.RecordBatch
+	2,  // 21: quorum.v1.ReadResponse.text_records:type_name -> quorum.v1.TextRecord
+	39, // 22: quorum.v1.ReadResponse.as_of:type_name -> google.protobuf.Duration
+	28, // 23: quorum.v1.ReadResponse.snapshot_begin:type_name -> quorum.v1.TailResponse.Reset
+	34, // 24: quorum.v1.ListOffsetsRequest.topics:type_name -> quorum.v1.ListOffsetsRequest.Topic
+	35, // 25: quorum.v1.ListOffsetsResponse.topics:type_name -> quorum.v1.ListOffsetsResponse.Topic
+	39, // 26: quorum.v1.InitProducerRequest.timeout:type_name -> google.protobuf.Duration
+	39, // 27: quorum.v1.InitProducerResponse.expiry:type_name -> google.protobuf.Duration
+	37, // 28: quorum.v1.UploadSnapshotRequest.header:type_name -> quorum.v1.UploadSnapshotRequest.Header
+	21, // 29: quorum.v1.AppendBatchRequest.Topic.partitions:type_name -> quorum.v1.AppendBatchRequest.Partition
+	38, // 30: quorum.v1.AppendBatchRequest.Partition.records:type_name -> quorum.v1.Record
+	1,  // 31: quorum.v1.AppendBatchRequest.Partition.producer:type_name -> quorum.v1.ProducerStamp
+	2,  // 32: quorum.v1.AppendBatchRequest.Partition.text_records:type_name -> quorum.v1.TextRecord
+	23, // 33: quorum.v1.AppendBatchResponse.Topic.partitions:type_name -> quorum.v1.AppendBatchResponse.Partition
+	24, // 34: quorum.v1.AppendBatchResponse.Partition.committed:type_name -> quorum.v1.AppendBatchResponse.Committed
+	41, // 35: quorum.v1.AppendBatchResponse.Partition.refused:type_name -> google.rpc.Status
+	41, // 36: quorum.v1.AppendBatchResponse.Partition.unknown:type_name -> google.rpc.Status
+	40, // 37: quorum.v1.TailResponse.Records.batches:type_name -> quorum.v1.RecordBatch
+	2,  // 38: quorum.v1.TailResponse.TextRecords.records:type_name -> quorum.v1.TextRecord
+	42, // 39: quorum.v1.TailResponse.Progress.stalled:type_name -> google.rpc.ErrorInfo
+	39, // 40: quorum.v1.TailResponse.Progress.as_of:type_name -> google.protobuf.Duration
+	43, // 41: quorum.v1.TailResponse.Reset.snapshot:type_name -> quorum.v1.SnapshotId
+	0,  // 42: quorum.v1.TailResponse.Reset.kind:type_name -> quorum.v1.SnapshotKind
+	8,  // 43: quorum.v1.TailManyRequest.Add.tail:type_name -> quorum.v1.TailRequest
+	9,  // 44: quorum.v1.TailManyResponse.Entry.response:type_name -> quorum.v1.TailResponse
+	41, // 45: quorum.v1.TailManyResponse.Entry.end:type_name -> google.rpc.Status
+	41, // 46: quorum.v1.ListOffsetsResponse.Topic.error:type_name -> google.rpc.Status
+	36, // 47: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
+	41, // 48: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
+	39, // 49: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
+	1,  // 50: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
+	39, // 51: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
+	4,  // 52: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
+	6,  // 53: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
+	6,  // 54: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
+	8,  // 55: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
+	10, // 56: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
+	12, // 57: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
+	14, // 58: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
+	16, // 59: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
+	18, // 60: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
+	5,  // 61: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
+	7,  // 62: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
+	7,  // 63: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
+	9,  // 64: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
+	11, // 65: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
+	13, // 66: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
+	15, // 67: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
+	17, // 68: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
+	19, // 69: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
+	61, // [61:70] is the sub-list for method output_type
+	52, // [52:61] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_log_proto_init() }
@@ -4032,43 +4409,47 @@ func file_quorum_v1_log_proto_init() {
 		(*TailResponse_SnapshotPiece_)(nil),
 		(*TailResponse_SnapshotEnd_)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[9].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[11].OneofWrappers = []any{
 		(*ReadRequest_Offset)(nil),
 		(*ReadRequest_Earliest)(nil),
 		(*ReadRequest_ResumeToken)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[10].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[11].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[12].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[13].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[14].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[15].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[16].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[17].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[18].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[20].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[19].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[20].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[22].OneofWrappers = []any{
 		(*AppendBatchResponse_Partition_Committed)(nil),
 		(*AppendBatchResponse_Partition_Refused)(nil),
 		(*AppendBatchResponse_Partition_Unknown)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[21].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[22].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[23].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[24].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[25].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[25].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[26].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[27].OneofWrappers = []any{
 		(*TailResponse_Reset_Snapshot)(nil),
 		(*TailResponse_Reset_StartOffset)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[27].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[28].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[29].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[30].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[31].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[31].OneofWrappers = []any{
+		(*TailManyResponse_Entry_Response)(nil),
+		(*TailManyResponse_Entry_End)(nil),
+	}
+	file_quorum_v1_log_proto_msgTypes[33].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[34].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[35].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_log_proto_rawDesc), len(file_quorum_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   32,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

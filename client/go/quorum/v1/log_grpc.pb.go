@@ -27,6 +27,7 @@ const (
 	LogService_AppendBatch_FullMethodName    = "/quorum.v1.LogService/AppendBatch"
 	LogService_AppendStream_FullMethodName   = "/quorum.v1.LogService/AppendStream"
 	LogService_Tail_FullMethodName           = "/quorum.v1.LogService/Tail"
+	LogService_TailMany_FullMethodName       = "/quorum.v1.LogService/TailMany"
 	LogService_Read_FullMethodName           = "/quorum.v1.LogService/Read"
 	LogService_ListOffsets_FullMethodName    = "/quorum.v1.LogService/ListOffsets"
 	LogService_InitProducer_FullMethodName   = "/quorum.v1.LogService/InitProducer"
@@ -94,6 +95,23 @@ type LogServiceClient interface {
 	// while the stream is open), LEADER_NOT_AVAILABLE, REPLICA_BEHIND, RESTORING, THROTTLED,
 	// STORAGE_FAILED, RECORD_UNREADABLE, RECORDS_LOST, SHUTTING_DOWN.
 	Tail(ctx context.Context, in *TailRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailResponse], error)
+	// Carries many Tails on one stream, of any topics. The reader adds and removes *tails* at any
+	// time, and gives each an id. A tail gets exactly the messages of a Tail, in their order, and
+	// then its status in `end`. Tails take turns, so the error or the backlog of one does not stop
+	// the others. An idle tail sends nothing: one `progress` stands for all.
+	//
+	// If a tail ends with an error that a new Tail would mend, add it again at its last position. If
+	// the error has the metadata `stalled`, do that at another node. If the stream itself ends, open
+	// a new one and add all tails at their last positions.
+	//
+	// After the reader has closed its side, the stream ends with OK as soon as no tail is open. No
+	// message is larger than 4 MiB, unless a single record nearly is.
+	//
+	// Errors of a tail: those of Tail, ACCESS_DENIED (also while it is open), and THROTTLED if the
+	// stream has 20,000 tails. Errors of the stream: INVALID_REQUEST (a wrong field outside of
+	// `tail`), ACCESS_DENIED (no right to read any topic), THROTTLED, SHUTTING_DOWN. An older node
+	// answers UNIMPLEMENTED: use Tail there.
+	TailMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TailManyRequest, TailManyResponse], error)
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
 	// wait for new records. Any replica answers. No answer is larger than 4 MiB, unless a single
 	// record is.
@@ -190,6 +208,19 @@ func (c *logServiceClient) Tail(ctx context.Context, in *TailRequest, opts ...gr
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type LogService_TailClient = grpc.ServerStreamingClient[TailResponse]
 
+func (c *logServiceClient) TailMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TailManyRequest, TailManyResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[2], LogService_TailMany_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[TailManyRequest, TailManyResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LogService_TailManyClient = grpc.BidiStreamingClient[TailManyRequest, TailManyResponse]
+
 func (c *logServiceClient) Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadResponse)
@@ -222,7 +253,7 @@ func (c *logServiceClient) InitProducer(ctx context.Context, in *InitProducerReq
 
 func (c *logServiceClient) UploadSnapshot(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadSnapshotRequest, UploadSnapshotResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[2], LogService_UploadSnapshot_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[3], LogService_UploadSnapshot_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -294,6 +325,23 @@ type LogServiceServer interface {
 	// while the stream is open), LEADER_NOT_AVAILABLE, REPLICA_BEHIND, RESTORING, THROTTLED,
 	// STORAGE_FAILED, RECORD_UNREADABLE, RECORDS_LOST, SHUTTING_DOWN.
 	Tail(*TailRequest, grpc.ServerStreamingServer[TailResponse]) error
+	// Carries many Tails on one stream, of any topics. The reader adds and removes *tails* at any
+	// time, and gives each an id. A tail gets exactly the messages of a Tail, in their order, and
+	// then its status in `end`. Tails take turns, so the error or the backlog of one does not stop
+	// the others. An idle tail sends nothing: one `progress` stands for all.
+	//
+	// If a tail ends with an error that a new Tail would mend, add it again at its last position. If
+	// the error has the metadata `stalled`, do that at another node. If the stream itself ends, open
+	// a new one and add all tails at their last positions.
+	//
+	// After the reader has closed its side, the stream ends with OK as soon as no tail is open. No
+	// message is larger than 4 MiB, unless a single record nearly is.
+	//
+	// Errors of a tail: those of Tail, ACCESS_DENIED (also while it is open), and THROTTLED if the
+	// stream has 20,000 tails. Errors of the stream: INVALID_REQUEST (a wrong field outside of
+	// `tail`), ACCESS_DENIED (no right to read any topic), THROTTLED, SHUTTING_DOWN. An older node
+	// answers UNIMPLEMENTED: use Tail there.
+	TailMany(grpc.BidiStreamingServer[TailManyRequest, TailManyResponse]) error
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
 	// wait for new records. Any replica answers. No answer is larger than 4 MiB, unless a single
 	// record is.
@@ -349,6 +397,9 @@ func (UnimplementedLogServiceServer) AppendStream(grpc.BidiStreamingServer[Appen
 }
 func (UnimplementedLogServiceServer) Tail(*TailRequest, grpc.ServerStreamingServer[TailResponse]) error {
 	return status.Error(codes.Unimplemented, "method Tail not implemented")
+}
+func (UnimplementedLogServiceServer) TailMany(grpc.BidiStreamingServer[TailManyRequest, TailManyResponse]) error {
+	return status.Error(codes.Unimplemented, "method TailMany not implemented")
 }
 func (UnimplementedLogServiceServer) Read(context.Context, *ReadRequest) (*ReadResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Read not implemented")
@@ -436,6 +487,13 @@ func _LogService_Tail_Handler(srv interface{}, stream grpc.ServerStream) error {
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type LogService_TailServer = grpc.ServerStreamingServer[TailResponse]
+
+func _LogService_TailMany_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(LogServiceServer).TailMany(&grpc.GenericServerStream[TailManyRequest, TailManyResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LogService_TailManyServer = grpc.BidiStreamingServer[TailManyRequest, TailManyResponse]
 
 func _LogService_Read_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadRequest)
@@ -537,6 +595,12 @@ var LogService_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "Tail",
 			Handler:       _LogService_Tail_Handler,
 			ServerStreams: true,
+		},
+		{
+			StreamName:    "TailMany",
+			Handler:       _LogService_TailMany_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
 		},
 		{
 			StreamName:    "UploadSnapshot",
