@@ -39,16 +39,19 @@ void TuneSocket(int socket) {
   setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &unanswered_ms, sizeof(unanswered_ms));
 }
 
-std::string RemoteHostOf(int socket) {
+std::string RemoteAddressOf(int socket) {
   sockaddr_storage storage{};
   socklen_t size = sizeof(storage);
   auto* const address = reinterpret_cast<sockaddr*>(&storage);
   std::array<char, NI_MAXHOST> host{};
+  std::array<char, NI_MAXSERV> port{};
   if (getpeername(socket, address, &size) != 0 ||
-      getnameinfo(address, size, host.data(), host.size(), nullptr, 0, NI_NUMERICHOST) != 0) {
+      getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
+                  NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
     return "an unknown address";
   }
-  return host.data();
+  const std::string name = host.data();
+  return (storage.ss_family == AF_INET6 ? "[" + name + "]" : name) + ":" + port.data();
 }
 
 }  // namespace
@@ -137,7 +140,7 @@ void Acceptor::Peek(AllWaiting::iterator connection) {
   if (!options_.take_plaintext && clock_.Now() >= warn_at_) {
     warn_at_ = clock_.Now() + kPlaintextWarningPeriod;
     LOG(WARNING) << "port " << listeners_->port() << " closes a connection from "
-                 << RemoteHostOf(socket) << ", because --tls-mode forbids plaintext there";
+                 << RemoteAddressOf(socket) << ", because --tls-mode forbids plaintext there";
   }
   Release(connection, options_.take_plaintext);
 }
@@ -147,6 +150,7 @@ void Acceptor::Release(AllWaiting::iterator connection, const Take& take) {
   Watch(EPOLL_CTL_DEL, released.socket, 0, connection->first);
   handshakes_.erase(connection->first);
   waiting_.erase(connection);
+  if (take && options_.on_taken) options_.on_taken(RemoteAddressOf(released.socket));
   if (take) return take(released.listener, released.socket);
   close(released.socket);
 }

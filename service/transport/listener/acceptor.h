@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string>
 #include <thread>
 
 #include "service/base/system_clock.h"
@@ -36,6 +37,8 @@ class Acceptor {
     Take take_tls;
     // Empty if plaintext is forbidden.
     Take take_plaintext;
+    // Gets HOST:PORT of the other end of each connection, before it is taken. May be empty.
+    std::function<void(const std::string&)> on_taken;
     // Present for the client port, which also leaves file descriptors to the peers.
     std::optional<HandshakePace> pace;
     // Needed with `pace`.

@@ -56,7 +56,7 @@ void LimitTimes(const SecuredPort& secured, grpc::ChannelArguments* arguments) {
   if (secured.port != Port::kClient) return;
   arguments->SetInt(GRPC_ARG_MAX_CONNECTION_AGE_MS,
                     MillisecondsArgument(secured.config.connection_age));
-  arguments->SetInt(GRPC_ARG_MAX_CONNECTION_AGE_GRACE_MS, 60'000);
+  arguments->SetInt(GRPC_ARG_MAX_CONNECTION_AGE_GRACE_MS, MillisecondsArgument(kConnectionGrace));
 }
 
 }  // namespace
@@ -86,7 +86,7 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(
   }
   std::unique_ptr<GrpcServer> self(new GrpcServer());
   const bool listens = options.secured.has_value()
-                           ? self->ServeSecured(*options.secured, std::move(served))
+                           ? self->ServeSecured(*options.secured, options.ages, std::move(served))
                            : self->ServeShared(std::move(served));
   if (!listens) {
     return absl::UnavailableError(absl::StrCat(
@@ -103,7 +103,8 @@ bool GrpcServer::ServeShared(CallServer::Options served) {
   return true;
 }
 
-bool GrpcServer::ServeSecured(const SecuredPort& secured, CallServer::Options served) {
+bool GrpcServer::ServeSecured(const SecuredPort& secured, ConnectionAges* ages,
+                              CallServer::Options served) {
   std::unique_ptr<ListeningSockets> listeners = ListeningSockets::Open(served.address);
   if (listeners == nullptr) return false;
   port_ = listeners->port();
@@ -121,6 +122,7 @@ bool GrpcServer::ServeSecured(const SecuredPort& secured, CallServer::Options se
       plaintext_intake_->Take(listener, socket);
     };
   }
+  if (ages != nullptr) accepting.on_taken = [ages](const std::string& from) { ages->Note(from); };
   if (for_clients) {
     accepting.pace.emplace(config.handshakes_per_second);
     accepting.handshake_cost = [&certificates] { return certificates.handshake_cost(); };

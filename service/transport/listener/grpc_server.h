@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "service/base/grpc_version/socket_intake.h"
 #include "service/base/time.h"
+#include "service/transport/common/connection_ages.h"
 #include "service/transport/common/security_config.h"
 #include "service/transport/entrance/service.h"
 #include "service/transport/listener/error_counts.h"
@@ -48,6 +49,8 @@ struct GrpcServerOptions {
   CallMeter* calls = nullptr;
   // Absent for the one port of a node without TLS.
   std::optional<SecuredPort> secured = {};
+  // Learns of each connection of a secured port. May be null. Must outlive the server.
+  ConnectionAges* ages = nullptr;
 };
 
 // Returns GrpcServerOptions::memory_max for a node with `budget` bytes for the calls of clients, in
@@ -74,7 +77,7 @@ class GrpcServer {
   GrpcServer() = default;
   // Both return false if they cannot listen.
   bool ServeShared(CallServer::Options served);
-  bool ServeSecured(const SecuredPort& secured, CallServer::Options served);
+  bool ServeSecured(const SecuredPort& secured, ConnectionAges* ages, CallServer::Options served);
 
   int port_ = 0;
   // The acceptor feeds the server through the intakes, so it ends first and they end last.

@@ -1,0 +1,49 @@
+// ConnectionAges tells when a stream must end so that the age of its connection never ends it.
+//
+// On the client port of a node with TLS, gRPC asks a client for a new connection at
+// --connection-age-ms, give or take a tenth, and closes the old one kConnectionGrace later. A
+// handler cannot tell that close from one by the client, but a member of Lead loses its partitions
+// only by the second kind. So the node ends such a stream itself, in time. gRPC does not tell the
+// age of a connection, so the acceptor notes it here.
+//
+// Thread: any.
+
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <deque>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+
+namespace quorum::transport {
+
+inline constexpr Duration kConnectionGrace = std::chrono::seconds(60);
+
+class ConnectionAges {
+ public:
+  // `age` is the value of --connection-age-ms. `clock` must outlive this.
+  ConnectionAges(const Clock& clock, Duration age) : clock_(clock), age_(age) {}
+
+  // A connection from this HOST:PORT begins.
+  void Note(const std::string& address);
+  // Returns the end of a stream that begins now. An unknown connection counts as an old one.
+  MonoTime EndOfStream(const std::string& address) const;
+
+ private:
+  static constexpr size_t kNotedMax = 50'000;
+
+  const Clock& clock_;
+  const Duration age_;
+  mutable Mutex mutex_;
+  std::map<std::string, MonoTime> begun_ ABSL_GUARDED_BY(mutex_);
+  // The oldest first. An address that was used again is here twice.
+  std::deque<std::pair<std::string, MonoTime>> noted_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,23 @@
+// LeadStats: the figures of LeadService on one node, for /metrics.
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <cstdint>
+
+namespace quorum::transport {
+
+struct LeadStats {
+  // The open streams of members and watchers, relayed ones included.
+  uint64_t streams = 0;
+  // Sums over the groups that this node coordinates and that have members.
+  uint64_t groups = 0;
+  uint64_t members = 0;
+  uint64_t owned = 0;
+  uint64_t unowned = 0;
+  // The partitions that this process has granted.
+  uint64_t grants = 0;
+};
+
+}  // namespace quorum::transport
