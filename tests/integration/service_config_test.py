@@ -32,7 +32,7 @@ from quorum.v1 import observer_pb2, observer_pb2_grpc, record_pb2
 TOPIC = "orders"
 ATTEMPTS = 5
 READS = {"Tail", "ListOffsets", "ListTopics", "DescribeTopic", "DescribeQuorum", "DescribeCluster"}
-READS |= {"Metadata", "Read", "DescribeAccess", "DescribeCaller"}
+READS |= {"Metadata", "Read", "DescribeAccess", "DescribeCaller", "DescribeNode"}
 
 
 def channel_to(target):
@@ -69,6 +69,7 @@ def read_calls(channel):
         "DescribeCluster": lambda: admin.DescribeCluster(admin_pb2.DescribeClusterRequest()),
         "DescribeAccess": lambda: admin.DescribeAccess(admin_pb2.DescribeAccessRequest()),
         "DescribeCaller": lambda: admin.DescribeCaller(admin_pb2.DescribeCallerRequest()),
+        "DescribeNode": lambda: admin.DescribeNode(admin_pb2.DescribeNodeRequest()),
         "Metadata": lambda: observer.Metadata(observer_pb2.MetadataRequest()),
     }
 

@@ -122,6 +122,7 @@ constexpr Method kMethods[] = {
      Repeat::kAlways},
     {"/quorum.v1.AdminService/DescribeCaller", Needs(Right::kNothing).Free(), kName,
      Repeat::kAlways},
+    {"/quorum.v1.AdminService/DescribeNode", Needs(Right::kObserve), kName, Repeat::kAlways},
 
     {"/quorum.v1.VoterService/Vote", kOfNodes, kLists, Repeat::kAlways},
     {"/quorum.v1.VoterService/BeginQuorumEpoch", kOfNodes, kLists, Repeat::kAlways},

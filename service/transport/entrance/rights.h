@@ -21,6 +21,7 @@ enum class Right {
   kWrite,
   kFence,
   kManage,
+  kObserve,
   kOperate,
   kAdmin,
   // The caller is a node. No grant gives this right.

@@ -18,6 +18,7 @@ std::optional<Role> LeastRole(const Need& need) {
   switch (need.right) {
     case Right::kNothing:
     case Right::kAnyGrant:
+    case Right::kObserve:
       return Role::kObserve;
     case Right::kDescribe:
       return need.topic.has_value() && !of_system ? Role::kRead : Role::kObserve;

@@ -50,8 +50,8 @@ bool JudgedCaller::MayWaive() const {
 
 Meter JudgedCaller::meter() const {
   const Right right = rules_.rights().right;
-  const bool reads =
-      right == Right::kAnyGrant || right == Right::kDescribe || right == Right::kRead;
+  const bool reads = right == Right::kAnyGrant || right == Right::kDescribe ||
+                     right == Right::kRead || right == Right::kObserve;
   return reads ? Meter::kReads : Meter::kWrites;
 }
 
