@@ -1,0 +1,32 @@
+// Balance: the arithmetic that spreads partitions over members (docs/internals/lead.md, "Balance").
+//
+// Thread: a pure function.
+
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+namespace quorum::lead {
+
+// One partition. Members are numbered from 0.
+struct Seat {
+  std::optional<size_t> owner = std::nullopt;
+  std::optional<size_t> standby = std::nullopt;
+  // The member to which an earlier plan is moving the partition. It has begun to read.
+  std::optional<size_t> successor = std::nullopt;
+  // The partition must stay with its owner.
+  bool pinned = false;
+};
+
+// Gives each seat an owner, so that no member has two more than another. It changes the fewest
+// owners, and prefers successors and then standbys. Pinned seats may leave the counts uneven.
+// `members` is at least 1.
+void SpreadOwners(size_t members, std::vector<Seat>* seats);
+
+// Gives each seat a standby other than its owner, so that the counts stay even if any one member
+// fails. It keeps the standbys that fit. Each seat has an owner, and `members` is at least 2.
+void SpreadStandbys(size_t members, std::vector<Seat>* seats);
+
+}  // namespace quorum::lead

@@ -1,0 +1,181 @@
+#include "service/lead/coordinator.h"
+
+#include <algorithm>
+#include <map>
+#include <numeric>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "service/base/check.h"
+#include "service/base/plant.h"
+#include "service/lead/group.h"
+#include "service/lead/group_state.h"
+
+namespace quorum::lead {
+
+// Passes each event to the groups that it concerns.
+class Coordinator::Groups {
+ public:
+  Groups(uint32_t partition_count, const Settings& settings, MonoTime leads_since)
+      : partition_count_(partition_count),
+        leads_since_(leads_since),
+        commons_{settings, leads_since, ProvedMoment(leads_since + settings.timeout), Proofs()} {
+    if (Planted(Plant::kNewCoordinatorDoesNotWait)) commons_.settling = ProvedMoment(leads_since);
+  }
+
+  Effects Step(const Event& event, MonoTime now) {
+    CHECK(now >= commons_.now);
+    // Each wake-up time is computed for the moment of the last step.
+    for (auto& [name, group] : groups_) {
+      if (now >= group.wake_at()) touched_.emplace(name, &group);
+    }
+    commons_.now = now;
+    std::visit([this](const auto& kind) { On(kind); }, event);
+    for (const auto& [name, group] : std::exchange(touched_, {})) {
+      group->Finish();
+      // Until then the group remembers which partitions were released, and need not wait.
+      if (now >= commons_.settling.at() && group->MayBeForgotten()) groups_.erase(name);
+    }
+    if (groups_.empty()) commons_.proofs.Cancel();
+    if (const auto round = commons_.proofs.Begin(now, commons_.settings.timeout)) {
+      commons_.effects.emplace_back(*round);
+    }
+    return std::exchange(commons_.effects, {});
+  }
+
+  MonoTime wake_at() const {
+    MonoTime at = commons_.proofs.wake_at();
+    for (const auto& [name, group] : groups_) at = std::min(at, group.wake_at());
+    return at;
+  }
+
+  Owners Describe(const std::string& name) const {
+    Owners owners;
+    if (const auto found = groups_.find(name); found != groups_.end()) {
+      found->second.Describe(&owners);
+    } else {
+      owners.unowned.resize(partition_count_);
+      std::iota(owners.unowned.begin(), owners.unowned.end(), 0);
+    }
+    for (const auto& [other, group] : groups_) {
+      if (!group.empty()) owners.groups.push_back(other);
+    }
+    return owners;
+  }
+
+  uint64_t VersionOf(const std::string& name) const {
+    const auto found = groups_.find(name);
+    return std::max(commons_.names_version, found == groups_.end() ? 0 : found->second.version());
+  }
+
+  Census Count() const {
+    Census census;
+    for (const auto& [name, group] : groups_) group.AddTo(&census);
+    return census;
+  }
+
+ private:
+  void On(const Join& join) {
+    if (ended_.has_value()) {
+      commons_.effects.emplace_back(EndStream{join.stream, *ended_});
+    } else if (groups_.count(join.group) == 0 && !MakeRoom()) {
+      commons_.effects.emplace_back(EndStream{join.stream, EndStream::Reason::kTooManyGroups});
+    } else {
+      groups_.try_emplace(join.group, join.group, partition_count_, &commons_);
+      Touch(join.group)->On(join);
+    }
+  }
+
+  // The other events of a stream.
+  template <typename OfStream>
+  void On(const OfStream& event) {
+    const auto found = commons_.streams.find(event.stream);
+    if (found == commons_.streams.end()) return;
+    const auto [group, member] = found->second;
+    Touch(group->name())->On(member, event);
+  }
+
+  void On(const RoundEnded& ended) {
+    if (!commons_.proofs.End(ended.round, ended.proved, commons_.now)) return;
+    for (const auto& [name, group] : groups_) Touch(name)->OnRoundProved();
+  }
+
+  void On(const BindingsTold& told) {
+    if (Group* group = Touch(told.group)) group->On(told);
+  }
+
+  void On(const BindEnded& ended) {
+    if (Group* group = Touch(ended.group)) group->On(ended);
+  }
+
+  void On(const TimePassed&) {}
+
+  void On(const SettingsChanged& changed) {
+    const Settings before = std::exchange(commons_.settings, changed.settings);
+    // The members may have learned either timeout from an earlier coordinator.
+    const MonoTime longer = leads_since_ + changed.settings.timeout;
+    if (commons_.now < commons_.settling.at() && commons_.settling.at() < longer) {
+      commons_.settling = ProvedMoment(longer);
+    }
+    for (const auto& [name, group] : groups_) Touch(name)->OnSettingsChanged(before);
+  }
+
+  void On(const LeadershipEnded&) { End(EndStream::Reason::kLeadershipEnded); }
+  void On(const TopicDeleted&) { End(EndStream::Reason::kTopicDeleted); }
+
+  void End(EndStream::Reason reason) {
+    for (const auto& [stream, member] : std::exchange(commons_.streams, {})) {
+      commons_.effects.emplace_back(EndStream{stream, reason});
+    }
+    touched_.clear();
+    groups_.clear();
+    commons_.names_version = ++commons_.version;
+    ended_ = reason;
+  }
+
+  // Returns null if there is no such group.
+  Group* Touch(const std::string& name) {
+    const auto found = groups_.find(name);
+    if (found == groups_.end()) return nullptr;
+    return touched_[name] = &found->second;
+  }
+
+  bool MakeRoom() {
+    if (groups_.size() < kGroupsMax) return true;
+    const auto found = std::find_if(groups_.begin(), groups_.end(), [](const auto& entry) {
+      return entry.second.MayBeForgotten();
+    });
+    if (found == groups_.end()) return false;
+    touched_.erase(found->first);
+    groups_.erase(found);
+    return true;
+  }
+
+  const uint32_t partition_count_;
+  const MonoTime leads_since_;
+  Commons commons_;
+  std::map<std::string, Group> groups_;
+  // The groups that the present step must finish.
+  std::map<std::string, Group*> touched_;
+  std::optional<EndStream::Reason> ended_;
+};
+
+Coordinator::Coordinator(uint32_t partition_count, const Settings& settings, MonoTime leads_since)
+    : groups_(std::make_unique<Groups>(partition_count, settings, leads_since)) {}
+
+Coordinator::~Coordinator() = default;
+
+Effects Coordinator::Step(const Event& event, MonoTime now) { return groups_->Step(event, now); }
+
+MonoTime Coordinator::wake_at() const { return groups_->wake_at(); }
+
+Owners Coordinator::Describe(const std::string& group) const { return groups_->Describe(group); }
+
+uint64_t Coordinator::VersionOf(const std::string& group) const {
+  return groups_->VersionOf(group);
+}
+
+Census Coordinator::Count() const { return groups_->Count(); }
+
+}  // namespace quorum::lead

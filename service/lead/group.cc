@@ -1,0 +1,155 @@
+// The course of a step: timers, the plan, the marked partitions, and then the effects.
+
+#include "service/lead/group.h"
+
+#include <algorithm>
+
+namespace quorum::lead {
+namespace {
+
+// A call may take a fifth of the timeout, so that a claim survives a leader that is gone. Each
+// failure doubles that, up to three times, because a Bind that ends late gives no grant.
+Duration LimitOfCall(Duration timeout, int failures) {
+  return timeout / 5 * (1 << std::min(failures, 3));
+}
+
+}  // namespace
+
+Group::Group(std::string name, uint32_t partition_count, Commons* commons)
+    : name_(std::move(name)), commons_(commons), slots_(partition_count) {}
+
+Holding Group::HoldingOf(uint32_t partition) const {
+  const Binding& binding = slots_[partition].binding.value();
+  return Holding{partition, binding.token, binding.leader_epoch};
+}
+
+void Group::OnRoundProved() {
+  review_at_ = now();
+  marked_.insert(marked_.end(), awaiting_round_.begin(), awaiting_round_.end());
+  awaiting_round_.clear();
+}
+
+void Group::OnSettingsChanged(const Settings& before) {
+  const Settings& settings = commons_->settings;
+  if (settings.standbys != before.standbys) PlanNow();
+  if (settings.timeout == before.timeout && settings.grace == before.grace) return;
+  if (!empty()) check_at_ = std::min(check_at_, now() + timeout());
+  for (auto& [id, member] : members_) EndStreamOf(&member, EndStream::Reason::kSettingsChanged);
+}
+
+void Group::FireTimers() {
+  if (!settled_ && !empty() && commons_->settling.Passed(now(), &commons_->proofs)) Settle();
+  if (now() >= review_at_) ReviewMembers();
+  if (now() >= check_at_) CheckHoldings();
+  while (!timers_.empty() && timers_.begin()->first <= now()) {
+    marked_.push_back(timers_.begin()->second);
+    timers_.erase(timers_.begin());
+  }
+}
+
+void Group::Finish() {
+  FireTimers();
+  while (now() >= plan_at_ || !marked_.empty() || !marked_members_.empty()) {
+    if (now() >= plan_at_) {
+      Plan();
+    } else if (!marked_.empty()) {
+      for (const uint32_t partition : std::exchange(marked_, {})) Advance(partition);
+    } else {
+      Member* member = marked_members_.begin()->second;
+      Flush(member);
+      if (member->leaving && member->greeted && member->owns.empty()) {
+        Remove(member, EndStream::Reason::kLeft);
+      }
+    }
+  }
+  FlushCalls();
+}
+
+MonoTime Group::wake_at() const {
+  MonoTime at = std::min({plan_at_, review_at_, check_at_});
+  if (!timers_.empty()) at = std::min(at, timers_.begin()->first);
+  if (commons_->settling.at() > now()) at = std::min(at, commons_->settling.at());
+  if (empty() && guarded_until_ > now()) at = std::min(at, guarded_until_);
+  return at;
+}
+
+void Group::MarkAll() {
+  marked_.resize(slots_.size());
+  for (uint32_t partition = 0; partition < slots_.size(); ++partition) {
+    marked_[partition] = partition;
+  }
+}
+
+Outbox& Group::OutboxOf(Member* member) {
+  marked_members_.emplace(member->id, member);
+  return member->outbox;
+}
+
+void Group::Flush(Member* member) {
+  marked_members_.erase(member->id);
+  Outbox outbox = std::exchange(member->outbox, {});
+  // Joined tells a member everything that it has missed before.
+  if (!member->greeted) return;
+  const auto send = [&](Message message) {
+    commons_->effects.emplace_back(Send{*member->stream, std::move(message)});
+  };
+  if (outbox.joined.has_value()) send(std::move(*outbox.joined));
+  if (!outbox.lost.partitions.empty()) send(std::move(outbox.lost));
+  if (!outbox.grant.partitions.empty()) send(std::move(outbox.grant));
+  if (!outbox.standby.empty()) {
+    Standby standby;
+    for (const auto& [partition, enters] : outbox.standby) {
+      (enters ? standby.add : standby.remove).push_back(partition);
+    }
+    send(std::move(standby));
+  }
+  if (!outbox.revoke.partitions.empty()) send(std::move(outbox.revoke));
+  // Alive comes after Lost, because it must not let the member act on a lost partition.
+  if (outbox.alive.has_value()) send(*outbox.alive);
+}
+
+void Group::FlushCalls() {
+  const auto complete = [&](auto* call, int failures) {
+    call->group = name_;
+    call->deadline = now() + LimitOfCall(timeout(), failures);
+    commons_->effects.emplace_back(std::exchange(*call, {}));
+  };
+  int failures = 0;
+  for (const uint32_t partition : ask_.partitions) {
+    failures = std::max(failures, slots_[partition].failures);
+  }
+  // A question is cheap to repeat, and the next one may go to a leader that lives.
+  if (!ask_.partitions.empty()) complete(&ask_, failures / 4);
+  failures = 0;
+  for (const Bind::Entry& entry : bind_.entries) {
+    failures = std::max(failures, slots_[entry.partition].failures);
+  }
+  if (!bind_.entries.empty()) complete(&bind_, failures);
+}
+
+void Group::Describe(Owners* owners) const {
+  for (const auto& [id, member] : members_) {
+    Owners::Member& told = owners->members.emplace_back();
+    told.id = id;
+    told.address = member.address;
+    for (const uint32_t partition : member.owns) told.partitions.push_back(HoldingOf(partition));
+    told.standby.assign(member.reads.begin(), member.reads.end());
+    told.disconnected = !member.stream.has_value();
+    told.leaving = member.leaving;
+  }
+  for (uint32_t partition = 0; partition < slots_.size(); ++partition) {
+    if (slots_[partition].owner == nullptr) owners->unowned.push_back(partition);
+  }
+}
+
+void Group::AddTo(Census* census) const {
+  if (empty()) return;
+  size_t owned = 0;
+  for (const auto& [id, member] : members_) owned += member.owns.size();
+  ++census->groups;
+  census->members += members_.size();
+  census->owned += owned;
+  census->unowned += slots_.size() - owned;
+}
+
+}  // namespace quorum::lead

@@ -1,0 +1,136 @@
+// Group: the members of one name and the partitions that they share (docs/internals/lead.md).
+//
+// A handler only changes the state, and marks the partitions and members that it concerns. Finish
+// then plans if that is due, advances the marked partitions, and lists the effects. So a step costs
+// what it changes. Only a plan and the check that comes once per timeout walk all partitions.
+//
+// group.cc has the course of a step, group_members.cc the life of a member, group_partitions.cc
+// that of a partition, and group_plan.cc who should own what.
+//
+// Thread: that of the coordinator.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/base/time.h"
+#include "service/lead/effects.h"
+#include "service/lead/events.h"
+#include "service/lead/group_state.h"
+#include "service/lead/owners.h"
+
+namespace quorum::lead {
+
+class Group {
+ public:
+  Group(std::string name, uint32_t partition_count, Commons* commons);
+
+  Group(const Group&) = delete;
+  Group& operator=(const Group&) = delete;
+
+  void On(const Join& join);
+  void On(Member* member, const Heartbeat& heartbeat);
+  void On(Member* member, const Ready& ready);
+  void On(Member* member, const Release& release);
+  void On(Member* member, const Leave& leave);
+  void On(Member* member, const StreamGone& gone);
+  void On(const BindingsTold& told);
+  void On(const BindEnded& ended);
+  void OnRoundProved();
+  // The members have been told `before`.
+  void OnSettingsChanged(const Settings& before);
+
+  // Ends each step in which a handler has run or `wake_at` has come.
+  void Finish();
+  MonoTime wake_at() const;
+
+  const std::string& name() const { return name_; }
+  bool empty() const { return members_.empty(); }
+  // The group is empty, and no former member may still act.
+  bool MayBeForgotten() const { return empty() && now() >= guarded_until_; }
+
+  uint64_t version() const { return version_; }
+  void Describe(Owners* owners) const;
+  void AddTo(Census* census) const;
+
+ private:
+  MonoTime now() const { return commons_->now; }
+  Duration timeout() const { return commons_->settings.timeout; }
+  void NoteChange() { version_ = ++commons_->version; }
+  Holding HoldingOf(uint32_t partition) const;
+
+  // group.cc
+  void FireTimers();
+  void MarkAll();
+  // Marks the member, so that Finish sends what the caller adds.
+  Outbox& OutboxOf(Member* member);
+  void Flush(Member* member);
+  void FlushCalls();
+
+  // group_members.cc
+  // Returns null if the join is refused.
+  Member* Admit(const Join& join);
+  void TakeClaims(Member* member, const std::vector<Holding>& claims);
+  void JudgeClaims(Member* member);
+  void ReviewMembers();
+  void Greet(Member* member);
+  void AnswerHeartbeats(Member* member);
+  void EndStreamOf(Member* member, EndStream::Reason reason);
+  void Detach(Member* member);
+  void Remove(Member* member, EndStream::Reason reason);
+
+  // group_partitions.cc
+  void Advance(uint32_t partition);
+  void AdvanceFree(uint32_t partition);
+  void AdvanceOwned(uint32_t partition);
+  void GrantOrFree(uint32_t partition);
+  // Both arrange for the next Advance if they return false.
+  bool HasTurn(uint32_t partition);
+  bool HasWaited(uint32_t partition);
+  void Own(uint32_t partition, Member* member);
+  // The owner has released the partition.
+  void Free(uint32_t partition);
+  // The owner has not released it, and may still act.
+  void Take(uint32_t partition);
+  void SetReader(uint32_t partition, Member* reader);
+  void PauseAfterFailure(uint32_t partition);
+  void CheckHoldings();
+
+  // group_plan.cc
+  void PlanNow() { plan_at_ = now(); }
+  // Lets the changes of the next moments share the plan.
+  void PlanSoon();
+  void Plan();
+  void Settle();
+
+  const std::string name_;
+  Commons* const commons_;
+  std::map<std::string, Member> members_;
+  std::vector<Slot> slots_;
+  // The first timeout of this leadership has passed.
+  bool settled_ = false;
+  uint64_t version_ = 0;
+
+  MonoTime plan_at_ = kNever;
+  MonoTime review_at_ = kNever;
+  MonoTime check_at_ = kNever;
+  // The latest `turn` of a partition that was taken.
+  MonoTime guarded_until_ = MonoTime::min();
+  // Partitions to advance at a time, and after the next round. Entries may be out of date.
+  std::set<std::pair<MonoTime, uint32_t>> timers_;
+  std::set<uint32_t> awaiting_round_;
+
+  // Of the present step.
+  std::vector<uint32_t> marked_;
+  std::map<std::string, Member*> marked_members_;
+  AskBindings ask_;
+  Bind bind_;
+};
+
+}  // namespace quorum::lead

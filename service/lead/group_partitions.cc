@@ -1,0 +1,240 @@
+// The life of a partition: free, binding, bound, owned, revoked, and free again.
+
+#include <algorithm>
+#include <chrono>
+
+#include "service/base/check.h"
+#include "service/lead/group.h"
+
+namespace quorum::lead {
+namespace {
+
+// The pause after a failed call. It doubles with each failure, up to a tenth of the timeout.
+constexpr Duration kFirstPause = std::chrono::milliseconds(10);
+constexpr int kFailuresMax = 16;
+
+// All partitions of one step share one call of each kind.
+template <typename Call>
+uint64_t NumberOf(Call* call, Commons* commons) {
+  if (call->call == 0) call->call = ++commons->last_call;
+  return call->call;
+}
+
+// The member that should read the partition. A target that has begun to read goes on until its
+// grant, also if the owner is gone.
+Member* ReaderFor(const Slot& slot) {
+  if (slot.target != nullptr && slot.target != slot.owner &&
+      (slot.owner != nullptr || slot.reader == slot.target)) {
+    return slot.target;
+  }
+  return slot.standby == slot.owner ? nullptr : slot.standby;
+}
+
+}  // namespace
+
+void Group::Advance(uint32_t partition) {
+  switch (slots_[partition].phase) {
+    case Slot::Phase::kFree:
+      AdvanceFree(partition);
+      break;
+    case Slot::Phase::kBinding:
+      break;
+    case Slot::Phase::kBound:
+      if (HasTurn(partition)) GrantOrFree(partition);
+      break;
+    case Slot::Phase::kOwned:
+      AdvanceOwned(partition);
+      break;
+    case Slot::Phase::kRevoked:
+      if (HasTurn(partition)) Take(partition);
+      break;
+  }
+  SetReader(partition, ReaderFor(slots_[partition]));
+}
+
+void Group::AdvanceFree(uint32_t partition) {
+  Slot& slot = slots_[partition];
+  if (!slot.known) {
+    if (empty() || slot.call != 0 || !HasWaited(partition)) return;
+    slot.call = NumberOf(&ask_, commons_);
+    ask_.partitions.push_back(partition);
+    return;
+  }
+  if (slot.reserved || slot.target == nullptr) return;
+  if (!slot.target->stream.has_value()) return PlanNow();
+  if (!slot.target->greeted) {
+    slot.target->inherits = true;
+    return;
+  }
+  if (!HasTurn(partition)) return;
+  slot.phase = Slot::Phase::kBinding;
+  slot.claimable = false;
+  slot.call = NumberOf(&bind_, commons_);
+  Bind::Entry entry{partition, slot.target->instance, std::nullopt};
+  if (slot.binding.has_value()) entry.replaces = slot.binding->producer;
+  bind_.entries.push_back(entry);
+}
+
+void Group::GrantOrFree(uint32_t partition) {
+  Slot& slot = slots_[partition];
+  Member* member = slot.target;
+  if (member == nullptr || !member->greeted || member->instance != slot.binding->instance) {
+    // Nobody has got this binding, so the next one need not wait.
+    slot.phase = Slot::Phase::kFree;
+    marked_.push_back(partition);
+    return;
+  }
+  Own(partition, member);
+  Outbox& outbox = OutboxOf(member);
+  // The grant itself ends the standby.
+  outbox.standby.erase(partition);
+  outbox.grant.partitions.push_back(
+      Grant::Partition{HoldingOf(partition), slot.binding->producer, slot.data_end});
+}
+
+void Group::AdvanceOwned(uint32_t partition) {
+  Slot& slot = slots_[partition];
+  if (slot.target == slot.owner || !slot.owner->greeted) return;
+  // Without a target, the last member leaves.
+  if (slot.target != nullptr) {
+    if (!slot.target->greeted) return PlanNow();
+    SetReader(partition, slot.target);
+    if (!slot.ready && !HasWaited(partition)) return;
+  }
+  slot.phase = Slot::Phase::kRevoked;
+  slot.turn = ProvedMoment(now() + timeout());
+  timers_.emplace(slot.turn.at(), partition);
+  OutboxOf(slot.owner).revoke.partitions.push_back(HoldingOf(partition));
+}
+
+bool Group::HasTurn(uint32_t partition) {
+  ProvedMoment& turn = slots_[partition].turn;
+  if (turn.Passed(now(), &commons_->proofs)) return true;
+  if (now() < turn.at()) {
+    timers_.emplace(turn.at(), partition);
+  } else {
+    awaiting_round_.insert(partition);
+  }
+  return false;
+}
+
+bool Group::HasWaited(uint32_t partition) {
+  const MonoTime until = slots_[partition].waits_until;
+  if (now() < until) timers_.emplace(until, partition);
+  return now() >= until;
+}
+
+void Group::Own(uint32_t partition, Member* member) {
+  Slot& slot = slots_[partition];
+  CHECK(slot.owner == nullptr);
+  if (slot.reader == member) SetReader(partition, nullptr);
+  slot.phase = Slot::Phase::kOwned;
+  slot.owner = member;
+  slot.target = member;
+  slot.reserved = false;
+  slot.failures = 0;
+  member->owns.insert(partition);
+  NoteChange();
+}
+
+void Group::Free(uint32_t partition) {
+  Slot& slot = slots_[partition];
+  Member* owner = std::exchange(slot.owner, nullptr);
+  owner->owns.erase(partition);
+  marked_members_.emplace(owner->id, owner);
+  slot.phase = Slot::Phase::kFree;
+  slot.claimable = false;
+  slot.turn = ProvedMoment();
+  marked_.push_back(partition);
+  // A plan may have left this partition where it was, because its owner was away.
+  if (owner->leaving && slot.target == owner) PlanNow();
+  NoteChange();
+}
+
+void Group::Take(uint32_t partition) {
+  Slot& slot = slots_[partition];
+  Member* owner = slot.owner;
+  OutboxOf(owner).lost.partitions.push_back(HoldingOf(partition));
+  Free(partition);
+  slot.turn = ProvedMoment(commons_->settings.leases() ? owner->acts_until : now());
+  guarded_until_ = std::max(guarded_until_, slot.turn.at());
+}
+
+void Group::SetReader(uint32_t partition, Member* reader) {
+  Slot& slot = slots_[partition];
+  if (slot.reader == reader) return;
+  if (slot.reader != nullptr) {
+    slot.reader->reads.erase(partition);
+    OutboxOf(slot.reader).standby[partition] = false;
+  }
+  slot.reader = reader;
+  slot.ready = false;
+  if (reader != nullptr) {
+    reader->reads.insert(partition);
+    OutboxOf(reader).standby[partition] = true;
+  }
+  NoteChange();
+}
+
+void Group::PauseAfterFailure(uint32_t partition) {
+  Slot& slot = slots_[partition];
+  slot.waits_until = now() + std::min(kFirstPause * (1 << slot.failures), timeout() / 10);
+  slot.failures = std::min(slot.failures + 1, kFailuresMax);
+}
+
+void Group::CheckHoldings() {
+  check_at_ = now() + timeout();
+  for (uint32_t partition = 0; partition < slots_.size(); ++partition) {
+    Slot& slot = slots_[partition];
+    if (slot.owner == nullptr || slot.call != 0) continue;
+    slot.call = NumberOf(&ask_, commons_);
+    ask_.partitions.push_back(partition);
+  }
+}
+
+void Group::On(const BindingsTold& told) {
+  for (const BindingsTold::Entry& entry : told.entries) {
+    CHECK_LT(entry.partition, slots_.size());
+    Slot& slot = slots_[entry.partition];
+    if (slot.call != told.call) continue;
+    slot.call = 0;
+    if (slot.known && (!entry.answered || slot.binding == entry.binding)) continue;
+    marked_.push_back(entry.partition);
+    if (!entry.answered) {
+      PauseAfterFailure(entry.partition);
+      continue;
+    }
+    if (slot.owner != nullptr) Take(entry.partition);
+    // A newer coordinator may have made this binding. Only a new round can rule that out.
+    if (!(slot.binding == entry.binding)) slot.turn = ProvedMoment(slot.turn.at());
+    slot.known = true;
+    slot.binding = entry.binding;
+    if (slot.reserved && !slot.binding.has_value()) {
+      slot.reserved = false;
+      PlanSoon();
+    }
+    review_at_ = now();
+  }
+}
+
+void Group::On(const BindEnded& ended) {
+  for (const BindEnded::Entry& entry : ended.entries) {
+    CHECK_LT(entry.partition, slots_.size());
+    Slot& slot = slots_[entry.partition];
+    if (slot.call != ended.call) continue;
+    slot.call = 0;
+    marked_.push_back(entry.partition);
+    if (entry.committed.has_value()) {
+      slot.phase = Slot::Phase::kBound;
+      slot.binding = entry.committed;
+      slot.data_end = entry.data_end;
+      slot.turn = ProvedMoment(now());
+    } else {
+      slot.phase = Slot::Phase::kFree;
+      slot.known = false;
+      PauseAfterFailure(entry.partition);
+    }
+  }
+}
+
+}  // namespace quorum::lead

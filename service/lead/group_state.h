@@ -1,0 +1,142 @@
+// The state of a group (group.h): its members, its partitions, and what it shares with the other
+// groups of its topic.
+//
+// Thread: plain values.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/base/time.h"
+#include "service/lead/effects.h"
+#include "service/lead/proofs.h"
+#include "service/lead/values.h"
+
+namespace quorum::lead {
+
+class Group;
+
+// The messages of one step for one member, so that each of them names many partitions.
+struct Outbox {
+  std::optional<Joined> joined;
+  Lost lost;
+  Grant grant;
+  // True: the partition enters the member's standby set. False: it leaves.
+  std::map<uint32_t, bool> standby;
+  Revoke revoke;
+  std::optional<Alive> alive;
+};
+
+struct Member {
+  struct Claim {
+    Holding holding;
+    // The member has released it while it was waiting.
+    bool released = false;
+  };
+  struct Beat {
+    uint64_t number = 0;
+    uint64_t round = 0;
+  };
+
+  std::string id;
+  uint64_t instance = 0;
+  std::string address;
+  // The latest instances that had this id before. They may wake up and try to return.
+  std::deque<uint64_t> replaced;
+
+  std::optional<StreamId> stream;
+  // The present stream has got Joined. No other message is sent before that.
+  bool greeted = false;
+  bool leaving = false;
+  // Joined waits for this round, and until `claims_until` for the leaders of `claims`.
+  uint64_t greeting_round = 0;
+  std::map<uint32_t, Claim> claims;
+  MonoTime claims_until = kNever;
+
+  // The heartbeats that wait for their rounds.
+  std::deque<Beat> beats;
+  // Then the member loses everything.
+  ProvedMoment expiry;
+  // No Joined or Alive that was sent so far lets the member act beyond this moment.
+  MonoTime acts_until;
+
+  // The last plan has counted with the member as it is now.
+  bool planned = false;
+  // A free partition waits until the member is greeted.
+  bool inherits = false;
+
+  // The partitions whose `owner` or `reader` it is.
+  std::set<uint32_t> owns;
+  std::set<uint32_t> reads;
+  Outbox outbox;
+};
+
+// One partition.
+struct Slot {
+  enum class Phase {
+    kFree,
+    // A Bind is out.
+    kBinding,
+    // The binding is committed, and the grant waits for a round.
+    kBound,
+    kOwned,
+    // The owner was sent Revoke.
+    kRevoked,
+  };
+  Phase phase = Phase::kFree;
+
+  // False before the first answer of the partition's leader, and after a Bind that has failed.
+  bool known = false;
+  std::optional<Binding> binding;
+  Offset data_end;
+  // The call whose answer counts; 0 if there is none.
+  uint64_t call = 0;
+  // The calls that have failed since the partition last had an owner.
+  int failures = 0;
+
+  // Set in kOwned and kRevoked.
+  Member* owner = nullptr;
+  // The plan: who should own the partition, and who should follow that member.
+  Member* target = nullptr;
+  Member* standby = nullptr;
+  // The member that was told to read the partition, and whether it has answered.
+  Member* reader = nullptr;
+  bool ready = false;
+
+  // This coordinator has neither bound the partition nor seen an owner go.
+  bool claimable = true;
+  // An owner from before this leadership may still come with its claim.
+  bool reserved = true;
+
+  // The end of the phase: in kFree the binding, in kBound the grant, in kRevoked the loss.
+  ProvedMoment turn;
+  // In kFree the end of the pause after a failed call, in kOwned that of the wait for Ready.
+  MonoTime waits_until = MonoTime::min();
+};
+
+// Shared by the groups of a topic.
+struct Commons {
+  Settings settings;
+  MonoTime now;
+  // The end of the first timeout of this leadership.
+  ProvedMoment settling;
+  Proofs proofs;
+  // Of the present step.
+  Effects effects = {};
+  std::map<StreamId, std::pair<Group*, Member*>> streams = {};
+  uint64_t last_call = 0;
+  // Counts the changes of all descriptions. `names_version` is its value when a group last got its
+  // first member or lost its last one.
+  uint64_t version = 0;
+  uint64_t names_version = 0;
+};
+
+}  // namespace quorum::lead

@@ -1,0 +1,41 @@
+#include "service/lead/proofs.h"
+
+#include <algorithm>
+#include <chrono>
+
+namespace quorum::lead {
+namespace {
+
+// A leader that hands over fails each round at once, until its epoch ends.
+constexpr Duration kPauseAfterFailedRound = std::chrono::milliseconds(20);
+
+}  // namespace
+
+uint64_t Proofs::By(MonoTime latest) {
+  wanted_at_ = std::min(wanted_at_, latest);
+  return begun_ + 1;
+}
+
+std::optional<ProveLeadership> Proofs::Begin(MonoTime now, Duration limit) {
+  if (now < wake_at()) return std::nullopt;
+  out_ = true;
+  began_at_ = now;
+  wanted_at_ = kNever;
+  return ProveLeadership{++begun_, now + limit};
+}
+
+bool Proofs::End(uint64_t round, bool proved, MonoTime now) {
+  if (!out_ || round != begun_) return false;
+  out_ = false;
+  if (proved) {
+    proved_ = round;
+  } else {
+    paused_until_ = now + kPauseAfterFailedRound;
+    wanted_at_ = now;
+  }
+  return proved;
+}
+
+MonoTime Proofs::wake_at() const { return out_ ? kNever : std::max(wanted_at_, paused_until_); }
+
+}  // namespace quorum::lead

@@ -1,0 +1,69 @@
+// Proofs: the read rounds by which a coordinator shows that it still is one
+// (docs/internals/lead.md, "Read rounds"). All groups of a topic share them.
+//
+// Thread: plain values.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "service/base/time.h"
+#include "service/lead/effects.h"
+
+namespace quorum::lead {
+
+class Proofs {
+ public:
+  // Both return the number of a round that has not begun yet. `Soon` lets it wait until `pace` has
+  // passed since the last one began, so that many heartbeats share it.
+  uint64_t Now(MonoTime now) { return By(now); }
+  uint64_t Soon(Duration pace) { return By(began_at_ + pace); }
+
+  // True if this round or a later one has proved the leadership.
+  bool Covers(uint64_t round) const { return round <= proved_; }
+
+  // Begins the next round, if one is due and none is out.
+  std::optional<ProveLeadership> Begin(MonoTime now, Duration limit);
+  // Returns whether more rounds are covered now. A failed round is repeated after a pause.
+  bool End(uint64_t round, bool proved, MonoTime now);
+
+  // Nobody waits for a round any more.
+  void Cancel() { wanted_at_ = kNever; }
+
+  MonoTime wake_at() const;
+
+ private:
+  uint64_t By(MonoTime latest);
+
+  uint64_t begun_ = 0;
+  uint64_t proved_ = 0;
+  bool out_ = false;
+  MonoTime began_at_ = MonoTime::min();
+  MonoTime wanted_at_ = kNever;
+  MonoTime paused_until_ = MonoTime::min();
+};
+
+// A moment that counts as passed only when a round that began after it has proved the leadership.
+// The clock alone is not enough: a coordinator that was paused sees all its deadlines pass.
+class ProvedMoment {
+ public:
+  // Has passed, and needs no proof.
+  ProvedMoment() = default;
+  explicit ProvedMoment(MonoTime at) : at_(at), round_(std::nullopt) {}
+
+  MonoTime at() const { return at_; }
+
+  // Asks for the round when the time has come.
+  bool Passed(MonoTime now, Proofs* proofs) {
+    if (now < at_) return false;
+    if (!round_.has_value()) round_ = proofs->Now(now);
+    return proofs->Covers(*round_);
+  }
+
+ private:
+  MonoTime at_ = MonoTime::min();
+  std::optional<uint64_t> round_ = 0;
+};
+
+}  // namespace quorum::lead
