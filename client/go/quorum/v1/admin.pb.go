@@ -286,6 +286,63 @@ func (DescribeQuorumResponse_PendingChange_Kind) EnumDescriptor() ([]byte, []int
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{16, 4, 0}
 }
 
+// The room on a disk.
+type DescribeNodeResponse_Room int32
+
+const (
+	// Not known.
+	DescribeNodeResponse_ROOM_UNSPECIFIED DescribeNodeResponse_Room = 0
+	// Above the low-water mark.
+	DescribeNodeResponse_ROOM_PLENTY DescribeNodeResponse_Room = 1
+	// Below the low-water mark.
+	DescribeNodeResponse_ROOM_LOW DescribeNodeResponse_Room = 2
+	// The node takes no records.
+	DescribeNodeResponse_ROOM_NONE DescribeNodeResponse_Room = 3
+)
+
+// Enum value maps for DescribeNodeResponse_Room.
+var (
+	DescribeNodeResponse_Room_name = map[int32]string{
+		0: "ROOM_UNSPECIFIED",
+		1: "ROOM_PLENTY",
+		2: "ROOM_LOW",
+		3: "ROOM_NONE",
+	}
+	DescribeNodeResponse_Room_value = map[string]int32{
+		"ROOM_UNSPECIFIED": 0,
+		"ROOM_PLENTY":      1,
+		"ROOM_LOW":         2,
+		"ROOM_NONE":        3,
+	}
+)
+
+func (x DescribeNodeResponse_Room) Enum() *DescribeNodeResponse_Room {
+	p := new(DescribeNodeResponse_Room)
+	*p = x
+	return p
+}
+
+func (x DescribeNodeResponse_Room) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DescribeNodeResponse_Room) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorum_v1_admin_proto_enumTypes[4].Descriptor()
+}
+
+func (DescribeNodeResponse_Room) Type() protoreflect.EnumType {
+	return &file_quorum_v1_admin_proto_enumTypes[4]
+}
+
+func (x DescribeNodeResponse_Room) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DescribeNodeResponse_Room.Descriptor instead.
+func (DescribeNodeResponse_Room) EnumDescriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 0}
+}
+
 // A replica, with its directory id as text.
 type ReplicaName struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4044,6 +4101,371 @@ func (x *DescribeCallerResponse) GetCertificateStartTime() *timestamppb.Timestam
 	return nil
 }
 
+// Asks a node about itself.
+type DescribeNodeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the cluster that the caller means. A node of another cluster refuses the call with
+	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
+	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// True: the answer also has `details`, which may take a megabyte.
+	WithDetails   bool `protobuf:"varint,2,opt,name=with_details,json=withDetails,proto3" json:"with_details,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodeRequest) Reset() {
+	*x = DescribeNodeRequest{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodeRequest) ProtoMessage() {}
+
+func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
+func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *DescribeNodeRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *DescribeNodeRequest) GetWithDetails() bool {
+	if x != nil {
+		return x.WithDetails
+	}
+	return false
+}
+
+// Durations, counted in buckets.
+type DurationHistogram struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The longest duration that each bucket takes, in seconds, rising.
+	BoundSeconds []float64 `protobuf:"fixed64,1,rep,packed,name=bound_seconds,json=boundSeconds,proto3" json:"bound_seconds,omitempty"`
+	// The durations in each bucket, without those in the buckets before it. One more than there are
+	// bounds: the last bucket has none.
+	Counts []uint64 `protobuf:"varint,2,rep,packed,name=counts,proto3" json:"counts,omitempty"`
+	// The sum of all durations, in seconds.
+	SumSeconds    float64 `protobuf:"fixed64,3,opt,name=sum_seconds,json=sumSeconds,proto3" json:"sum_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DurationHistogram) Reset() {
+	*x = DurationHistogram{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DurationHistogram) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DurationHistogram) ProtoMessage() {}
+
+func (x *DurationHistogram) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DurationHistogram.ProtoReflect.Descriptor instead.
+func (*DurationHistogram) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *DurationHistogram) GetBoundSeconds() []float64 {
+	if x != nil {
+		return x.BoundSeconds
+	}
+	return nil
+}
+
+func (x *DurationHistogram) GetCounts() []uint64 {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *DurationHistogram) GetSumSeconds() float64 {
+	if x != nil {
+		return x.SumSeconds
+	}
+	return 0
+}
+
+// A node, as it sees itself. Counters and histograms begin at `start_time`.
+type DescribeNodeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cluster's id.
+	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The node. Range [1, 2^31).
+	NodeId int32 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The node's directory id as text.
+	DirectoryId string `protobuf:"bytes,3,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
+	// The number of this start of the node on its data directory.
+	Incarnation uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// The version of its software.
+	SoftwareVersion string `protobuf:"bytes,5,opt,name=software_version,json=softwareVersion,proto3" json:"software_version,omitempty"`
+	// Its failure domain (`quorumd --rack`); empty if it has none.
+	Rack string `protobuf:"bytes,6,opt,name=rack,proto3" json:"rack,omitempty"`
+	// Its wall clock, when it made this answer.
+	Time *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=time,proto3" json:"time,omitempty"`
+	// Its wall clock, when the process started.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// Why it is not ready (`/readyz`), for people. Empty if it is ready.
+	NotReadyReasons []string `protobuf:"bytes,9,rep,name=not_ready_reasons,json=notReadyReasons,proto3" json:"not_ready_reasons,omitempty"`
+	// Its data directory.
+	Disk *DescribeNodeResponse_Disk `protobuf:"bytes,10,opt,name=disk,proto3" json:"disk,omitempty"`
+	// Appends at its leaders, from their arrival to their answer.
+	AppendTimes *DurationHistogram `protobuf:"bytes,11,opt,name=append_times,json=appendTimes,proto3" json:"append_times,omitempty"`
+	// The records that its leaders have appended.
+	AppendedRecordCount *uint64 `protobuf:"varint,12,opt,name=appended_record_count,json=appendedRecordCount,proto3,oneof" json:"appended_record_count,omitempty"`
+	// The bytes of these records.
+	AppendedBytes *uint64 `protobuf:"varint,13,opt,name=appended_bytes,json=appendedBytes,proto3,oneof" json:"appended_bytes,omitempty"`
+	// The open tails, of Tail and of TailMany.
+	OpenTailCount *uint64 `protobuf:"varint,14,opt,name=open_tail_count,json=openTailCount,proto3,oneof" json:"open_tail_count,omitempty"`
+	// Its open replicas.
+	ReplicaCount *uint64 `protobuf:"varint,15,opt,name=replica_count,json=replicaCount,proto3,oneof" json:"replica_count,omitempty"`
+	// Those of them that lead.
+	LeadingReplicaCount *uint64 `protobuf:"varint,16,opt,name=leading_replica_count,json=leadingReplicaCount,proto3,oneof" json:"leading_replica_count,omitempty"`
+	// Those of them that vote, and neither lead nor get answers from a leader.
+	LeaderlessReplicaCount *uint64 `protobuf:"varint,17,opt,name=leaderless_replica_count,json=leaderlessReplicaCount,proto3,oneof" json:"leaderless_replica_count,omitempty"`
+	// Those of them that are quarantined.
+	QuarantinedReplicaCount *uint64 `protobuf:"varint,18,opt,name=quarantined_replica_count,json=quarantinedReplicaCount,proto3,oneof" json:"quarantined_replica_count,omitempty"`
+	// The other nodes that it has asked, by id. It asks about once a second.
+	Peers []*DescribeNodeResponse_Peer `protobuf:"bytes,19,rep,name=peers,proto3" json:"peers,omitempty"`
+	// Its certificates and CAs, by file. Empty without TLS.
+	Certificates []*DescribeNodeResponse_Certificate `protobuf:"bytes,20,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	// True if it has refused a new TLS or JWKS file, and uses the old one.
+	CredentialsStale bool `protobuf:"varint,21,opt,name=credentials_stale,json=credentialsStale,proto3" json:"credentials_stale,omitempty"`
+	// The states that it has met although they should not exist. Each has a log line with `BUG:`.
+	SuspectedBugCount *uint64 `protobuf:"varint,22,opt,name=suspected_bug_count,json=suspectedBugCount,proto3,oneof" json:"suspected_bug_count,omitempty"`
+	// Absent unless the request has `with_details`.
+	Details       *DescribeNodeResponse_Details `protobuf:"bytes,23,opt,name=details,proto3" json:"details,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodeResponse) Reset() {
+	*x = DescribeNodeResponse{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodeResponse) ProtoMessage() {}
+
+func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
+func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *DescribeNodeResponse) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *DescribeNodeResponse) GetNodeId() int32 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetDirectoryId() string {
+	if x != nil {
+		return x.DirectoryId
+	}
+	return ""
+}
+
+func (x *DescribeNodeResponse) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetSoftwareVersion() string {
+	if x != nil {
+		return x.SoftwareVersion
+	}
+	return ""
+}
+
+func (x *DescribeNodeResponse) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
+}
+
+func (x *DescribeNodeResponse) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetNotReadyReasons() []string {
+	if x != nil {
+		return x.NotReadyReasons
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetDisk() *DescribeNodeResponse_Disk {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetAppendTimes() *DurationHistogram {
+	if x != nil {
+		return x.AppendTimes
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetAppendedRecordCount() uint64 {
+	if x != nil && x.AppendedRecordCount != nil {
+		return *x.AppendedRecordCount
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetAppendedBytes() uint64 {
+	if x != nil && x.AppendedBytes != nil {
+		return *x.AppendedBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetOpenTailCount() uint64 {
+	if x != nil && x.OpenTailCount != nil {
+		return *x.OpenTailCount
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetReplicaCount() uint64 {
+	if x != nil && x.ReplicaCount != nil {
+		return *x.ReplicaCount
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetLeadingReplicaCount() uint64 {
+	if x != nil && x.LeadingReplicaCount != nil {
+		return *x.LeadingReplicaCount
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetLeaderlessReplicaCount() uint64 {
+	if x != nil && x.LeaderlessReplicaCount != nil {
+		return *x.LeaderlessReplicaCount
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetQuarantinedReplicaCount() uint64 {
+	if x != nil && x.QuarantinedReplicaCount != nil {
+		return *x.QuarantinedReplicaCount
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetPeers() []*DescribeNodeResponse_Peer {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetCertificates() []*DescribeNodeResponse_Certificate {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetCredentialsStale() bool {
+	if x != nil {
+		return x.CredentialsStale
+	}
+	return false
+}
+
+func (x *DescribeNodeResponse) GetSuspectedBugCount() uint64 {
+	if x != nil && x.SuspectedBugCount != nil {
+		return *x.SuspectedBugCount
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetDetails() *DescribeNodeResponse_Details {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
 // One partition.
 type TopicDescription_Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4063,7 +4485,7 @@ type TopicDescription_Partition struct {
 
 func (x *TopicDescription_Partition) Reset() {
 	*x = TopicDescription_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[50]
+	mi := &file_quorum_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4075,7 +4497,7 @@ func (x *TopicDescription_Partition) String() string {
 func (*TopicDescription_Partition) ProtoMessage() {}
 
 func (x *TopicDescription_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[50]
+	mi := &file_quorum_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4561,7 @@ type TrimTopicRequest_Topic struct {
 
 func (x *TrimTopicRequest_Topic) Reset() {
 	*x = TrimTopicRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	mi := &file_quorum_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4151,7 +4573,7 @@ func (x *TrimTopicRequest_Topic) String() string {
 func (*TrimTopicRequest_Topic) ProtoMessage() {}
 
 func (x *TrimTopicRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	mi := &file_quorum_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4620,7 @@ type TrimTopicRequest_Partition struct {
 
 func (x *TrimTopicRequest_Partition) Reset() {
 	*x = TrimTopicRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[54]
+	mi := &file_quorum_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4210,7 +4632,7 @@ func (x *TrimTopicRequest_Partition) String() string {
 func (*TrimTopicRequest_Partition) ProtoMessage() {}
 
 func (x *TrimTopicRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[54]
+	mi := &file_quorum_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4260,7 +4682,7 @@ type TrimTopicResponse_Topic struct {
 
 func (x *TrimTopicResponse_Topic) Reset() {
 	*x = TrimTopicResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[55]
+	mi := &file_quorum_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4272,7 +4694,7 @@ func (x *TrimTopicResponse_Topic) String() string {
 func (*TrimTopicResponse_Topic) ProtoMessage() {}
 
 func (x *TrimTopicResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[55]
+	mi := &file_quorum_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4319,7 +4741,7 @@ type TrimTopicResponse_Partition struct {
 
 func (x *TrimTopicResponse_Partition) Reset() {
 	*x = TrimTopicResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[56]
+	mi := &file_quorum_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4331,7 +4753,7 @@ func (x *TrimTopicResponse_Partition) String() string {
 func (*TrimTopicResponse_Partition) ProtoMessage() {}
 
 func (x *TrimTopicResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[56]
+	mi := &file_quorum_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4381,7 +4803,7 @@ type DescribeQuorumRequest_Topic struct {
 
 func (x *DescribeQuorumRequest_Topic) Reset() {
 	*x = DescribeQuorumRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[57]
+	mi := &file_quorum_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4815,7 @@ func (x *DescribeQuorumRequest_Topic) String() string {
 func (*DescribeQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[57]
+	mi := &file_quorum_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4440,7 +4862,7 @@ type DescribeQuorumResponse_Topic struct {
 
 func (x *DescribeQuorumResponse_Topic) Reset() {
 	*x = DescribeQuorumResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[58]
+	mi := &file_quorum_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4874,7 @@ func (x *DescribeQuorumResponse_Topic) String() string {
 func (*DescribeQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[58]
+	mi := &file_quorum_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4568,7 +4990,7 @@ type DescribeQuorumResponse_Partition struct {
 
 func (x *DescribeQuorumResponse_Partition) Reset() {
 	*x = DescribeQuorumResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[59]
+	mi := &file_quorum_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4580,7 +5002,7 @@ func (x *DescribeQuorumResponse_Partition) String() string {
 func (*DescribeQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[59]
+	mi := &file_quorum_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +5216,7 @@ type DescribeQuorumResponse_PlanWait struct {
 
 func (x *DescribeQuorumResponse_PlanWait) Reset() {
 	*x = DescribeQuorumResponse_PlanWait{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[60]
+	mi := &file_quorum_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4806,7 +5228,7 @@ func (x *DescribeQuorumResponse_PlanWait) String() string {
 func (*DescribeQuorumResponse_PlanWait) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PlanWait) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[60]
+	mi := &file_quorum_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +5308,7 @@ type DescribeQuorumResponse_ReplicaState struct {
 
 func (x *DescribeQuorumResponse_ReplicaState) Reset() {
 	*x = DescribeQuorumResponse_ReplicaState{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[61]
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4898,7 +5320,7 @@ func (x *DescribeQuorumResponse_ReplicaState) String() string {
 func (*DescribeQuorumResponse_ReplicaState) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_ReplicaState) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[61]
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5031,7 +5453,7 @@ type DescribeQuorumResponse_PendingChange struct {
 
 func (x *DescribeQuorumResponse_PendingChange) Reset() {
 	*x = DescribeQuorumResponse_PendingChange{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[62]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5043,7 +5465,7 @@ func (x *DescribeQuorumResponse_PendingChange) String() string {
 func (*DescribeQuorumResponse_PendingChange) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[62]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5107,7 +5529,7 @@ type AlterQuorumRequest_Topic struct {
 
 func (x *AlterQuorumRequest_Topic) Reset() {
 	*x = AlterQuorumRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[63]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5119,7 +5541,7 @@ func (x *AlterQuorumRequest_Topic) String() string {
 func (*AlterQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[63]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5166,7 +5588,7 @@ type AlterQuorumRequest_Partition struct {
 
 func (x *AlterQuorumRequest_Partition) Reset() {
 	*x = AlterQuorumRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5600,7 @@ func (x *AlterQuorumRequest_Partition) String() string {
 func (*AlterQuorumRequest_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5228,7 +5650,7 @@ type AlterQuorumResponse_Topic struct {
 
 func (x *AlterQuorumResponse_Topic) Reset() {
 	*x = AlterQuorumResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[65]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5240,7 +5662,7 @@ func (x *AlterQuorumResponse_Topic) String() string {
 func (*AlterQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[65]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5283,7 +5705,7 @@ type AlterQuorumResponse_Partition struct {
 
 func (x *AlterQuorumResponse_Partition) Reset() {
 	*x = AlterQuorumResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[66]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5295,7 +5717,7 @@ func (x *AlterQuorumResponse_Partition) String() string {
 func (*AlterQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[66]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5760,7 @@ type ElectLeaderRequest_Topic struct {
 
 func (x *ElectLeaderRequest_Topic) Reset() {
 	*x = ElectLeaderRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[67]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5772,7 @@ func (x *ElectLeaderRequest_Topic) String() string {
 func (*ElectLeaderRequest_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[67]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5395,7 +5817,7 @@ type ElectLeaderRequest_Partition struct {
 
 func (x *ElectLeaderRequest_Partition) Reset() {
 	*x = ElectLeaderRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[68]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5407,7 +5829,7 @@ func (x *ElectLeaderRequest_Partition) String() string {
 func (*ElectLeaderRequest_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[68]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5872,7 @@ type ElectLeaderResponse_Topic struct {
 
 func (x *ElectLeaderResponse_Topic) Reset() {
 	*x = ElectLeaderResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[69]
+	mi := &file_quorum_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5462,7 +5884,7 @@ func (x *ElectLeaderResponse_Topic) String() string {
 func (*ElectLeaderResponse_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[69]
+	mi := &file_quorum_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5510,7 +5932,7 @@ type ElectLeaderResponse_Partition struct {
 
 func (x *ElectLeaderResponse_Partition) Reset() {
 	*x = ElectLeaderResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[70]
+	mi := &file_quorum_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5522,7 +5944,7 @@ func (x *ElectLeaderResponse_Partition) String() string {
 func (*ElectLeaderResponse_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[70]
+	mi := &file_quorum_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5605,7 +6027,7 @@ type DescribeClusterResponse_Node struct {
 
 func (x *DescribeClusterResponse_Node) Reset() {
 	*x = DescribeClusterResponse_Node{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[71]
+	mi := &file_quorum_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5617,7 +6039,7 @@ func (x *DescribeClusterResponse_Node) String() string {
 func (*DescribeClusterResponse_Node) ProtoMessage() {}
 
 func (x *DescribeClusterResponse_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[71]
+	mi := &file_quorum_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5722,6 +6144,281 @@ func (x *DescribeClusterResponse_Node) GetHoldReason() string {
 		return x.HoldReason
 	}
 	return ""
+}
+
+// The data directory of a node.
+type DescribeNodeResponse_Disk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The size of its file system.
+	SizeBytes *uint64 `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3,oneof" json:"size_bytes,omitempty"`
+	// The free bytes there, for a user that is not root.
+	FreeBytes *uint64 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
+	// The free bytes below which the node hands over its leaderships.
+	LowWaterBytes *uint64 `protobuf:"varint,3,opt,name=low_water_bytes,json=lowWaterBytes,proto3,oneof" json:"low_water_bytes,omitempty"`
+	// Whether it takes records.
+	Room DescribeNodeResponse_Room `protobuf:"varint,4,opt,name=room,proto3,enum=quorum.v1.DescribeNodeResponse_Room" json:"room,omitempty"`
+	// Writes of the log, each with its sync.
+	SyncTimes *DurationHistogram `protobuf:"bytes,5,opt,name=sync_times,json=syncTimes,proto3" json:"sync_times,omitempty"`
+	// The same for the last 10 s, or for as much longer as it takes to hold 10 syncs.
+	RecentSyncTimes *DurationHistogram `protobuf:"bytes,6,opt,name=recent_sync_times,json=recentSyncTimes,proto3" json:"recent_sync_times,omitempty"`
+	// How long the present sync has taken so far; zero if there is none.
+	SyncOutstanding *durationpb.Duration `protobuf:"bytes,7,opt,name=sync_outstanding,json=syncOutstanding,proto3" json:"sync_outstanding,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *DescribeNodeResponse_Disk) Reset() {
+	*x = DescribeNodeResponse_Disk{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodeResponse_Disk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodeResponse_Disk) ProtoMessage() {}
+
+func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodeResponse_Disk.ProtoReflect.Descriptor instead.
+func (*DescribeNodeResponse_Disk) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 0}
+}
+
+func (x *DescribeNodeResponse_Disk) GetSizeBytes() uint64 {
+	if x != nil && x.SizeBytes != nil {
+		return *x.SizeBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_Disk) GetFreeBytes() uint64 {
+	if x != nil && x.FreeBytes != nil {
+		return *x.FreeBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_Disk) GetLowWaterBytes() uint64 {
+	if x != nil && x.LowWaterBytes != nil {
+		return *x.LowWaterBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_Disk) GetRoom() DescribeNodeResponse_Room {
+	if x != nil {
+		return x.Room
+	}
+	return DescribeNodeResponse_ROOM_UNSPECIFIED
+}
+
+func (x *DescribeNodeResponse_Disk) GetSyncTimes() *DurationHistogram {
+	if x != nil {
+		return x.SyncTimes
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse_Disk) GetRecentSyncTimes() *DurationHistogram {
+	if x != nil {
+		return x.RecentSyncTimes
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse_Disk) GetSyncOutstanding() *durationpb.Duration {
+	if x != nil {
+		return x.SyncOutstanding
+	}
+	return nil
+}
+
+// Another node.
+type DescribeNodeResponse_Peer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node. Range [1, 2^31).
+	NodeId int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// True if it has answered the last question, on the connection that carries votes.
+	Reached       *bool `protobuf:"varint,2,opt,name=reached,proto3,oneof" json:"reached,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodeResponse_Peer) Reset() {
+	*x = DescribeNodeResponse_Peer{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodeResponse_Peer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodeResponse_Peer) ProtoMessage() {}
+
+func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodeResponse_Peer.ProtoReflect.Descriptor instead.
+func (*DescribeNodeResponse_Peer) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 1}
+}
+
+func (x *DescribeNodeResponse_Peer) GetNodeId() int32 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_Peer) GetReached() bool {
+	if x != nil && x.Reached != nil {
+		return *x.Reached
+	}
+	return false
+}
+
+// A file with certificates that are in use.
+type DescribeNodeResponse_Certificate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its path on the node.
+	File string `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	// The earliest end of a certificate in it.
+	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodeResponse_Certificate) Reset() {
+	*x = DescribeNodeResponse_Certificate{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodeResponse_Certificate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodeResponse_Certificate) ProtoMessage() {}
+
+func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodeResponse_Certificate.ProtoReflect.Descriptor instead.
+func (*DescribeNodeResponse_Certificate) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 2}
+}
+
+func (x *DescribeNodeResponse_Certificate) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *DescribeNodeResponse_Certificate) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
+}
+
+// The parts of a bug report. They hold no record, key or token, and their form may change.
+type DescribeNodeResponse_Details struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The flags of the process, with their values. A flag names the file of a secret, and never
+	// holds the secret.
+	Flags map[string]string `protobuf:"bytes,1,rep,name=flags,proto3" json:"flags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The page `/metrics`.
+	Metrics string `protobuf:"bytes,2,opt,name=metrics,proto3" json:"metrics,omitempty"`
+	// The last warnings and errors of its log, oldest first, without audit lines.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNodeResponse_Details) Reset() {
+	*x = DescribeNodeResponse_Details{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNodeResponse_Details) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNodeResponse_Details) ProtoMessage() {}
+
+func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNodeResponse_Details.ProtoReflect.Descriptor instead.
+func (*DescribeNodeResponse_Details) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 3}
+}
+
+func (x *DescribeNodeResponse_Details) GetFlags() map[string]string {
+	if x != nil {
+		return x.Flags
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse_Details) GetMetrics() string {
+	if x != nil {
+		return x.Metrics
+	}
+	return ""
+}
+
+func (x *DescribeNodeResponse_Details) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 var File_quorum_v1_admin_proto protoreflect.FileDescriptor
@@ -6303,7 +7000,87 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\x14certificateStartTimeB\n" +
 	"\n" +
 	"\b_node_idB\x13\n" +
-	"\x11_catalog_position*l\n" +
+	"\x11_catalog_position\"W\n" +
+	"\x13DescribeNodeRequest\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12!\n" +
+	"\fwith_details\x18\x02 \x01(\bR\vwithDetails\"q\n" +
+	"\x11DurationHistogram\x12#\n" +
+	"\rbound_seconds\x18\x01 \x03(\x01R\fboundSeconds\x12\x16\n" +
+	"\x06counts\x18\x02 \x03(\x04R\x06counts\x12\x1f\n" +
+	"\vsum_seconds\x18\x03 \x01(\x01R\n" +
+	"sumSeconds\"\xc0\x11\n" +
+	"\x14DescribeNodeResponse\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\x05R\x06nodeId\x12!\n" +
+	"\fdirectory_id\x18\x03 \x01(\tR\vdirectoryId\x12 \n" +
+	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12)\n" +
+	"\x10software_version\x18\x05 \x01(\tR\x0fsoftwareVersion\x12\x12\n" +
+	"\x04rack\x18\x06 \x01(\tR\x04rack\x12.\n" +
+	"\x04time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x129\n" +
+	"\n" +
+	"start_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12*\n" +
+	"\x11not_ready_reasons\x18\t \x03(\tR\x0fnotReadyReasons\x128\n" +
+	"\x04disk\x18\n" +
+	" \x01(\v2$.quorum.v1.DescribeNodeResponse.DiskR\x04disk\x12?\n" +
+	"\fappend_times\x18\v \x01(\v2\x1c.quorum.v1.DurationHistogramR\vappendTimes\x127\n" +
+	"\x15appended_record_count\x18\f \x01(\x04H\x00R\x13appendedRecordCount\x88\x01\x01\x12*\n" +
+	"\x0eappended_bytes\x18\r \x01(\x04H\x01R\rappendedBytes\x88\x01\x01\x12+\n" +
+	"\x0fopen_tail_count\x18\x0e \x01(\x04H\x02R\ropenTailCount\x88\x01\x01\x12(\n" +
+	"\rreplica_count\x18\x0f \x01(\x04H\x03R\freplicaCount\x88\x01\x01\x127\n" +
+	"\x15leading_replica_count\x18\x10 \x01(\x04H\x04R\x13leadingReplicaCount\x88\x01\x01\x12=\n" +
+	"\x18leaderless_replica_count\x18\x11 \x01(\x04H\x05R\x16leaderlessReplicaCount\x88\x01\x01\x12?\n" +
+	"\x19quarantined_replica_count\x18\x12 \x01(\x04H\x06R\x17quarantinedReplicaCount\x88\x01\x01\x12:\n" +
+	"\x05peers\x18\x13 \x03(\v2$.quorum.v1.DescribeNodeResponse.PeerR\x05peers\x12O\n" +
+	"\fcertificates\x18\x14 \x03(\v2+.quorum.v1.DescribeNodeResponse.CertificateR\fcertificates\x12+\n" +
+	"\x11credentials_stale\x18\x15 \x01(\bR\x10credentialsStale\x123\n" +
+	"\x13suspected_bug_count\x18\x16 \x01(\x04H\aR\x11suspectedBugCount\x88\x01\x01\x12A\n" +
+	"\adetails\x18\x17 \x01(\v2'.quorum.v1.DescribeNodeResponse.DetailsR\adetails\x1a\xb4\x03\n" +
+	"\x04Disk\x12\"\n" +
+	"\n" +
+	"size_bytes\x18\x01 \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"free_bytes\x18\x02 \x01(\x04H\x01R\tfreeBytes\x88\x01\x01\x12+\n" +
+	"\x0flow_water_bytes\x18\x03 \x01(\x04H\x02R\rlowWaterBytes\x88\x01\x01\x128\n" +
+	"\x04room\x18\x04 \x01(\x0e2$.quorum.v1.DescribeNodeResponse.RoomR\x04room\x12;\n" +
+	"\n" +
+	"sync_times\x18\x05 \x01(\v2\x1c.quorum.v1.DurationHistogramR\tsyncTimes\x12H\n" +
+	"\x11recent_sync_times\x18\x06 \x01(\v2\x1c.quorum.v1.DurationHistogramR\x0frecentSyncTimes\x12D\n" +
+	"\x10sync_outstanding\x18\a \x01(\v2\x19.google.protobuf.DurationR\x0fsyncOutstandingB\r\n" +
+	"\v_size_bytesB\r\n" +
+	"\v_free_bytesB\x12\n" +
+	"\x10_low_water_bytes\x1aJ\n" +
+	"\x04Peer\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x1d\n" +
+	"\areached\x18\x02 \x01(\bH\x00R\areached\x88\x01\x01B\n" +
+	"\n" +
+	"\b_reached\x1a^\n" +
+	"\vCertificate\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\tR\x04file\x12;\n" +
+	"\vexpire_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"expireTime\x1a\xc3\x01\n" +
+	"\aDetails\x12H\n" +
+	"\x05flags\x18\x01 \x03(\v22.quorum.v1.DescribeNodeResponse.Details.FlagsEntryR\x05flags\x12\x18\n" +
+	"\ametrics\x18\x02 \x01(\tR\ametrics\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x1a8\n" +
+	"\n" +
+	"FlagsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"J\n" +
+	"\x04Room\x12\x14\n" +
+	"\x10ROOM_UNSPECIFIED\x10\x00\x12\x0f\n" +
+	"\vROOM_PLENTY\x10\x01\x12\f\n" +
+	"\bROOM_LOW\x10\x02\x12\r\n" +
+	"\tROOM_NONE\x10\x03B\x18\n" +
+	"\x16_appended_record_countB\x11\n" +
+	"\x0f_appended_bytesB\x12\n" +
+	"\x10_open_tail_countB\x10\n" +
+	"\x0e_replica_countB\x18\n" +
+	"\x16_leading_replica_countB\x1b\n" +
+	"\x19_leaderless_replica_countB\x1c\n" +
+	"\x1a_quarantined_replica_countB\x16\n" +
+	"\x14_suspected_bug_count*l\n" +
 	"\x0ePartitionState\x12\x1f\n" +
 	"\x1bPARTITION_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18PARTITION_STATE_CREATING\x10\x01\x12\x1b\n" +
@@ -6326,7 +7103,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x12ACCESS_ROLE_MANAGE\x10\x04\x12\x17\n" +
 	"\x13ACCESS_ROLE_OBSERVE\x10\x05\x12\x17\n" +
 	"\x13ACCESS_ROLE_OPERATE\x10\x06\x12\x15\n" +
-	"\x11ACCESS_ROLE_ADMIN\x10\a2\xdc\f\n" +
+	"\x11ACCESS_ROLE_ADMIN\x10\a2\xad\r\n" +
 	"\fAdminService\x12L\n" +
 	"\vCreateTopic\x12\x1d.quorum.v1.CreateTopicRequest\x1a\x1e.quorum.v1.CreateTopicResponse\x12L\n" +
 	"\vDeleteTopic\x12\x1d.quorum.v1.DeleteTopicRequest\x1a\x1e.quorum.v1.DeleteTopicResponse\x12I\n" +
@@ -6350,7 +7127,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x13AllocateProducerIds\x12%.quorum.v1.AllocateProducerIdsRequest\x1a&.quorum.v1.AllocateProducerIdsResponse\x12L\n" +
 	"\vAlterAccess\x12\x1d.quorum.v1.AlterAccessRequest\x1a\x1e.quorum.v1.AlterAccessResponse\x12U\n" +
 	"\x0eDescribeAccess\x12 .quorum.v1.DescribeAccessRequest\x1a!.quorum.v1.DescribeAccessResponse\x12U\n" +
-	"\x0eDescribeCaller\x12 .quorum.v1.DescribeCallerRequest\x1a!.quorum.v1.DescribeCallerResponseB|\n" +
+	"\x0eDescribeCaller\x12 .quorum.v1.DescribeCallerRequest\x1a!.quorum.v1.DescribeCallerResponse\x12O\n" +
+	"\fDescribeNode\x12\x1e.quorum.v1.DescribeNodeRequest\x1a\x1f.quorum.v1.DescribeNodeResponseB|\n" +
 	"\fio.quorum.v1B\n" +
 	"AdminProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
 	"Quorum::V1b\x06proto3"
@@ -6367,235 +7145,259 @@ func file_quorum_v1_admin_proto_rawDescGZIP() []byte {
 	return file_quorum_v1_admin_proto_rawDescData
 }
 
-var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
 var file_quorum_v1_admin_proto_goTypes = []any{
 	(PartitionState)(0), // 0: quorum.v1.PartitionState
 	(ReplicaRole)(0),    // 1: quorum.v1.ReplicaRole
 	(AccessRole)(0),     // 2: quorum.v1.AccessRole
 	(DescribeQuorumResponse_PendingChange_Kind)(0), // 3: quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	(*ReplicaName)(nil),                            // 4: quorum.v1.ReplicaName
-	(*PartitionOrigin)(nil),                        // 5: quorum.v1.PartitionOrigin
-	(*TopicDescription)(nil),                       // 6: quorum.v1.TopicDescription
-	(*CreateTopicRequest)(nil),                     // 7: quorum.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),                    // 8: quorum.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),                     // 9: quorum.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),                    // 10: quorum.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),                      // 11: quorum.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),                     // 12: quorum.v1.AlterTopicResponse
-	(*TrimTopicRequest)(nil),                       // 13: quorum.v1.TrimTopicRequest
-	(*TrimTopicResponse)(nil),                      // 14: quorum.v1.TrimTopicResponse
-	(*ListTopicsRequest)(nil),                      // 15: quorum.v1.ListTopicsRequest
-	(*ListTopicsResponse)(nil),                     // 16: quorum.v1.ListTopicsResponse
-	(*DescribeTopicRequest)(nil),                   // 17: quorum.v1.DescribeTopicRequest
-	(*DescribeTopicResponse)(nil),                  // 18: quorum.v1.DescribeTopicResponse
-	(*DescribeQuorumRequest)(nil),                  // 19: quorum.v1.DescribeQuorumRequest
-	(*DescribeQuorumResponse)(nil),                 // 20: quorum.v1.DescribeQuorumResponse
-	(*AlterQuorumRequest)(nil),                     // 21: quorum.v1.AlterQuorumRequest
-	(*AlterQuorumResponse)(nil),                    // 22: quorum.v1.AlterQuorumResponse
-	(*VoterChange)(nil),                            // 23: quorum.v1.VoterChange
-	(*VoterChangeResult)(nil),                      // 24: quorum.v1.VoterChangeResult
-	(*AddVoterRequest)(nil),                        // 25: quorum.v1.AddVoterRequest
-	(*AddVoterResponse)(nil),                       // 26: quorum.v1.AddVoterResponse
-	(*RemoveVoterRequest)(nil),                     // 27: quorum.v1.RemoveVoterRequest
-	(*RemoveVoterResponse)(nil),                    // 28: quorum.v1.RemoveVoterResponse
-	(*DrainNodeRequest)(nil),                       // 29: quorum.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),                      // 30: quorum.v1.DrainNodeResponse
-	(*RemoveNodeRequest)(nil),                      // 31: quorum.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),                     // 32: quorum.v1.RemoveNodeResponse
-	(*ElectLeaderRequest)(nil),                     // 33: quorum.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),                    // 34: quorum.v1.ElectLeaderResponse
-	(*DescribeClusterRequest)(nil),                 // 35: quorum.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil),                // 36: quorum.v1.DescribeClusterResponse
-	(*UpgradeClusterRequest)(nil),                  // 37: quorum.v1.UpgradeClusterRequest
-	(*UpgradeClusterResponse)(nil),                 // 38: quorum.v1.UpgradeClusterResponse
-	(*RefillReplicaRequest)(nil),                   // 39: quorum.v1.RefillReplicaRequest
-	(*RefillReplicaResponse)(nil),                  // 40: quorum.v1.RefillReplicaResponse
-	(*AllocateProducerIdsRequest)(nil),             // 41: quorum.v1.AllocateProducerIdsRequest
-	(*AllocateProducerIdsResponse)(nil),            // 42: quorum.v1.AllocateProducerIdsResponse
-	(*AccessGrant)(nil),                            // 43: quorum.v1.AccessGrant
-	(*StaticToken)(nil),                            // 44: quorum.v1.StaticToken
-	(*PrincipalQuota)(nil),                         // 45: quorum.v1.PrincipalQuota
-	(*TopicQuota)(nil),                             // 46: quorum.v1.TopicQuota
-	(*AlterAccessRequest)(nil),                     // 47: quorum.v1.AlterAccessRequest
-	(*AlterAccessResponse)(nil),                    // 48: quorum.v1.AlterAccessResponse
-	(*DescribeAccessRequest)(nil),                  // 49: quorum.v1.DescribeAccessRequest
-	(*DescribeAccessResponse)(nil),                 // 50: quorum.v1.DescribeAccessResponse
-	(*DescribeCallerRequest)(nil),                  // 51: quorum.v1.DescribeCallerRequest
-	(*DescribeCallerResponse)(nil),                 // 52: quorum.v1.DescribeCallerResponse
-	nil,                                            // 53: quorum.v1.TopicDescription.ConfigEntry
-	(*TopicDescription_Partition)(nil),             // 54: quorum.v1.TopicDescription.Partition
-	nil,                                            // 55: quorum.v1.CreateTopicRequest.ConfigEntry
-	nil,                                            // 56: quorum.v1.AlterTopicRequest.ConfigEntry
-	(*TrimTopicRequest_Topic)(nil),                 // 57: quorum.v1.TrimTopicRequest.Topic
-	(*TrimTopicRequest_Partition)(nil),             // 58: quorum.v1.TrimTopicRequest.Partition
-	(*TrimTopicResponse_Topic)(nil),                // 59: quorum.v1.TrimTopicResponse.Topic
-	(*TrimTopicResponse_Partition)(nil),            // 60: quorum.v1.TrimTopicResponse.Partition
-	(*DescribeQuorumRequest_Topic)(nil),            // 61: quorum.v1.DescribeQuorumRequest.Topic
-	(*DescribeQuorumResponse_Topic)(nil),           // 62: quorum.v1.DescribeQuorumResponse.Topic
-	(*DescribeQuorumResponse_Partition)(nil),       // 63: quorum.v1.DescribeQuorumResponse.Partition
-	(*DescribeQuorumResponse_PlanWait)(nil),        // 64: quorum.v1.DescribeQuorumResponse.PlanWait
-	(*DescribeQuorumResponse_ReplicaState)(nil),    // 65: quorum.v1.DescribeQuorumResponse.ReplicaState
-	(*DescribeQuorumResponse_PendingChange)(nil),   // 66: quorum.v1.DescribeQuorumResponse.PendingChange
-	(*AlterQuorumRequest_Topic)(nil),               // 67: quorum.v1.AlterQuorumRequest.Topic
-	(*AlterQuorumRequest_Partition)(nil),           // 68: quorum.v1.AlterQuorumRequest.Partition
-	(*AlterQuorumResponse_Topic)(nil),              // 69: quorum.v1.AlterQuorumResponse.Topic
-	(*AlterQuorumResponse_Partition)(nil),          // 70: quorum.v1.AlterQuorumResponse.Partition
-	(*ElectLeaderRequest_Topic)(nil),               // 71: quorum.v1.ElectLeaderRequest.Topic
-	(*ElectLeaderRequest_Partition)(nil),           // 72: quorum.v1.ElectLeaderRequest.Partition
-	(*ElectLeaderResponse_Topic)(nil),              // 73: quorum.v1.ElectLeaderResponse.Topic
-	(*ElectLeaderResponse_Partition)(nil),          // 74: quorum.v1.ElectLeaderResponse.Partition
-	(*DescribeClusterResponse_Node)(nil),           // 75: quorum.v1.DescribeClusterResponse.Node
-	(*durationpb.Duration)(nil),                    // 76: google.protobuf.Duration
-	(*NodeEndpoints)(nil),                          // 77: quorum.v1.NodeEndpoints
-	(*timestamppb.Timestamp)(nil),                  // 78: google.protobuf.Timestamp
-	(*status.Status)(nil),                          // 79: google.rpc.Status
-	(*ImageId)(nil),                                // 80: quorum.v1.ImageId
-	(*SnapshotId)(nil),                             // 81: quorum.v1.SnapshotId
-	(Soundness)(0),                                 // 82: quorum.v1.Soundness
-	(*errdetails.ErrorInfo)(nil),                   // 83: google.rpc.ErrorInfo
-	(*Endpoint)(nil),                               // 84: quorum.v1.Endpoint
+	(DescribeNodeResponse_Room)(0),                 // 4: quorum.v1.DescribeNodeResponse.Room
+	(*ReplicaName)(nil),                            // 5: quorum.v1.ReplicaName
+	(*PartitionOrigin)(nil),                        // 6: quorum.v1.PartitionOrigin
+	(*TopicDescription)(nil),                       // 7: quorum.v1.TopicDescription
+	(*CreateTopicRequest)(nil),                     // 8: quorum.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),                    // 9: quorum.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),                     // 10: quorum.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),                    // 11: quorum.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),                      // 12: quorum.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),                     // 13: quorum.v1.AlterTopicResponse
+	(*TrimTopicRequest)(nil),                       // 14: quorum.v1.TrimTopicRequest
+	(*TrimTopicResponse)(nil),                      // 15: quorum.v1.TrimTopicResponse
+	(*ListTopicsRequest)(nil),                      // 16: quorum.v1.ListTopicsRequest
+	(*ListTopicsResponse)(nil),                     // 17: quorum.v1.ListTopicsResponse
+	(*DescribeTopicRequest)(nil),                   // 18: quorum.v1.DescribeTopicRequest
+	(*DescribeTopicResponse)(nil),                  // 19: quorum.v1.DescribeTopicResponse
+	(*DescribeQuorumRequest)(nil),                  // 20: quorum.v1.DescribeQuorumRequest
+	(*DescribeQuorumResponse)(nil),                 // 21: quorum.v1.DescribeQuorumResponse
+	(*AlterQuorumRequest)(nil),                     // 22: quorum.v1.AlterQuorumRequest
+	(*AlterQuorumResponse)(nil),                    // 23: quorum.v1.AlterQuorumResponse
+	(*VoterChange)(nil),                            // 24: quorum.v1.VoterChange
+	(*VoterChangeResult)(nil),                      // 25: quorum.v1.VoterChangeResult
+	(*AddVoterRequest)(nil),                        // 26: quorum.v1.AddVoterRequest
+	(*AddVoterResponse)(nil),                       // 27: quorum.v1.AddVoterResponse
+	(*RemoveVoterRequest)(nil),                     // 28: quorum.v1.RemoveVoterRequest
+	(*RemoveVoterResponse)(nil),                    // 29: quorum.v1.RemoveVoterResponse
+	(*DrainNodeRequest)(nil),                       // 30: quorum.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),                      // 31: quorum.v1.DrainNodeResponse
+	(*RemoveNodeRequest)(nil),                      // 32: quorum.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),                     // 33: quorum.v1.RemoveNodeResponse
+	(*ElectLeaderRequest)(nil),                     // 34: quorum.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),                    // 35: quorum.v1.ElectLeaderResponse
+	(*DescribeClusterRequest)(nil),                 // 36: quorum.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil),                // 37: quorum.v1.DescribeClusterResponse
+	(*UpgradeClusterRequest)(nil),                  // 38: quorum.v1.UpgradeClusterRequest
+	(*UpgradeClusterResponse)(nil),                 // 39: quorum.v1.UpgradeClusterResponse
+	(*RefillReplicaRequest)(nil),                   // 40: quorum.v1.RefillReplicaRequest
+	(*RefillReplicaResponse)(nil),                  // 41: quorum.v1.RefillReplicaResponse
+	(*AllocateProducerIdsRequest)(nil),             // 42: quorum.v1.AllocateProducerIdsRequest
+	(*AllocateProducerIdsResponse)(nil),            // 43: quorum.v1.AllocateProducerIdsResponse
+	(*AccessGrant)(nil),                            // 44: quorum.v1.AccessGrant
+	(*StaticToken)(nil),                            // 45: quorum.v1.StaticToken
+	(*PrincipalQuota)(nil),                         // 46: quorum.v1.PrincipalQuota
+	(*TopicQuota)(nil),                             // 47: quorum.v1.TopicQuota
+	(*AlterAccessRequest)(nil),                     // 48: quorum.v1.AlterAccessRequest
+	(*AlterAccessResponse)(nil),                    // 49: quorum.v1.AlterAccessResponse
+	(*DescribeAccessRequest)(nil),                  // 50: quorum.v1.DescribeAccessRequest
+	(*DescribeAccessResponse)(nil),                 // 51: quorum.v1.DescribeAccessResponse
+	(*DescribeCallerRequest)(nil),                  // 52: quorum.v1.DescribeCallerRequest
+	(*DescribeCallerResponse)(nil),                 // 53: quorum.v1.DescribeCallerResponse
+	(*DescribeNodeRequest)(nil),                    // 54: quorum.v1.DescribeNodeRequest
+	(*DurationHistogram)(nil),                      // 55: quorum.v1.DurationHistogram
+	(*DescribeNodeResponse)(nil),                   // 56: quorum.v1.DescribeNodeResponse
+	nil,                                            // 57: quorum.v1.TopicDescription.ConfigEntry
+	(*TopicDescription_Partition)(nil),             // 58: quorum.v1.TopicDescription.Partition
+	nil,                                            // 59: quorum.v1.CreateTopicRequest.ConfigEntry
+	nil,                                            // 60: quorum.v1.AlterTopicRequest.ConfigEntry
+	(*TrimTopicRequest_Topic)(nil),                 // 61: quorum.v1.TrimTopicRequest.Topic
+	(*TrimTopicRequest_Partition)(nil),             // 62: quorum.v1.TrimTopicRequest.Partition
+	(*TrimTopicResponse_Topic)(nil),                // 63: quorum.v1.TrimTopicResponse.Topic
+	(*TrimTopicResponse_Partition)(nil),            // 64: quorum.v1.TrimTopicResponse.Partition
+	(*DescribeQuorumRequest_Topic)(nil),            // 65: quorum.v1.DescribeQuorumRequest.Topic
+	(*DescribeQuorumResponse_Topic)(nil),           // 66: quorum.v1.DescribeQuorumResponse.Topic
+	(*DescribeQuorumResponse_Partition)(nil),       // 67: quorum.v1.DescribeQuorumResponse.Partition
+	(*DescribeQuorumResponse_PlanWait)(nil),        // 68: quorum.v1.DescribeQuorumResponse.PlanWait
+	(*DescribeQuorumResponse_ReplicaState)(nil),    // 69: quorum.v1.DescribeQuorumResponse.ReplicaState
+	(*DescribeQuorumResponse_PendingChange)(nil),   // 70: quorum.v1.DescribeQuorumResponse.PendingChange
+	(*AlterQuorumRequest_Topic)(nil),               // 71: quorum.v1.AlterQuorumRequest.Topic
+	(*AlterQuorumRequest_Partition)(nil),           // 72: quorum.v1.AlterQuorumRequest.Partition
+	(*AlterQuorumResponse_Topic)(nil),              // 73: quorum.v1.AlterQuorumResponse.Topic
+	(*AlterQuorumResponse_Partition)(nil),          // 74: quorum.v1.AlterQuorumResponse.Partition
+	(*ElectLeaderRequest_Topic)(nil),               // 75: quorum.v1.ElectLeaderRequest.Topic
+	(*ElectLeaderRequest_Partition)(nil),           // 76: quorum.v1.ElectLeaderRequest.Partition
+	(*ElectLeaderResponse_Topic)(nil),              // 77: quorum.v1.ElectLeaderResponse.Topic
+	(*ElectLeaderResponse_Partition)(nil),          // 78: quorum.v1.ElectLeaderResponse.Partition
+	(*DescribeClusterResponse_Node)(nil),           // 79: quorum.v1.DescribeClusterResponse.Node
+	(*DescribeNodeResponse_Disk)(nil),              // 80: quorum.v1.DescribeNodeResponse.Disk
+	(*DescribeNodeResponse_Peer)(nil),              // 81: quorum.v1.DescribeNodeResponse.Peer
+	(*DescribeNodeResponse_Certificate)(nil),       // 82: quorum.v1.DescribeNodeResponse.Certificate
+	(*DescribeNodeResponse_Details)(nil),           // 83: quorum.v1.DescribeNodeResponse.Details
+	nil,                                            // 84: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	(*durationpb.Duration)(nil),                    // 85: google.protobuf.Duration
+	(*NodeEndpoints)(nil),                          // 86: quorum.v1.NodeEndpoints
+	(*timestamppb.Timestamp)(nil),                  // 87: google.protobuf.Timestamp
+	(*status.Status)(nil),                          // 88: google.rpc.Status
+	(*ImageId)(nil),                                // 89: quorum.v1.ImageId
+	(*SnapshotId)(nil),                             // 90: quorum.v1.SnapshotId
+	(Soundness)(0),                                 // 91: quorum.v1.Soundness
+	(*errdetails.ErrorInfo)(nil),                   // 92: google.rpc.ErrorInfo
+	(*Endpoint)(nil),                               // 93: quorum.v1.Endpoint
 }
 var file_quorum_v1_admin_proto_depIdxs = []int32{
-	54,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
-	53,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
-	5,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
-	76,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
-	55,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
-	5,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
-	6,   // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	76,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
-	56,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
-	76,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
-	6,   // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	57,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
-	76,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
-	59,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
-	6,   // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
-	6,   // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	61,  // 16: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
-	62,  // 17: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
-	77,  // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
-	67,  // 19: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
-	76,  // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
-	69,  // 21: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
-	4,   // 22: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
-	4,   // 23: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
-	4,   // 24: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	76,  // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
-	23,  // 26: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
-	4,   // 27: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
-	24,  // 28: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	4,   // 29: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	76,  // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
-	23,  // 31: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
-	4,   // 32: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
-	24,  // 33: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	76,  // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
-	76,  // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
-	71,  // 36: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
-	76,  // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
-	73,  // 38: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
-	75,  // 39: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
-	76,  // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
-	76,  // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
-	76,  // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
+	58,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
+	57,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
+	6,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
+	85,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
+	59,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
+	6,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
+	7,   // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	85,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
+	60,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
+	85,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
+	7,   // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	61,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
+	85,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
+	63,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
+	7,   // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
+	7,   // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	65,  // 16: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
+	66,  // 17: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
+	86,  // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
+	71,  // 19: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
+	85,  // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
+	73,  // 21: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
+	5,   // 22: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
+	5,   // 23: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
+	5,   // 24: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
+	85,  // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
+	24,  // 26: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
+	5,   // 27: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
+	25,  // 28: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
+	5,   // 29: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
+	85,  // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
+	24,  // 31: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
+	5,   // 32: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
+	25,  // 33: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
+	85,  // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
+	85,  // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
+	75,  // 36: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
+	85,  // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
+	77,  // 38: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
+	79,  // 39: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
+	85,  // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
+	85,  // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
+	85,  // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
 	2,   // 43: quorum.v1.AccessGrant.role:type_name -> quorum.v1.AccessRole
-	78,  // 44: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
-	43,  // 45: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
-	43,  // 46: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
-	44,  // 47: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
-	45,  // 48: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
-	46,  // 49: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
-	76,  // 50: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
-	43,  // 51: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
-	44,  // 52: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
-	45,  // 53: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
-	46,  // 54: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
-	43,  // 55: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
-	45,  // 56: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
-	78,  // 57: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
-	78,  // 58: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	78,  // 59: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
-	0,   // 60: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
-	4,   // 61: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
-	58,  // 62: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
-	60,  // 63: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
-	79,  // 64: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
-	79,  // 65: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
-	63,  // 66: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
-	79,  // 67: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	65,  // 68: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	65,  // 69: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	4,   // 70: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
-	66,  // 71: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
-	4,   // 72: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	80,  // 73: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
-	64,  // 74: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
-	1,   // 75: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
-	78,  // 76: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
-	78,  // 77: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
-	76,  // 78: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
-	76,  // 79: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
-	81,  // 80: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
-	82,  // 81: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
-	3,   // 82: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	4,   // 83: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
-	76,  // 84: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
-	83,  // 85: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
-	68,  // 86: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
-	4,   // 87: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	70,  // 88: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
-	79,  // 89: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	72,  // 90: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
-	74,  // 91: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
-	79,  // 92: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
-	84,  // 93: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
-	7,   // 94: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
-	9,   // 95: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
-	11,  // 96: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
-	13,  // 97: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
-	15,  // 98: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
-	17,  // 99: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
-	19,  // 100: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
-	21,  // 101: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
-	25,  // 102: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
-	27,  // 103: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
-	29,  // 104: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
-	31,  // 105: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
-	33,  // 106: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
-	35,  // 107: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
-	37,  // 108: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
-	39,  // 109: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
-	41,  // 110: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
-	47,  // 111: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
-	49,  // 112: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
-	51,  // 113: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
-	8,   // 114: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
-	10,  // 115: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
-	12,  // 116: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
-	14,  // 117: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
-	16,  // 118: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
-	18,  // 119: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
-	20,  // 120: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
-	22,  // 121: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
-	26,  // 122: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
-	28,  // 123: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
-	30,  // 124: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
-	32,  // 125: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
-	34,  // 126: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
-	36,  // 127: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
-	38,  // 128: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
-	40,  // 129: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
-	42,  // 130: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
-	48,  // 131: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
-	50,  // 132: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
-	52,  // 133: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
-	114, // [114:134] is the sub-list for method output_type
-	94,  // [94:114] is the sub-list for method input_type
-	94,  // [94:94] is the sub-list for extension type_name
-	94,  // [94:94] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	87,  // 44: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
+	44,  // 45: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
+	44,  // 46: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
+	45,  // 47: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
+	46,  // 48: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
+	47,  // 49: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
+	85,  // 50: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
+	44,  // 51: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
+	45,  // 52: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
+	46,  // 53: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
+	47,  // 54: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
+	44,  // 55: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
+	46,  // 56: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
+	87,  // 57: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
+	87,  // 58: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	87,  // 59: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
+	87,  // 60: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
+	87,  // 61: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
+	80,  // 62: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
+	55,  // 63: quorum.v1.DescribeNodeResponse.append_times:type_name -> quorum.v1.DurationHistogram
+	81,  // 64: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
+	82,  // 65: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
+	83,  // 66: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
+	0,   // 67: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
+	5,   // 68: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
+	62,  // 69: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
+	64,  // 70: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
+	88,  // 71: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
+	88,  // 72: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
+	67,  // 73: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
+	88,  // 74: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	69,  // 75: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	69,  // 76: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	5,   // 77: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
+	70,  // 78: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
+	5,   // 79: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	89,  // 80: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
+	68,  // 81: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
+	1,   // 82: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
+	87,  // 83: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
+	87,  // 84: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
+	85,  // 85: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
+	85,  // 86: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
+	90,  // 87: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
+	91,  // 88: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
+	3,   // 89: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	5,   // 90: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
+	85,  // 91: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
+	92,  // 92: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
+	72,  // 93: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
+	5,   // 94: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	74,  // 95: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
+	88,  // 96: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	76,  // 97: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
+	78,  // 98: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
+	88,  // 99: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
+	93,  // 100: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
+	4,   // 101: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
+	55,  // 102: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
+	55,  // 103: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
+	85,  // 104: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
+	87,  // 105: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
+	84,  // 106: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	8,   // 107: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
+	10,  // 108: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
+	12,  // 109: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
+	14,  // 110: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
+	16,  // 111: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
+	18,  // 112: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
+	20,  // 113: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
+	22,  // 114: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
+	26,  // 115: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
+	28,  // 116: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
+	30,  // 117: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
+	32,  // 118: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
+	34,  // 119: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
+	36,  // 120: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
+	38,  // 121: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
+	40,  // 122: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
+	42,  // 123: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
+	48,  // 124: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
+	50,  // 125: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
+	52,  // 126: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
+	54,  // 127: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
+	9,   // 128: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
+	11,  // 129: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
+	13,  // 130: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
+	15,  // 131: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
+	17,  // 132: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
+	19,  // 133: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
+	21,  // 134: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
+	23,  // 135: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
+	27,  // 136: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
+	29,  // 137: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
+	31,  // 138: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
+	33,  // 139: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
+	35,  // 140: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
+	37,  // 141: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
+	39,  // 142: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
+	41,  // 143: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
+	43,  // 144: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
+	49,  // 145: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
+	51,  // 146: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
+	53,  // 147: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
+	56,  // 148: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
+	128, // [128:149] is the sub-list for method output_type
+	107, // [107:128] is the sub-list for method input_type
+	107, // [107:107] is the sub-list for extension type_name
+	107, // [107:107] is the sub-list for extension extendee
+	0,   // [0:107] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_admin_proto_init() }
@@ -6634,26 +7436,29 @@ func file_quorum_v1_admin_proto_init() {
 	file_quorum_v1_admin_proto_msgTypes[43].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[44].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[48].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[50].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[54].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[56].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[58].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[51].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[53].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[57].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[59].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[60].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[61].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[62].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[63].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[64].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[66].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[68].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[70].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[65].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[67].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[69].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[71].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[73].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[74].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[75].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[76].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_admin_proto_rawDesc), len(file_quorum_v1_admin_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   72,
+			NumEnums:      5,
+			NumMessages:   80,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -43,6 +43,7 @@ const (
 	AdminService_AlterAccess_FullMethodName         = "/quorum.v1.AdminService/AlterAccess"
 	AdminService_DescribeAccess_FullMethodName      = "/quorum.v1.AdminService/DescribeAccess"
 	AdminService_DescribeCaller_FullMethodName      = "/quorum.v1.AdminService/DescribeCaller"
+	AdminService_DescribeNode_FullMethodName        = "/quorum.v1.AdminService/DescribeNode"
 )
 
 // AdminServiceClient is the client API for AdminService service.
@@ -143,6 +144,9 @@ type AdminServiceClient interface {
 	// Says who the caller is to the node that receives the call, and what the caller may do. It needs
 	// no grant.
 	DescribeCaller(ctx context.Context, in *DescribeCallerRequest, opts ...grpc.CallOption) (*DescribeCallerResponse, error)
+	// Reports the state of the node that receives the call: its clock, disk, latencies, peers and
+	// certificates. The call is never forwarded, and is answered without a leader. It needs OBSERVE.
+	DescribeNode(ctx context.Context, in *DescribeNodeRequest, opts ...grpc.CallOption) (*DescribeNodeResponse, error)
 }
 
 type adminServiceClient struct {
@@ -353,6 +357,16 @@ func (c *adminServiceClient) DescribeCaller(ctx context.Context, in *DescribeCal
 	return out, nil
 }
 
+func (c *adminServiceClient) DescribeNode(ctx context.Context, in *DescribeNodeRequest, opts ...grpc.CallOption) (*DescribeNodeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeNodeResponse)
+	err := c.cc.Invoke(ctx, AdminService_DescribeNode_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AdminServiceServer is the server API for AdminService service.
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
@@ -451,6 +465,9 @@ type AdminServiceServer interface {
 	// Says who the caller is to the node that receives the call, and what the caller may do. It needs
 	// no grant.
 	DescribeCaller(context.Context, *DescribeCallerRequest) (*DescribeCallerResponse, error)
+	// Reports the state of the node that receives the call: its clock, disk, latencies, peers and
+	// certificates. The call is never forwarded, and is answered without a leader. It needs OBSERVE.
+	DescribeNode(context.Context, *DescribeNodeRequest) (*DescribeNodeResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }
 
@@ -520,6 +537,9 @@ func (UnimplementedAdminServiceServer) DescribeAccess(context.Context, *Describe
 }
 func (UnimplementedAdminServiceServer) DescribeCaller(context.Context, *DescribeCallerRequest) (*DescribeCallerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeCaller not implemented")
+}
+func (UnimplementedAdminServiceServer) DescribeNode(context.Context, *DescribeNodeRequest) (*DescribeNodeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeNode not implemented")
 }
 func (UnimplementedAdminServiceServer) mustEmbedUnimplementedAdminServiceServer() {}
 func (UnimplementedAdminServiceServer) testEmbeddedByValue()                      {}
@@ -902,6 +922,24 @@ func _AdminService_DescribeCaller_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_DescribeNode_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeNodeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).DescribeNode(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_DescribeNode_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).DescribeNode(ctx, req.(*DescribeNodeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AdminService_ServiceDesc is the grpc.ServiceDesc for AdminService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -988,6 +1026,10 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeCaller",
 			Handler:    _AdminService_DescribeCaller_Handler,
+		},
+		{
+			MethodName: "DescribeNode",
+			Handler:    _AdminService_DescribeNode_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

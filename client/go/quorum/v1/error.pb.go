@@ -342,7 +342,8 @@ const (
 	// whether the topic exists or not. Metadata: outcome = "refused", principal, role (the missing
 	// one), topic.
 	ErrorReason_ERROR_REASON_ACCESS_DENIED ErrorReason = 43
-	// UNAVAILABLE: the token of an open stream has expired. Resume the stream with a new token.
+	// UNAVAILABLE: the token of an open stream has expired. Resume the stream with a new token. A
+	// stream of LeadService also ends so before its connection reaches the node's limit of age.
 	ErrorReason_ERROR_REASON_CREDENTIAL_EXPIRED ErrorReason = 44
 	// UNAVAILABLE, only between nodes: a node has forwarded a call to a port for clients. The sender
 	// tries the next address. Metadata: outcome = "refused".
@@ -353,9 +354,10 @@ const (
 	// ABORTED: another instance has joined the group with the same member id. Do not join again,
 	// because two processes with one id would replace each other in turn. Metadata: member.
 	ErrorReason_ERROR_REASON_MEMBER_REPLACED ErrorReason = 47
-	// UNAVAILABLE: the coordinator has got no heartbeat of the member for `lead.timeout.ms`, or the
-	// same instance has joined on another stream. Join again, unless that stream is open. The answer
-	// names the claims that still hold. Metadata: member.
+	// UNAVAILABLE: the coordinator has got no heartbeat of the member for `lead.timeout.ms`, the
+	// topic's timeout or grace has changed, or the same instance has joined on another stream. Join
+	// again, unless that stream is open. The answer names the claims that still hold. Metadata:
+	// member.
 	ErrorReason_ERROR_REASON_MEMBER_EXPIRED ErrorReason = 48
 	// FAILED_PRECONDITION: the group has the most members that it may have, or the topic the most
 	// groups. Metadata: limit.

@@ -248,6 +248,7 @@ func (*LeadRequest_Leave_) isLeadRequest_Kind() {}
 func (*LeadRequest_Closed_) isLeadRequest_Kind() {}
 
 // A message of the coordinator. The first one is `joined`. Ignore a kind that you do not know.
+// Between nodes, an empty message comes first and says that the coordinator has taken the stream.
 type LeadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The kind of the message.
@@ -738,7 +739,7 @@ func (x *WatchOwnersRequest) GetClusterId() string {
 	return ""
 }
 
-// The owners of a group after a change.
+// The owners of a group after a change. Between nodes, an empty message comes first, as in Lead.
 type WatchOwnersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The present state. It replaces that of the message before.
