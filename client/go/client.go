@@ -37,6 +37,7 @@ type Client struct {
 	connection *grpc.ClientConn
 	log        pb.LogServiceClient
 	admin      pb.AdminServiceClient
+	lead       pb.LeadServiceClient
 	// Every request names it, so that a learnt address cannot lead to another cluster.
 	clusterID string
 	onRetry   func(error)
@@ -68,7 +69,7 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 		return nil, err
 	}
 	s := settingsOf(options)
-	c := &Client{connection: connection, onRetry: s.onRetry,
+	c := &Client{connection: connection, onRetry: s.onRetry, lead: pb.NewLeadServiceClient(connection),
 		log: pb.NewLogServiceClient(connection), admin: pb.NewAdminServiceClient(connection)}
 	c.gatherer.client, c.gatherer.wake = c, make(chan struct{}, streamsMax)
 	c.life, c.end = context.WithCancelCause(context.Background())
@@ -188,11 +189,20 @@ func (c *Client) pause(ctx context.Context, failures int, last *Error) bool {
 	if ctx.Err() != nil {
 		return false
 	}
-	if c.onRetry != nil {
-		c.onRetry(last)
-	}
+	c.tell(last)
+	return sleep(ctx, pauseAfter(failures, last))
+}
+
+func pauseAfter(failures int, last *Error) time.Duration {
 	step := min(pauseFirst<<min(failures, 10), pauseMax)
-	return sleep(ctx, max(step/2+rand.N(step/2), last.retryDelay))
+	return max(step/2+rand.N(step/2), last.retryDelay)
+}
+
+// tell gives a failed attempt to the hook of [WithRetryHook].
+func (c *Client) tell(failure *Error) {
+	if c.onRetry != nil {
+		c.onRetry(failure)
+	}
 }
 
 // repeat makes attempts until one succeeds, fails for good, or the time is over.

@@ -63,6 +63,14 @@ func (c *cursor) request() *pb.TailRequest {
 	return r
 }
 
+// survives reports whether a new stream may mend the failure of the last one, and prepares for it.
+func (c *cursor) survives(failure *Error, heard bool) bool {
+	if failure.Reason == "RECORDS_LOST" {
+		return c.stepBack()
+	}
+	return failure.passing() || heard && isUnauthenticated(failure)
+}
+
 // stepBack answers RECORDS_LOST. The lost records may all be the system's own, such as those of
 // elections, so it returns to the last delivered record. It reports whether that is another place.
 func (c *cursor) stepBack() bool {

@@ -5,9 +5,12 @@
 //	committed, err := producer.Put(ctx, "order-17", []byte("paid"))
 //	for entry, err := range client.Tail(ctx, "orders", committed.Partition, nil) {
 //
+// [Client.Lead] shares the partitions of a topic among the copies of a program.
+//
 // A [Producer] appends each record once, and a [NamedProducer] also shuts out its predecessors.
-// [Client.Tail] reads a partition, and a [Table] keeps the last value of each key. All of them go
-// on when nodes fail. A failed append is [ErrRefused] or [ErrUnknown].
+// [Client.Tail] reads a partition, [Client.TailMany] reads thousands, and a [Table] keeps the last
+// value of each key. All of them go on when nodes fail. A failed append is [ErrRefused] or
+// [ErrUnknown].
 //
 // The package quorum/v1 has the stubs of all calls. [Dial], [Retry], [Follow], [Passing] and
 // [Reason] are for programs that use the stubs alone. The package quorumtest starts a node for

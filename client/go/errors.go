@@ -37,6 +37,8 @@ var (
 	// ErrRecordsLost means that a recovery from a lost majority has given up records that the
 	// reader has seen. Discard all that was built from them, and read the log again.
 	ErrRecordsLost error = reasonError("RECORDS_LOST")
+	// ErrMemberReplaced means that another process has joined the group with the same member id.
+	ErrMemberReplaced error = reasonError("MEMBER_REPLACED")
 	// ErrUnauthenticated means that the cluster does not accept the token or the certificate.
 	ErrUnauthenticated error = reasonError("UNAUTHENTICATED")
 	// ErrAccessDenied means that the caller lacks a grant. [Error.Metadata] names it.
@@ -81,7 +83,7 @@ type Error struct {
 func (e *Error) Error() string {
 	parts := []string{"quorum"}
 	add := func(part string) {
-		if part != "" {
+		if part != "" && part != parts[len(parts)-1] {
 			parts = append(parts, part)
 		}
 	}

@@ -24,6 +24,7 @@ type scriptedLog struct {
 	append func(context.Context, *pb.AppendRequest) (*pb.AppendResponse, error)
 	tail   func(*pb.TailRequest, pb.LogService_TailServer) error
 	batch  func(context.Context, *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error)
+	many   func(pb.LogService_TailManyServer) error
 	// Whether the node knows no AppendStream.
 	older bool
 	// The high watermark.
@@ -134,6 +135,8 @@ func (s *scriptedLog) Append(ctx context.Context, r *pb.AppendRequest) (*pb.Appe
 func (s *scriptedLog) Tail(r *pb.TailRequest, stream pb.LogService_TailServer) error {
 	return s.tail(r, stream)
 }
+
+func (s *scriptedLog) TailMany(stream pb.LogService_TailManyServer) error { return s.many(stream) }
 
 // serve runs the server on a free port until the test ends, and returns its address.
 func serve(t *testing.T, server *grpc.Server) string {

@@ -51,8 +51,10 @@ type Table struct {
 	client  *Client
 	at      partitionName
 	options TableOptions
-	end     context.CancelCauseFunc
 	done    chan struct{}
+	// The table of a shard has only the second one, and every other table only the first.
+	end   context.CancelCauseFunc
+	hurry func(offset int64)
 
 	// The table's goroutine is the only one that writes these, so it reads them without the mutex.
 	mutex sync.RWMutex
@@ -92,7 +94,10 @@ func (c *Client) Table(
 	life, t.end = context.WithCancelCause(c.life)
 	// If the log ends with a record of the system, the table learns that only from a heartbeat.
 	s := &streams{client: c, at: t.at, cursor: newCursor(From(t.told)), to: t, heartbeat: time.Second}
-	run := func() { t.fail(s.follow(life)) }
+	run := func() {
+		defer t.end(ErrClosed)
+		t.fail(s.follow(life))
+	}
 	if !c.spawn(run) {
 		run()
 	}
@@ -169,7 +174,24 @@ func (t *Table) Sync(ctx context.Context) error {
 	if failure != nil {
 		return t.describe(failure)
 	}
+	if t.hurry != nil && t.position().Offset < end.Offset {
+		t.hurry(end.Offset)
+	}
 	return t.await(ctx, end)
+}
+
+func (t *Table) position() Position {
+	t.mutex.RLock()
+	defer t.mutex.RUnlock()
+	return t.told
+}
+
+// Changed returns a channel that is closed when the table has read on. Get it before you look at
+// the rows, so that you miss no change.
+func (t *Table) Changed() <-chan struct{} {
+	t.mutex.RLock()
+	defer t.mutex.RUnlock()
+	return t.moved
 }
 
 // WaitFor waits until the table has an append of its partition. It makes no call.
@@ -218,10 +240,13 @@ func (t *Table) Err() error {
 	return t.err
 }
 
-// Close stops the table, and waits for its goroutine. The rows can still be read.
+// Close stops the table, and waits for its goroutine. The rows can still be read. It does
+// nothing to the table of a [Shard].
 func (t *Table) Close() {
-	t.end(ErrClosed)
-	<-t.done
+	if t.end != nil {
+		t.end(ErrClosed)
+		<-t.done
+	}
 }
 
 func (t *Table) describe(failure *Error) error {
@@ -232,7 +257,6 @@ func (t *Table) fail(failure *Error) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	t.err, t.aside = t.describe(failure), nil
-	t.end(ErrClosed)
 	close(t.done)
 }
 

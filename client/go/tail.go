@@ -176,9 +176,7 @@ func (s *streams) follow(ctx context.Context) *Error {
 			return failure
 		case ctx.Err() != nil:
 			return interrupted(ctx, last)
-		case failure.Reason == "RECORDS_LOST" && s.cursor.stepBack():
-		case failure.passing(), s.heard && isUnauthenticated(failure):
-		default:
+		case !s.cursor.survives(failure, s.heard):
 			return failure
 		}
 		last = failure

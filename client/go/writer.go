@@ -33,6 +33,8 @@ type Writer struct {
 	buffer  *buffer
 	at      partitionName
 	topicID uint64
+	// Called with the buffer's mutex when the writer ends. May be nil.
+	onEnd func(error)
 
 	// The buffer's mutex guards these.
 	queue []*Pending
@@ -170,6 +172,9 @@ func (w *Writer) stop(failure *Error) {
 	}
 	w.ended = failure.with(ErrRefused)
 	w.ended.cause = ErrEnded
+	if w.onEnd != nil {
+		w.onEnd(w.ended)
+	}
 	waiting := w.queue
 	w.queue = nil
 	w.fail(waiting, w.ended)

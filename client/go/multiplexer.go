@@ -1,0 +1,305 @@
+package quorum
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+const (
+	manyHeartbeat  = 5 * time.Second
+	requestAddsMax = 1000
+	// The pause of a timer that has nothing to wait for.
+	never = 24 * time.Hour
+)
+
+type manyStream = duplex[pb.TailManyRequest, pb.TailManyResponse]
+
+// feed is one partition of a multiplexer.
+type feed struct {
+	at                partitionName
+	cursor            *cursor
+	to                reader
+	untilEnd, staleOK bool
+	// Called when the reader has all that its node has. May be nil.
+	onCurrent func()
+	// Called once. The failure is nil at the end that the feed has named.
+	onEnd func(*Error)
+
+	// Only the multiplexer's goroutine uses the rest.
+	lane *lane
+	// The name of its tail on the lane's stream; 0 while it has none.
+	id uint64
+	// Whether its newest tail has brought a message of a node that is current.
+	heard     bool
+	failures  int
+	minOffset int64
+}
+
+// lane is one TailMany stream after the other.
+type lane struct {
+	// Nil while no tail is open.
+	stream *manyStream
+	// The next stream goes to another node than this one.
+	avoid   *manyStream
+	open    map[uint64]*feed
+	removed []uint64
+}
+
+// multiplexer reads any number of partitions on one stream. Partitions that stall at its node move
+// to a second stream, so that their search for a better node does not disturb the others.
+//
+// The readers run on the goroutine of run. Any goroutine may call add, remove and hurry.
+type multiplexer struct {
+	client *Client
+	orders *mailbox[func()]
+
+	board        switchboard[pb.TailManyRequest, pb.TailManyResponse]
+	first, spare lane
+	lastID       uint64
+	// The feeds without a tail, each with the time of its next one.
+	waiting map[*feed]time.Time
+	due     time.Time
+}
+
+func newMultiplexer(c *Client) *multiplexer {
+	m := &multiplexer{client: c, orders: newMailbox[func()](), waiting: map[*feed]time.Time{}}
+	m.first.open, m.spare.open = map[uint64]*feed{}, map[uint64]*feed{}
+	m.board.call, m.board.silenceMax = c.log.TailMany, manyHeartbeat+heartbeatDelayMax
+	m.board.arrivals = make(chan arrival[pb.TailManyRequest, pb.TailManyResponse])
+	return m
+}
+
+func (m *multiplexer) add(f *feed) {
+	m.orders.post(func() {
+		f.lane = &m.first
+		m.schedule(f, 0)
+	})
+}
+
+func (m *multiplexer) remove(f *feed) {
+	m.orders.post(func() { m.end(f, &Error{Code: codes.Canceled, cause: ErrClosed}) })
+}
+
+// hurry makes the reader reach an offset that is committed. An idle tail does not report records of
+// the system, but a new one does.
+func (m *multiplexer) hurry(f *feed, offset int64) {
+	m.orders.post(func() {
+		if f.lane != nil {
+			f.minOffset = max(f.minOffset, offset)
+			m.schedule(f, 0)
+		}
+	})
+}
+
+// run ends all feeds when the context ends.
+func (m *multiplexer) run(ctx context.Context) {
+	defer m.board.goroutines.Wait()
+	timer := time.NewTimer(never)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-m.orders.filled:
+			m.obey()
+		case a := <-m.board.arrivals:
+			m.arrive(a)
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+		if now := time.Now(); !now.Before(m.due) {
+			m.openDue(ctx, now)
+		}
+		m.first.tidy()
+		m.spare.tidy()
+		timer.Reset(time.Until(m.due))
+	}
+	m.obey()
+	failure := interrupted(ctx, nil)
+	for _, f := range slices.Concat(m.first.feeds(), m.spare.feeds()) {
+		m.end(f, failure)
+	}
+	for f := range m.waiting {
+		m.end(f, failure)
+	}
+}
+
+func (m *multiplexer) obey() {
+	for _, order := range m.orders.take() {
+		order()
+	}
+}
+
+// schedule closes the feed's tail, and plans the next one.
+func (m *multiplexer) schedule(f *feed, pause time.Duration) {
+	f.detach()
+	m.waiting[f] = time.Now().Add(pause)
+	if m.waiting[f].Before(m.due) {
+		m.due = m.waiting[f]
+	}
+}
+
+func (m *multiplexer) end(f *feed, failure *Error) {
+	if f.lane != nil {
+		f.detach()
+		f.lane = nil
+		delete(m.waiting, f)
+		f.onEnd(failure)
+	}
+}
+
+func (f *feed) detach() {
+	if f.id != 0 {
+		delete(f.lane.open, f.id)
+		f.lane.removed, f.id = append(f.lane.removed, f.id), 0
+	}
+}
+
+func (m *multiplexer) openDue(ctx context.Context, now time.Time) {
+	adds := map[*lane][]*pb.TailManyRequest_Add{}
+	m.due = now.Add(never)
+	for f, due := range m.waiting {
+		// Feeds whose times are close share a request.
+		if due.After(now.Add(pauseFirst / 4)) {
+			m.due = earlier(m.due, due)
+			continue
+		}
+		delete(m.waiting, f)
+		m.lastID++
+		f.id, f.heard, f.lane.open[m.lastID] = m.lastID, false, f
+		add := &pb.TailManyRequest_Add{Id: f.id, Tail: f.request(m.client.clusterID)}
+		adds[f.lane] = append(adds[f.lane], add)
+	}
+	for l, all := range adds {
+		if l.stream == nil {
+			l.stream, l.removed = m.board.open(ctx, l.avoid), nil
+		}
+		for some := range slices.Chunk(all, requestAddsMax) {
+			l.stream.requests.post(&pb.TailManyRequest{
+				Add: some, Remove: l.removed, ProgressInterval: durationpb.New(manyHeartbeat)})
+			l.removed = nil
+		}
+	}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func (f *feed) request(clusterID string) *pb.TailRequest {
+	r := f.cursor.request()
+	r.Topic, r.Partition, r.ClusterId = f.at.topic, &f.at.index, clusterID
+	r.StaleOk, r.MinOffset = f.staleOK, unlessZero(f.minOffset)
+	if f.untilEnd {
+		r.End, r.Linearizable = &pb.TailRequest_UntilHighWatermark{UntilHighWatermark: true}, true
+	}
+	return r
+}
+
+func (l *lane) feeds() []*feed { return slices.Collect(maps.Values(l.open)) }
+
+// tidy tells the node of the tails that are closed.
+func (l *lane) tidy() {
+	switch {
+	case l.stream == nil:
+	case len(l.open) == 0:
+		l.stream.close()
+		l.stream = nil
+	case len(l.removed) > 0:
+		l.stream.requests.post(&pb.TailManyRequest{Remove: l.removed})
+	}
+	l.removed = nil
+}
+
+func (m *multiplexer) arrive(a arrival[pb.TailManyRequest, pb.TailManyResponse]) {
+	l := &m.first
+	if a.from != l.stream {
+		l = &m.spare
+	}
+	if a.from != l.stream {
+		return
+	}
+	if a.failure != nil {
+		m.client.tell(a.failure.during("tail many"))
+		m.abandon(l, a.failure)
+	}
+	for _, entry := range a.answer.GetEntries() {
+		switch f := l.open[entry.Id]; {
+		case f == nil:
+		case entry.GetResponse() != nil:
+			m.accept(f, entry.GetResponse())
+		case entry.GetEnd() == nil:
+		case entry.GetEnd().Code == int32(codes.OK):
+			m.end(f, nil)
+		default:
+			m.fail(f, errorOf(status.FromProto(entry.GetEnd())))
+		}
+	}
+}
+
+func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
+	if message.GetProgress().GetStalled() == nil {
+		f.heard, f.failures = true, 0
+	}
+	if err := f.cursor.accept(message, f.to); err != nil {
+		m.end(f, &Error{Code: codes.Aborted, cause: err})
+		return
+	}
+	if f.cursor.next.Offset >= f.minOffset {
+		f.minOffset = 0
+	}
+	if f.onCurrent != nil && message.GetProgress().GetCaughtUp() {
+		f.onCurrent()
+	}
+}
+
+// fail handles the error of one tail.
+func (m *multiplexer) fail(f *feed, failure *Error) {
+	from := f.lane
+	if !m.retry(f, failure) {
+		return
+	}
+	m.client.tell(failure.during("tail " + f.at.String()))
+	switch {
+	case failure.Metadata["stalled"] == "":
+	case from == &m.first:
+		f.lane, m.spare.avoid = &m.spare, m.first.stream
+	default:
+		m.abandon(from, failure)
+	}
+}
+
+// abandon lets the lane's next stream go to another node. Feeds that have recovered on the spare
+// lane return to the first one.
+func (m *multiplexer) abandon(l *lane, failure *Error) {
+	l.stream.close()
+	l.stream, l.avoid = nil, l.stream
+	for _, f := range l.feeds() {
+		if m.retry(f, failure) && f.heard {
+			f.lane = &m.first
+		}
+	}
+}
+
+// retry ends the feed unless a new tail may mend the failure.
+func (m *multiplexer) retry(f *feed, failure *Error) bool {
+	if !f.cursor.survives(failure, f.heard) {
+		m.end(f, failure)
+		return false
+	}
+	if failure.Reason == "RECORDS_LOST" {
+		// The recovered log may be too short for it.
+		f.minOffset = 0
+	}
+	m.schedule(f, pauseAfter(f.failures, failure))
+	f.failures++
+	return true
+}
