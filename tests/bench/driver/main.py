@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 import chart
+import instructions
 import options as flags
 import report
 import results
@@ -28,6 +29,7 @@ GENERATOR = "tests/bench/quorum_bench"
 RUNS = {
     "load": runs.loads, "open": runs.loads, "pair": runs.pair, "spread": runs.spread,
     "tails": runs.tails, "catchup": runs.catchup, "kills": runs.kills, "many": runs.many,
+    "instructions": instructions.instructions,
     "syncs": runs.syncs, "idle": scenarios.idle, "busy": scenarios.busy,
     "compact": scenarios.compact, "space": scenarios.space, "install": scenarios.install,
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,

@@ -12,7 +12,8 @@ from processes import Run
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("load", "open", "spread", "tails", "catchup", "kills", "many")
-OTHER_RUNS = ("syncs", "secure", "idle", "busy", "compact", "space", "install", "catalog", "voters")
+OTHER_RUNS = ("syncs", "secure", "instructions", "idle", "busy", "compact", "space", "install",
+              "catalog", "voters")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
 DEFAULTS = {"rounds": (3, 1), "seconds": (1.2, 1), "kafka_warmup": (40, 5), "kills": (0, 3),
@@ -133,7 +134,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     add("--generator", type=Path, metavar="FILE",
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
-        help="another quorumd for spread, tails, catchup, kills, many and --load")
+        help="another quorumd for spread, tails, catchup, kills, many, instructions and --load")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",

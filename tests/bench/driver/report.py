@@ -98,6 +98,14 @@ def _secure(runs: Sequence[Run]) -> list[str]:
                   "ratio", "CPU µs a call"], rows)
 
 
+def _instructions(runs: Sequence[Run]) -> list[str]:
+    others = of_kind(runs, "instructions", system="against")
+    base = median(others or runs, "instructions")
+    return table(["system", "instructions of three nodes for one Append", "ratio"], (
+        [who, spread(group, "instructions"), number(median(group, "instructions") / base, 3)]
+        for who, group in by_player(runs).items()))
+
+
 def _losses(runs: Sequence[Run]) -> list[str]:
     """A row for each load and client of Quorum at which any peer has a better figure."""
     rows, compared = [], False
@@ -171,6 +179,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("kills", "Failover", "kills", _kills),
     ("many", "Many idle partitions", "many", _many),
     ("secure", "The price of security", "secure", _secure),
+    ("instructions", "Instructions of an append", "instructions", _instructions),
     ("syncs", "Syncs before the answer", "syncs", _syncs),
     *((name, title, name, lines) for name, title, lines in report_scenarios.SECTIONS),
 ]
