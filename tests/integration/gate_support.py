@@ -7,10 +7,8 @@ import hashlib
 import json
 import os
 import secrets
-import socket
 import tempfile
-import threading
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -147,49 +145,6 @@ def audit_lines(cluster: SecureCluster, **wanted: Any) -> list[dict[str, Any]]:
     lines = [json.loads(line.split("] AUDIT ", 1)[1])
              for text in texts for line in text.split("\n")[:-1] if "] AUDIT " in line]
     return [line for line in lines if wanted.items() <= line.items()]
-
-
-class Proxy:
-    """Passes connections to the address that `choose(port of the caller)` returns, or to none."""
-
-    def __init__(self, choose: Callable[[int], str | None]) -> None:
-        self.choose = choose
-        self.received = 0
-        self.connections: list[tuple[int, socket.socket]] = []
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def cut(self, which: Callable[[int], bool]) -> None:
-        """Ends the connections from some ports."""
-        for port, connection in list(self.connections):
-            if which(port):
-                with suppress(OSError):
-                    connection.shutdown(socket.SHUT_RDWR)
-
-    def _accept(self) -> None:
-        while True:
-            near, (_, port) = self.listener.accept()
-            self.connections.append((port, near))
-            threading.Thread(target=self._serve, args=(near, port), daemon=True).start()
-
-    def _serve(self, near: socket.socket, port: int) -> None:
-        with near, socket.socket() as far, suppress(OSError):
-            if target := self.choose(port):
-                far.connect(("127.0.0.1", int(target.split(":")[1])))
-                back = threading.Thread(target=self._copy, args=(far, near, False), daemon=True)
-                back.start()
-                self._copy(near, far, True)
-                back.join()
-
-    def _copy(self, source: socket.socket, sink: socket.socket, counted: bool) -> None:
-        with suppress(OSError):
-            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(65536):
-                self.received += len(data) if counted else 0
-                sink.sendall(data)
-        with suppress(OSError):
-            sink.shutdown(socket.SHUT_RDWR)
 
 
 def ports_of(pid: int) -> set[int]:

@@ -15,7 +15,6 @@ import case_report
 import grpc
 from gate_support import (
     METHODS,
-    Proxy,
     alter_access,
     audit_lines,
     batch,
@@ -30,6 +29,7 @@ from gate_support import (
 )
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from secure_cluster import ANONYMOUS, SecureCluster, tls_channel
+from tcp_proxy import Proxy
 
 QUORUMD = os.path.abspath(sys.argv[1])
 SERVICE_CONFIG = Path(__file__).parents[2] / "client/service_config.json"

@@ -20,7 +20,6 @@ from gate_support import (
     METHODS,
     Headers,
     Outcome,
-    Proxy,
     alter_access,
     batch,
     call,
@@ -36,6 +35,7 @@ from gate_support import (
 )
 from local_cluster import WAIT_SECONDS, wait_until
 from secure_cluster import ANONYMOUS, SecureCluster
+from tcp_proxy import Proxy
 
 QUORUMD = os.path.abspath(sys.argv[1])
 NAMED_ID = 2**62

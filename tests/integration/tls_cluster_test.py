@@ -19,6 +19,7 @@ import generated_stubs
 import grpc
 from local_cluster import CLUSTER_ID, WAIT_SECONDS, LocalCluster, free_port, wait_until
 from secure_cluster import BOTH_USAGES, DAY, HOSTS, Authority, SecureCluster, node_uri
+from tcp_proxy import Proxy
 from tls_support import (PATIENT, Files, Load, append, await_log, client_context, connect,
                          copy_files, faulty_directories, log_of, outcome, read_files, read_values,
                          write_files)
@@ -43,6 +44,33 @@ class ClusterTest(unittest.TestCase):
             with cluster.channel(node) as channel:
                 self.assertEqual(read_values(channel, "t", no_forward=True, min_offset=offset + 1),
                                  values)
+
+
+class DistantCluster(SecureCluster):
+    """Each connection between nodes is silent at first, as that to a node without CPU time."""
+
+    def __init__(self, folder: str) -> None:
+        self.proxies = {node: Proxy(lambda _, node=node: self._late(node)) for node in (1, 2, 3)}
+        super().__init__(QUORUMD, folder)
+
+    def _late(self, node: int) -> str:
+        time.sleep(1.6)
+        return self.peer_addresses[node]
+
+    def peer_address(self, node: int) -> str:
+        return self.proxies[node].address
+
+    def serve_flags(self, node: int) -> list[str]:
+        return [*super().serve_flags(node), f"--peer-advertised-address={self.peer_address(node)}"]
+
+
+class SlowHandshakesTest(ClusterTest):
+    def test_nodes_form_a_cluster_although_a_handshake_takes_over_a_second(self) -> None:
+        with DistantCluster(self.folder) as cluster:
+            for node in (1, 2, 3):
+                cluster.start_node(node)
+            wait_until("a leader is elected", lambda: any(
+                "won the election" in log_of(cluster, node) for node in (1, 2, 3)))
 
 
 class NamesTest(ClusterTest):

@@ -15,9 +15,15 @@ namespace {
 
 // A successor that has failed is replaced at this age, which bounds the rate of look-ups.
 constexpr Duration kFailedSuccessorLife = std::chrono::milliseconds(500);
-// A successor that still connects gets more time, because a distant node needs several round trips.
+// A successor that still connects gets the time of a connection, and this much for its look-up.
 // The time is limited, because the name server may never answer.
-constexpr Duration kConnectingSuccessorLife = std::chrono::milliseconds(1'500);
+constexpr Duration kLookUpTime = std::chrono::milliseconds(500);
+
+// The time for one attempt to connect. A node that lacks processor time answers handshakes late. If
+// its peers gave up and began again each second, it would do nothing but useless handshakes.
+std::chrono::milliseconds ConnectTime() {
+  return std::chrono::seconds(DialsPeersWithTls() ? 3 : 1);
+}
 
 grpc::ChannelArguments Arguments() {
   grpc::ChannelArguments arguments;
@@ -30,7 +36,8 @@ grpc::ChannelArguments Arguments() {
   // A killed process is back after a moment, and a Kubernetes pod comes back with a new IP address.
   // So this node connects again soon, and repeats a successful look-up of the name each time.
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 1'000);
+  // Despite its name, this is the limit of an attempt.
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, static_cast<int>(ConnectTime().count()));
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1'000);
   arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1'000);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
@@ -129,7 +136,7 @@ std::optional<PeerChannels::Slot> PeerChannels::Renewed(NodeId node, const Slot&
       next.route->failures.store(route.failures.load());
       return next;
     }
-    if (tried != GRPC_CHANNEL_TRANSIENT_FAILURE) life = kConnectingSuccessorLife;
+    if (tried != GRPC_CHANNEL_TRANSIENT_FAILURE) life = kLookUpTime + ConnectTime();
   }
   if (state != GRPC_CHANNEL_TRANSIENT_FAILURE) return std::nullopt;
   const MonoTime now = clock_.Now();
