@@ -36,6 +36,9 @@ class PythonClientTest(unittest.TestCase):
     def test_scripted_failures(self) -> None:
         self.run_file("scripted_test.py")
 
+    def test_scripted_coordinator(self) -> None:
+        self.run_file("scripted_lead_test.py")
+
     def test_cluster(self) -> None:
         self.run_file("cluster_test.py")
 

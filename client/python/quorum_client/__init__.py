@@ -11,13 +11,24 @@
 """
 
 from . import aio
-from ._errors import FencedError, QuorumError, RecordsGoneError, RefusedError, UnknownOutcomeError
+from ._errors import (
+    FencedError,
+    MemberReplacedError,
+    QuorumError,
+    RecordsGoneError,
+    RefusedError,
+    UnknownOutcomeError,
+)
 from ._partitioner import partition_of_key
-from ._plain import Client, Producer, Table, Tail, connect
+from ._plain import Client, Producer, Table, Tail, TailMany, connect
+from ._plain_lead import Shard
+from ._table import TableView
 from ._values import (
     Committed,
     Event,
     NewRecord,
+    Owner,
+    Owners,
     Position,
     Record,
     Reset,
@@ -33,7 +44,10 @@ __all__ = [
     "Committed",
     "Event",
     "FencedError",
+    "MemberReplacedError",
     "NewRecord",
+    "Owner",
+    "Owners",
     "Position",
     "Producer",
     "QuorumError",
@@ -41,11 +55,14 @@ __all__ = [
     "RecordsGoneError",
     "RefusedError",
     "Reset",
+    "Shard",
     "SnapshotEnd",
     "SnapshotPiece",
     "Table",
     "TableState",
+    "TableView",
     "Tail",
+    "TailMany",
     "Topic",
     "UnknownOutcomeError",
     "__version__",

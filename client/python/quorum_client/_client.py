@@ -1,20 +1,24 @@
 """The client behind both interfaces. It runs in one event loop."""
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import AsyncGenerator, Iterable, Mapping
 
 from ._attempts import Attempts, Kind
 from ._credentials import Credentials
 from ._cursor import Cursor
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
 from ._link import CREATE_TOPIC, DELETE_TOPIC, DESCRIBE_TOPIC
+from ._member import LeadOptions, Member, Work
 from ._nodes import Nodes, parse_bootstrap
+from ._owners import describe_owners, watch_owners
 from ._producer import ProducerCore
 from ._reader import Reader
 from ._table import Rows, TableCore
+from ._tail_many import ManyCore, Starts
 from ._v1 import admin_pb2
 from ._values import (
     OnChange,
+    Owners,
     Position,
     Start,
     TableState,
@@ -53,7 +57,7 @@ class ClientCore:
         self.timeout = check_timeout(timeout)
         self._nodes = Nodes(parse_bootstrap(bootstrap), credentials, direct)
         self._producers: set[ProducerCore] = set()
-        self._readers: set[Reader | TableCore] = set()
+        self._readers: set[Reader | TableCore | ManyCore | Member] = set()
 
     async def open(self) -> None:
         try:
@@ -155,6 +159,38 @@ class ClientCore:
         self._readers.add(table)
         return table
 
+    def many(self, topic: str, follow: bool) -> ManyCore:
+        self._check_open()
+        many = ManyCore(self._nodes, check_text("topic", topic), follow, self.timeout)
+        self._readers.add(many)
+        return many
+
+    async def open_many(self, many: ManyCore, starts: Starts | None) -> None:
+        try:
+            if starts is None:
+                starts = range((await self.describe_topic(many.topic)).partitions)
+            await many.add(starts)
+        except BaseException:
+            await self.close_reader(many)
+            raise
+
+    def member(self, options: LeadOptions, work: Work) -> Member:
+        return Member(self._nodes, options, work, self.timeout)
+
+    async def run_member(self, member: Member) -> BaseException | None:
+        self._check_open()
+        self._readers.add(member)
+        try:
+            return await member.run()
+        finally:
+            self._readers.discard(member)
+
+    async def owners(self, topic: str, name: str) -> Owners:
+        return await describe_owners(self._nodes, topic, name, self.timeout)
+
+    def watch_owners(self, topic: str, name: str) -> AsyncGenerator[Owners, None]:
+        return watch_owners(self._nodes, topic, name, self.timeout)
+
     async def close_producer(self, producer: ProducerCore, check: bool) -> None:
         try:
             await producer.drain(check)
@@ -172,11 +208,11 @@ class ClientCore:
             await self.close_reader(reader)
             raise
 
-    def stop_reader(self, reader: Reader | TableCore) -> list[asyncio.Task[None]]:
+    def stop_reader(self, reader: Reader | TableCore | ManyCore) -> list[asyncio.Task[None]]:
         self._readers.discard(reader)
         return reader.stop()
 
-    async def close_reader(self, reader: Reader | TableCore) -> None:
+    async def close_reader(self, reader: Reader | TableCore | ManyCore) -> None:
         await _ended(self.stop_reader(reader))
 
     def _check_open(self) -> None:

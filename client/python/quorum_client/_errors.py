@@ -53,12 +53,17 @@ class FencedError(RefusedError):
     """A newer producer has taken the name, so this one can never append to the partition again."""
 
 
+class MemberReplacedError(RefusedError):
+    """A newer copy has joined the group with the same member id, so this one must not return."""
+
+
 class RecordsGoneError(RefusedError):
     """The log no longer has the records at a reader's position."""
 
 
 def refused(error: QuorumError) -> RefusedError:
-    kind = FencedError if error.reason == "PRODUCER_FENCED" else RefusedError
+    kinds = {"PRODUCER_FENCED": FencedError, "MEMBER_REPLACED": MemberReplacedError}
+    kind = kinds.get(error.reason, RefusedError)
     return kind(error.message, error.code, error.reason, error.metadata)
 
 

@@ -74,6 +74,18 @@ class Append:
 
 
 @dataclass(frozen=True)
+class Granted:
+    """The producer that a grant of Lead has bound to one partition."""
+
+    producer_id: int
+    producer_epoch: int
+    # All grants of a member share it, and so their requests.
+    gatherer: Gatherer
+    # Runs when the lane ends, before any caller sees the error.
+    on_end: Callable[[], None]
+
+
+@dataclass(frozen=True)
 class Shared:
     """The parts of a producer that all its lanes use."""
 
@@ -85,6 +97,7 @@ class Shared:
     # The first answer that names the id of a topic binds the producer to it.
     topic_ids: dict[str, int]
     on_decided: Callable[[Sequence[Append], QuorumError | None], None]
+    granted: Granted | None
 
 
 def judge(error: QuorumError, sequence: int, expected_offset: int | None) -> QuorumError:
@@ -125,6 +138,13 @@ class Lane:
         self._appends_max: int | None = None
         self.added = 0
         self.decided = 0
+        if (granted := shared.granted) is not None:
+            self._commits = True
+            self._stamp = log_pb2.ProducerStamp(
+                producer_id=granted.producer_id,
+                producer_epoch=granted.producer_epoch,
+                base_sequence=0,
+            )
 
     def add(self, append: Append) -> None:
         self.added += 1
@@ -133,6 +153,11 @@ class Lane:
             self._refuse_queue(self._end)
         elif self._task is None:
             self._task = asyncio.create_task(self._run())
+
+    def refuse(self, cause: RefusedError) -> None:
+        """Refuses all appends except those on their way."""
+        self._end = self._end or cause
+        self._refuse_queue(self._end)
 
     def close(self) -> list[asyncio.Task[None]]:
         """Decides all appends at once. Cancels the lane's task, and returns it."""
@@ -272,7 +297,8 @@ class Lane:
         named = self._shared.name is not None
         absent = isinstance(error, RefusedError)
         out_of_step = error.reason in _FORGOTTEN or error.reason == "OUT_OF_ORDER_SEQUENCE"
-        if absent and error.reason in ("INVALID_REQUEST", "RECORD_TOO_LARGE") and len(appends) > 1:
+        invalid = absent and error.reason in ("INVALID_REQUEST", "RECORD_TOO_LARGE")
+        if invalid and len(appends) > 1 and self._end is None:
             # One append may have caused this, and the others must not fail with it.
             self._appends_max = len(appends) // 2
             self._queue.extendleft(reversed(appends))
@@ -297,6 +323,10 @@ class Lane:
             # The first batch of the next epoch fences the attempts that are still on their way.
             stamp.producer_epoch += 1
             stamp.base_sequence = 0
+        if self._shared.granted is not None and out_of_step:
+            self._end = self._end or refused(error)
+        if self._shared.granted is not None and self._end is not None:
+            self._shared.granted.on_end()
         self._fail(appends, error)
         if self._end is not None:
             self._refuse_queue(self._end)

@@ -13,7 +13,7 @@ from google.protobuf.message import Message
 
 from ._credentials import Credentials
 from ._errors import Failure
-from ._v1 import admin_pb2, log_pb2
+from ._v1 import admin_pb2, lead_pb2, log_pb2
 from ._version import __version__
 
 Answer = TypeVar("Answer", bound=Message)
@@ -54,6 +54,11 @@ APPEND_STREAM = Method(_LOG + "AppendStream", log_pb2.AppendBatchResponse)
 INIT_PRODUCER = Method(_LOG + "InitProducer", log_pb2.InitProducerResponse)
 LIST_OFFSETS = Method(_LOG + "ListOffsets", log_pb2.ListOffsetsResponse)
 TAIL = Method(_LOG + "Tail", log_pb2.TailResponse)
+TAIL_MANY = Method(_LOG + "TailMany", log_pb2.TailManyResponse)
+_LEAD = "/quorum.v1.LeadService/"
+LEAD = Method(_LEAD + "Lead", lead_pb2.LeadResponse)
+DESCRIBE_OWNERS = Method(_LEAD + "DescribeOwners", lead_pb2.DescribeOwnersResponse)
+WATCH_OWNERS = Method(_LEAD + "WatchOwners", lead_pb2.WatchOwnersResponse)
 
 _CALL_ERRORS = (
     grpc.aio.AioRpcError,

@@ -103,12 +103,18 @@ class Nodes:
 
     async def pause(self, attempts: Attempts, failure: Failure) -> None:
         """Waits for the time of the next attempt, or raises the outcome of the call."""
-        seconds = attempts.after(failure, self._credentials.renew_token)
-        if not self.closed:
-            _LOG.debug("next attempt in %.3f s, after %s", seconds, failure)
-            await asyncio.sleep(seconds)
+        seconds = self.delay(attempts, failure)
+        _LOG.debug("next attempt in %.3f s, after %s", seconds, failure)
+        await asyncio.sleep(seconds)
         if self.closed:
             raise attempts.outcome(closed("client")) from None
+
+    def delay(self, attempts: Attempts, failure: Failure) -> float:
+        """Returns the wait before the next attempt, or raises the outcome of the call."""
+        seconds = attempts.after(failure, self._credentials.renew_token)
+        if self.closed:
+            raise attempts.outcome(closed("client")) from None
+        return seconds
 
     async def attempt(
         self,

@@ -3,9 +3,10 @@
 import atexit
 import os
 import sys
+import threading
 import time
 import weakref
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from types import TracebackType
 from typing import Any, Self
@@ -13,10 +14,13 @@ from typing import Any, Self
 from ._client import TIMEOUT_SECONDS, ClientCore, is_interrupt
 from ._credentials import Credentials, Path
 from ._lane import Append
+from ._member import LeadOptions
+from ._plain_lead import Shard, lead
 from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
-from ._reader import TailBase
-from ._table import TableBase, TableCore
-from ._thread import LoopThread
+from ._reader import Reader, TailBase
+from ._table import TableCore, TableView
+from ._tail_many import ManyCore, Starts, TailManyBase
+from ._thread import LoopThread, Result
 from ._values import (
     Committed,
     Data,
@@ -24,6 +28,7 @@ from ._values import (
     Headers,
     NewRecord,
     OnChange,
+    Owners,
     Record,
     Start,
     TableState,
@@ -135,6 +140,19 @@ class Client:
         tail._open()
         return tail
 
+    def tail_many(
+        self, topic: str, partitions: Starts | None = None, *, follow: bool = True
+    ) -> "TailMany":
+        """Reads many partitions over one stream. Their starts are fixed when this returns.
+
+        Args:
+            partitions: Their indexes, or a mapping of each to its `start`. None: all of the topic.
+            follow: As for `tail`.
+        """
+        core = self._core.many(topic, follow)
+        self._thread.run(self._core.open_many(core, partitions))
+        return TailMany(self._core, core, self._thread)
+
     def table(
         self,
         topic: str,
@@ -156,6 +174,56 @@ class Client:
         core = self._core.table(topic, partition, saved, on_change)
         self._thread.run(self._core.open_reader(core, seconds))
         return Table(self._core, core, self._thread)
+
+    def lead(
+        self,
+        topic: str,
+        function: Callable[[Shard], object],
+        *,
+        name: str = "lead",
+        member: str | None = None,
+        address: str = "",
+        table: bool = True,
+        stop: threading.Event | None = None,
+    ) -> None:
+        """Joins the copies of this program, and calls `function` for each partition that it gets.
+
+        Each call has a thread, and must return soon after `shard.wait()` gives True. A partition
+        that is asked back moves only then, so the function may still append. If it returns earlier,
+        the member keeps the partition. If it raises, the member leaves, and `lead` raises that
+        error. Only a QuorumError after the end of the shard is ignored.
+
+        The member outlasts any outage. `stop` or Ctrl-C makes it leave: it works until its
+        successors are ready, or for the client's timeout. `lead` ends after all its functions.
+
+        Args:
+            name: The group. Each group of a topic has its own owners.
+            member: The id of this copy, such as the name of its pod. A newer copy with the same id
+                replaces this one, and gets its partitions. None: a unique id.
+            address: Any text that `owners` shows to others, of at most 1 KiB.
+            table: False reads nothing, for a topic that has no keys or is too large.
+
+        Raises:
+            MemberReplacedError: A newer copy has the id.
+            RefusedError: The first join has failed, or the reason lasts, such as a deleted topic.
+        """
+        options = LeadOptions(topic, name, member, address, table)
+        lead(self._core, self._thread, options, function, stop)
+
+    def owners(self, topic: str, *, name: str = "lead") -> Owners:
+        """Returns the members of a group, with their partitions."""
+        return self._thread.run(self._core.owners(topic, name))
+
+    def watch_owners(self, topic: str, *, name: str = "lead") -> Iterator[Owners]:
+        """Yields the result of `owners` now, and again after changes."""
+        watch = self._core.watch_owners(topic, name)
+
+        async def step() -> Owners:
+            return await anext(watch)
+
+        # The event loop closes the stream when this iterator is dropped.
+        while True:
+            yield self._thread.run(step())
 
     def close(self, *, check: bool = True) -> None:
         """Closes the producers as `Producer.close` does, and then all else."""
@@ -309,6 +377,24 @@ class Producer:
             future.cancel()
 
 
+def _poll(
+    thread: LoopThread,
+    take: Callable[[], Result | None],
+    is_over: Callable[[], bool],
+    source: Reader | ManyCore,
+    timeout: float | None,
+) -> Result | None:
+    deadline = None if timeout is None else time.monotonic() + timeout
+    waited = False
+    while (taken := take()) is None and not is_over():
+        left = None if deadline is None else deadline - time.monotonic()
+        if waited and left is not None and left <= 0:
+            break
+        thread.run(source.fill(left))
+        waited = True
+    return taken
+
+
 class Tail(TailBase):
     """An iterator over the committed records of a partition, without a gap or a repeat.
 
@@ -332,6 +418,7 @@ class Tail(TailBase):
     ) -> None:
         reader, position = client.reader(topic, partition, start, follow)
         super().__init__(reader, f"{topic}:{partition}", position, start == "earliest")
+        self._reader = reader
         self._client = client
         self._thread = thread
         # A loop with `break` leaves its tail behind, and the stream must not stay open.
@@ -348,25 +435,12 @@ class Tail(TailBase):
 
     def poll(self, timeout: float | None) -> Record | None:
         """Returns the next record, or None after so many seconds or at the end of the tail."""
-        deadline = None if timeout is None else time.monotonic() + timeout
-        waited = False
-        while (record := self._take_record()) is None and not self._is_over():
-            left = None if deadline is None else deadline - time.monotonic()
-            if waited and left is not None and left <= 0:
-                break
-            self._thread.run(self._reader.fill(left))
-            waited = True
-        return record
+        return _poll(self._thread, self._take_record, self._is_over, self._reader, timeout)
 
     def events(self) -> Iterator[Event]:
         """Yields the records, and also each Reset with its snapshot instead of an error."""
-        while True:
-            if (event := self._take_event()) is not None:
-                yield event
-            elif self._is_over():
-                return
-            else:
-                self._thread.run(self._reader.fill())
+        while event := _poll(self._thread, self._take_event, self._is_over, self._reader, None):
+            yield event
 
     def close(self) -> None:
         self._closed = True
@@ -383,7 +457,56 @@ class Tail(TailBase):
         self._settle()
 
 
-class Table(TableBase):
+class TailMany(TailManyBase):
+    """An iterator over (partition, record), with the rules of `Tail` for each partition.
+
+    The error of a partition is raised once, with its index as metadata["partition"]. That partition
+    is then removed, and the iterator can go on with the others.
+    """
+
+    def __init__(self, client: ClientCore, core: ManyCore, thread: LoopThread) -> None:
+        super().__init__(core)
+        self._client = client
+        self._thread = thread
+        weakref.finalize(self, thread.loop.call_soon_threadsafe, client.stop_reader, core)
+
+    def add(self, partitions: Starts) -> None:
+        """Adds partitions as `tail_many` takes them. One that is being read starts again."""
+        self._thread.run(self._core.add(partitions))
+
+    def remove(self, partitions: Iterable[int]) -> None:
+        self._thread.run(self._core.remove(partitions))
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> tuple[int, Record]:
+        taken = self.poll(None)
+        if taken is None:
+            raise StopIteration
+        return taken
+
+    def poll(self, timeout: float | None) -> tuple[int, Record] | None:
+        """Returns the next record, or None after so many seconds or at the end of the tail."""
+        return _poll(self._thread, self._core.take_record, self._core.is_over, self._core, timeout)
+
+    def events(self) -> Iterator[tuple[int, Event]]:
+        """Yields the records, and also each Reset with its snapshot instead of an error."""
+        core = self._core
+        while taken := _poll(self._thread, core.take_event, core.is_over, core, None):
+            yield taken
+
+    def close(self) -> None:
+        self._thread.run(self._client.close_reader(self._core))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *unused: object) -> None:
+        self.close()
+
+
+class Table(TableView):
     """A read-only mapping of the keys of a partition to their last values. Any thread may use it.
 
     The table follows the log in the background, and outlasts any outage. Its rows may then be old;
@@ -393,6 +516,7 @@ class Table(TableBase):
 
     def __init__(self, client: ClientCore, core: TableCore, thread: LoopThread) -> None:
         super().__init__(core)
+        self._core = core
         self._client = client
         self._thread = thread
 

@@ -14,7 +14,7 @@ import grpc
 from ._attempts import Attempts, Kind
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
 from ._gatherer import Gatherer
-from ._lane import Append, Lane, Shared
+from ._lane import Append, Granted, Lane, Shared
 from ._link import DESCRIBE_TOPIC
 from ._nodes import Nodes
 from ._partitioner import partition_of_key
@@ -93,12 +93,13 @@ class ProducerCore:
         buffer_bytes_max: int,
         batch_bytes_max: int,
         topic_ids: Mapping[str, int] | None,
+        granted: Granted | None = None,
     ) -> None:
         self._loop = loop
         self._buffer_bytes_max = check_int("buffer_bytes_max", buffer_bytes_max, 1, 2**62)
         self._shared = Shared(
             nodes,
-            Gatherer(nodes),
+            Gatherer(nodes) if granted is None else granted.gatherer,
             None if name is None else check_text("name", name),
             check_timeout(timeout),
             check_int("batch_bytes_max", batch_bytes_max, 1, _APPEND_BYTES_MAX),
@@ -107,6 +108,7 @@ class ProducerCore:
                 for topic, topic_id in (topic_ids or {}).items()
             },
             self._on_decided,
+            granted,
         )
         self._lanes: dict[tuple[str, int], Lane] = {}
         self._failure: QuorumError | None = None
@@ -120,7 +122,7 @@ class ProducerCore:
         self._inbox: list[tuple[int, Append]] = []
         self._held_bytes = 0
         self._waiting = 0
-        self._closed = False
+        self._closed: RefusedError | None = None
 
     def prepare(
         self,
@@ -159,8 +161,8 @@ class ProducerCore:
         """Takes the append if that needs no wait. Otherwise call `admit`."""
         memory = _memory_of(append)
         with self._lock:
-            if self._closed:
-                raise closed("producer")
+            if self._closed is not None:
+                raise copy.copy(self._closed)
             full = self._held_bytes > 0 and self._held_bytes + memory > self._buffer_bytes_max
             if full or (self._waiting and not in_turn):
                 return False
@@ -214,11 +216,19 @@ class ProducerCore:
         tasks = [task for lane in list(self._lanes.values()) for task in lane.close()]
         self._stopped = True
         self._pulse()
-        return tasks + self._shared.gatherer.close()
+        return tasks if self._shared.granted else tasks + self._shared.gatherer.close()
+
+    def refuse(self, cause: RefusedError) -> None:
+        """Refuses all appends except those on their way."""
+        with self._lock:
+            self._closed = cause
+        self._distribute()
+        for lane in self._lanes.values():
+            lane.refuse(cause)
 
     def _refuse_more(self) -> None:
         with self._lock:
-            self._closed = True
+            self._closed = self._closed or closed("producer")
 
     async def _within_deadline(self, append: Append, wait: Callable[[], Awaitable[bool]]) -> None:
         try:

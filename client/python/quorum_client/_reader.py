@@ -19,10 +19,21 @@ from ._values import Event, Position, Record, Reset, SnapshotPiece
 _HEARTBEATS_MISSED = 3
 
 
-class Reader:
+class Inbox:
+    """The events of a partition on their way to a user. Any thread may read the members. `ended` is
+    set after the last event and `error`."""
+
+    def __init__(self) -> None:
+        self.pending: collections.deque[Event | Position] = collections.deque()
+        self.error: QuorumError | None = None
+        self.ended = False
+
+
+class Reader(Inbox):
     """Reads a message only when `fill` asks for one, so that a slow user slows down the node."""
 
     def __init__(self, nodes: Nodes, cursor: Cursor, timeout: float, heartbeat: int) -> None:
+        super().__init__()
         self._nodes = nodes
         self._cursor = cursor
         self._timeout = timeout
@@ -30,10 +41,6 @@ class Reader:
         self._stream: tuple[Link, grpc.aio.UnaryStreamCall[Message, TailResponse]] | None = None
         self._task: asyncio.Task[None] | None = None
         self._attempts: Attempts | None = None
-        # Any thread may read the members below. `ended` is set after the last event and `error`.
-        self.pending: collections.deque[Event | Position] = collections.deque()
-        self.error: QuorumError | None = None
-        self.ended = False
 
     async def open(self) -> None:
         """Waits until the start is fixed."""
@@ -152,8 +159,8 @@ class Place:
 class TailBase:
     """The part of a tail that needs no wait."""
 
-    def __init__(self, reader: Reader, name: str, start: Position | None, earliest: bool) -> None:
-        self._reader = reader
+    def __init__(self, inbox: Inbox, name: str, start: Position | None, earliest: bool) -> None:
+        self._inbox = inbox
         self._name = name
         self._place = Place(start)
         # A reader from the earliest record has missed nothing until it has got one.
@@ -167,15 +174,15 @@ class TailBase:
         return self._place.position
 
     def _settle(self) -> None:
-        pending = self._reader.pending
+        pending = self._inbox.pending
         while pending and isinstance(pending[0], Position):
             self._place.passed(pending.popleft())
 
     def _take_event(self) -> Event | None:
         self._settle()
-        if self._closed or not self._reader.pending:
+        if self._closed or not self._inbox.pending:
             return None
-        event = self._reader.pending.popleft()
+        event = self._inbox.pending.popleft()
         self._place.passed(event)
         self._settle()
         if isinstance(event, Position):
@@ -186,7 +193,7 @@ class TailBase:
         return event
 
     def _take_record(self) -> Record | None:
-        pending = self._reader.pending
+        pending = self._inbox.pending
         while pending and not self._closed:
             event = pending[0]
             # The event stays, so that the error repeats, and `events` can go on from here.
@@ -205,10 +212,10 @@ class TailBase:
         """Whether no event will come. Raises the error that has ended the reader."""
         if self._closed:
             return True
-        if not self._reader.ended or self._reader.pending:
+        if not self._inbox.ended or self._inbox.pending:
             return False
-        if self._reader.error is not None:
-            raise copy.copy(self._reader.error)
+        if self._inbox.error is not None:
+            raise copy.copy(self._inbox.error)
         return True
 
     def _gone(self, what: str) -> RecordsGoneError:

@@ -6,7 +6,7 @@ import inspect
 import threading
 import time
 from collections.abc import ItemsView, Iterator, Mapping, ValuesView
-from typing import TypeVar, overload
+from typing import Protocol, TypeVar, overload
 
 import grpc
 
@@ -35,7 +35,7 @@ Default = TypeVar("Default")
 
 # If the log ends with a record of the system, `sync` learns that only from a heartbeat.
 _HEARTBEAT_SECONDS = 1
-_ENDLESS_SECONDS = 1e9
+ENDLESS_SECONDS = 1e9
 
 
 class Rows:
@@ -113,7 +113,7 @@ class TableCore:
         self._topic = topic
         self._partition = partition
         cursor = Cursor(topic, partition, rows.position, follow=True)
-        self._reader = Reader(nodes, cursor, _ENDLESS_SECONDS, _HEARTBEAT_SECONDS)
+        self._reader = Reader(nodes, cursor, ENDLESS_SECONDS, _HEARTBEAT_SECONDS)
         self._task: asyncio.Task[None] | None = None
         self._changed = asyncio.Event()
         self._rows = rows
@@ -213,24 +213,29 @@ def _end_of(answer: log_pb2.ListOffsetsResponse) -> Position:
     raise Failure("the answer names no partition", grpc.StatusCode.INTERNAL)
 
 
-class TableBase(Mapping[bytes, bytes]):
-    """The part of a table that needs no wait. Loops see a copy, because the rows keep changing."""
+class _Source(Protocol):
+    def rows(self) -> Rows: ...
 
-    def __init__(self, core: TableCore) -> None:
-        self._core = core
+
+class TableView(Mapping[bytes, bytes]):
+    """A read-only mapping of the keys of a partition to their last values. A key may be given as
+    text. Loops see a copy, because the rows keep changing."""
+
+    def __init__(self, source: _Source) -> None:
+        self._source = source
 
     def __getitem__(self, key: Data) -> bytes:
-        return self._core.rows().rows[to_bytes("key", key)]
+        return self._source.rows().rows[to_bytes("key", key)]
 
     @overload
     def get(self, key: Data, /) -> bytes | None: ...
     @overload
     def get(self, key: Data, /, default: Default) -> bytes | Default: ...
     def get(self, key: Data, /, default: object = None) -> object:
-        return self._core.rows().rows.get(to_bytes("key", key), default)
+        return self._source.rows().rows.get(to_bytes("key", key), default)
 
     def __len__(self) -> int:
-        return len(self._core.rows().rows)
+        return len(self._source.rows().rows)
 
     def __iter__(self) -> Iterator[bytes]:
         return iter(self.state().rows)
@@ -244,8 +249,8 @@ class TableBase(Mapping[bytes, bytes]):
     @property
     def position(self) -> Position:
         """The table has all records below this position."""
-        return self._core.rows().position
+        return self._source.rows().position
 
     def state(self) -> TableState:
         """Returns a copy of the rows with their position, as `saved` of a later table."""
-        return self._core.rows().state()
+        return self._source.rows().state()

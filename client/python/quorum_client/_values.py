@@ -104,6 +104,31 @@ class TableState:
     position: Position
 
 
+@dataclass(frozen=True, slots=True)
+class Owner:
+    """A member of a group. `tokens` has the token of each partition that it owns, and `standby` the
+    partitions of which it is the next owner."""
+
+    member: str
+    address: str
+    tokens: Mapping[int, int]
+    standby: tuple[int, ...]
+    disconnected: bool
+    leaving: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Owners:
+    """The members of a group, sorted by id. This helps to find an owner, and proves nothing."""
+
+    members: tuple[Owner, ...]
+    unowned: tuple[int, ...]
+    partitions: int
+
+    def of(self, partition: int) -> Owner | None:
+        return next((owner for owner in self.members if partition in owner.tokens), None)
+
+
 Event: TypeAlias = Record | Reset | SnapshotPiece | SnapshotEnd
 Start: TypeAlias = Literal["earliest", "latest"] | int | datetime | Position
 OnChange: TypeAlias = Callable[[bytes, bytes | None], object]

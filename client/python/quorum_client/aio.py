@@ -12,16 +12,28 @@ yet, so its outcome is unknown, and the producer goes on.
 """
 
 import asyncio
+import inspect
 import weakref
-from collections.abc import AsyncIterator, Generator, Iterable, Mapping
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Generator,
+    Iterable,
+    Mapping,
+)
 from types import TracebackType
 from typing import Any, Self
 
 from ._client import TIMEOUT_SECONDS, ClientCore, is_interrupt
 from ._credentials import Credentials, Path
+from ._member import LeadOptions
 from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
 from ._reader import Reader, TailBase
-from ._table import TableBase, TableCore
+from ._shard import ShardBase, ShardCore
+from ._table import TableCore, TableView
+from ._tail_many import ManyCore, Starts, TailManyBase
 from ._values import (
     Committed,
     Data,
@@ -29,6 +41,7 @@ from ._values import (
     Headers,
     NewRecord,
     OnChange,
+    Owners,
     Record,
     Start,
     TableState,
@@ -36,7 +49,7 @@ from ._values import (
     check_timeout,
 )
 
-__all__ = ["Client", "Producer", "Table", "Tail", "connect"]
+__all__ = ["Client", "Producer", "Shard", "Table", "Tail", "TailMany", "connect"]
 
 
 def connect(
@@ -118,6 +131,12 @@ class Client(_Opens):
         """Reads a partition. `await`, `async with` or the first read fixes the start."""
         return Tail(self._core, topic, partition, start, follow)
 
+    def tail_many(
+        self, topic: str, partitions: Starts | None = None, *, follow: bool = True
+    ) -> "TailMany":
+        """Reads many partitions over one stream. It opens as a `tail` does."""
+        return TailMany(self._core, self._core.many(topic, follow), partitions)
+
     def table(
         self,
         topic: str,
@@ -130,6 +149,47 @@ class Client(_Opens):
         """Makes the table of a partition. `await` or `async with` loads it."""
         seconds = self._core.timeout if timeout is None else check_timeout(timeout)
         return Table(self._core, self._core.table(topic, partition, saved, on_change), seconds)
+
+    async def lead(
+        self,
+        topic: str,
+        function: Callable[["Shard"], Awaitable[object]],
+        *,
+        name: str = "lead",
+        member: str | None = None,
+        address: str = "",
+        table: bool = True,
+    ) -> None:
+        """Joins the copies of this program, and runs `function` for each partition that it gets.
+
+        Each call is a task, which is cancelled when its shard ends. A partition that is asked back
+        moves only after the task, so a `finally` block may still append. Cancel `lead` to leave.
+        A function that blocks the event loop also stops the heartbeats.
+        """
+        if not callable(function):
+            raise TypeError(f"function must be callable, not {type(function).__name__}")
+
+        async def work(core: ShardCore) -> BaseException | None:
+            try:
+                if not inspect.isawaitable(call := function(Shard(core))):
+                    raise TypeError("function must be an `async def`")
+                await call
+            except Exception as error:
+                return error
+            return None
+
+        options = LeadOptions(topic, name, member, address, table)
+        error = await self._core.run_member(self._core.member(options, work))
+        if error is not None:
+            raise error
+
+    async def owners(self, topic: str, *, name: str = "lead") -> Owners:
+        """Returns the members of a group, with their partitions."""
+        return await self._core.owners(topic, name)
+
+    def watch_owners(self, topic: str, *, name: str = "lead") -> AsyncGenerator[Owners, None]:
+        """Yields the result of `owners` now, and again after changes."""
+        return self._core.watch_owners(topic, name)
 
     async def close(self, *, check: bool = True) -> None:
         """Closes the producers as `Producer.close` does, and then all else."""
@@ -238,7 +298,24 @@ class Producer:
         return future
 
 
-def _forget(loop: asyncio.AbstractEventLoop, client: ClientCore, reader: Reader) -> None:
+class Shard(ShardBase):
+    """A partition that this member owns, for one call of its function."""
+
+    async def wait(self) -> None:
+        """Waits until the shard has ended. The function's own task is cancelled instead."""
+        await self._core.wait()
+
+    async def put(self, key: Data, value: Data | None, *, headers: Headers = ()) -> Committed:
+        """Appends a record. The value None deletes the key. When this returns, the table has the
+        record, unless the shard has ended. Appends of several tasks share batches."""
+        return await self._core.append([NewRecord(value, key, headers)])
+
+    async def append_all(self, records: Iterable[NewRecord]) -> Committed:
+        """Like `put`, for several records. The log gets all of them in a row, or none."""
+        return await self._core.append(list(records))
+
+
+def _forget(loop: asyncio.AbstractEventLoop, client: ClientCore, reader: Reader | ManyCore) -> None:
     if not loop.is_closed():
         loop.call_soon_threadsafe(client.stop_reader, reader)
 
@@ -251,6 +328,7 @@ class Tail(TailBase, _Opens):
     ) -> None:
         reader, position = client.reader(topic, partition, start, follow)
         super().__init__(reader, f"{topic}:{partition}", position, start == "earliest")
+        self._reader = reader
         self._client = client
         # A loop with `break` leaves its tail behind, and the stream must not stay open.
         weakref.finalize(self, _forget, asyncio.get_running_loop(), client, reader)
@@ -287,11 +365,61 @@ class Tail(TailBase, _Opens):
         self._settle()
 
 
-class Table(TableBase, _Opens):
+class TailMany(TailManyBase, _Opens):
+    """An asynchronous iterator over (partition, record)."""
+
+    def __init__(self, client: ClientCore, core: ManyCore, partitions: Starts | None) -> None:
+        super().__init__(core)
+        self._client = client
+        self._partitions = partitions
+        weakref.finalize(self, _forget, asyncio.get_running_loop(), client, core)
+
+    async def add(self, partitions: Starts) -> None:
+        """Adds partitions as `tail_many` takes them. One that is being read starts again."""
+        await self
+        await self._core.add(partitions)
+
+    async def remove(self, partitions: Iterable[int]) -> None:
+        await self
+        await self._core.remove(partitions)
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> tuple[int, Record]:
+        await self
+        while (taken := self._core.take_record()) is None:
+            if self._core.is_over():
+                raise StopAsyncIteration
+            await self._core.fill()
+        return taken
+
+    async def events(self) -> AsyncIterator[tuple[int, Event]]:
+        """Yields the records, and also each Reset with its snapshot instead of an error."""
+        await self
+        while (taken := self._core.take_event()) is not None or not self._core.is_over():
+            if taken is None:
+                await self._core.fill()
+            else:
+                yield taken
+
+    async def close(self) -> None:
+        self._opened = True
+        await self._client.close_reader(self._core)
+
+    async def __aexit__(self, *unused: object) -> None:
+        await self.close()
+
+    async def _open(self) -> None:
+        await self._client.open_many(self._core, self._partitions)
+
+
+class Table(TableView, _Opens):
     """A read-only mapping of the keys of a partition to their last values."""
 
     def __init__(self, client: ClientCore, core: TableCore, load_seconds: float) -> None:
         super().__init__(core)
+        self._core = core
         self._client = client
         self._load_seconds = load_seconds
 

@@ -1,7 +1,9 @@
 """A node whose answers a test writes, for failures that a real one does not show on demand."""
 
 import collections
+import contextlib
 import itertools
+import queue
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +11,8 @@ from typing import Any
 
 import grpc
 from google.rpc import error_details_pb2, status_pb2
-from quorum_client._v1 import admin_pb2, log_pb2
+from quorum_client._v1 import admin_pb2, lead_pb2, log_pb2
+from support import WAIT
 
 Step = Callable[[grpc.ServicerContext], None]
 
@@ -45,6 +48,49 @@ class Hold:
         self.go.wait()
 
 
+class Talk:
+    """A stream in both directions, in which the test plays the node."""
+
+    def __init__(self) -> None:
+        self.heard: queue.Queue[Any] = queue.Queue()
+        self.heartbeats: queue.Queue[int] = queue.Queue()
+        self.steps: queue.Queue[Step | dict[str, Any] | None] = queue.Queue()
+        self.ended = threading.Event()
+
+    def say(self, **message: Any) -> None:
+        self.steps.put(message)
+
+    def end(self, step: Step | None = None) -> None:
+        self.steps.put(step)
+
+    def hear(self) -> Any:
+        """Returns the next request that is no heartbeat."""
+        return self.heard.get(timeout=WAIT)
+
+
+def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
+    def listen(talk: Talk, requests: Iterator[Any]) -> None:
+        with contextlib.suppress(grpc.RpcError):
+            for message in requests:
+                if getattr(message, "heartbeat", None) and message.heartbeat.number:
+                    talk.heartbeats.put(message.heartbeat.number)
+                else:
+                    talk.heard.put(message)
+        talk.ended.set()
+        talk.end()
+
+    def serve(requests: Iterator[Any], context: Any) -> Iterator[bytes]:
+        talks.put(talk := Talk())
+        threading.Thread(target=listen, args=(talk, requests), daemon=True).start()
+        while (step := talk.steps.get()) is not None:
+            if callable(step):
+                step(context)
+            else:
+                yield answer(**step).SerializeToString()
+
+    return grpc.stream_stream_rpc_method_handler(serve, request.FromString)
+
+
 class ScriptedNode:
     """Each request of an append runs the next step of `appends`, and commits if that returns. Each
     Tail takes the next list of `tails`, with messages and steps, and then stays silent."""
@@ -52,6 +98,8 @@ class ScriptedNode:
     def __init__(self) -> None:
         self.appends: collections.deque[Step] = collections.deque()
         self.tails: collections.deque[list[Any]] = collections.deque()
+        self.leads: queue.Queue[Talk] = queue.Queue()
+        self.manys: queue.Queue[Talk] = queue.Queue()
         self.has_stream = True
         # The method and the entries of each request.
         self.requests: list[tuple[str, list[Any]]] = []
@@ -71,6 +119,10 @@ class ScriptedNode:
                 "AppendBatch": unary(self._append),
                 "AppendStream": grpc.stream_stream_rpc_method_handler(self._stream),
                 "Tail": grpc.unary_stream_rpc_method_handler(self._tail),
+                "TailMany": _talks(self.manys, log_pb2.TailManyRequest, log_pb2.TailManyResponse),
+            }),
+            grpc.method_handlers_generic_handler("quorum.v1.LeadService", {
+                "Lead": _talks(self.leads, lead_pb2.LeadRequest, lead_pb2.LeadResponse),
             }),
         ])
         self.address = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"

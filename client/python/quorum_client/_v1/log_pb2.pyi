@@ -310,6 +310,49 @@ class TailResponse(_message.Message):
     last_epoch: int
     def __init__(self, records: _Optional[_Union[TailResponse.Records, _Mapping]] = ..., progress: _Optional[_Union[TailResponse.Progress, _Mapping]] = ..., reset: _Optional[_Union[TailResponse.Reset, _Mapping]] = ..., text_records: _Optional[_Union[TailResponse.TextRecords, _Mapping]] = ..., snapshot_piece: _Optional[_Union[TailResponse.SnapshotPiece, _Mapping]] = ..., snapshot_end: _Optional[_Union[TailResponse.SnapshotEnd, _Mapping]] = ..., resume_token: _Optional[bytes] = ..., last_epoch: _Optional[int] = ...) -> None: ...
 
+class TailManyRequest(_message.Message):
+    __slots__ = ("add", "remove", "progress_interval")
+    class Add(_message.Message):
+        __slots__ = ("id", "tail")
+        ID_FIELD_NUMBER: _ClassVar[int]
+        TAIL_FIELD_NUMBER: _ClassVar[int]
+        id: int
+        tail: TailRequest
+        def __init__(self, id: _Optional[int] = ..., tail: _Optional[_Union[TailRequest, _Mapping]] = ...) -> None: ...
+    ADD_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_INTERVAL_FIELD_NUMBER: _ClassVar[int]
+    add: _containers.RepeatedCompositeFieldContainer[TailManyRequest.Add]
+    remove: _containers.RepeatedScalarFieldContainer[int]
+    progress_interval: _duration_pb2.Duration
+    def __init__(self, add: _Optional[_Iterable[_Union[TailManyRequest.Add, _Mapping]]] = ..., remove: _Optional[_Iterable[int]] = ..., progress_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class TailManyResponse(_message.Message):
+    __slots__ = ("entries", "progress")
+    class Entry(_message.Message):
+        __slots__ = ("id", "topic", "partition", "response", "end")
+        ID_FIELD_NUMBER: _ClassVar[int]
+        TOPIC_FIELD_NUMBER: _ClassVar[int]
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        RESPONSE_FIELD_NUMBER: _ClassVar[int]
+        END_FIELD_NUMBER: _ClassVar[int]
+        id: int
+        topic: str
+        partition: int
+        response: TailResponse
+        end: _status_pb2.Status
+        def __init__(self, id: _Optional[int] = ..., topic: _Optional[str] = ..., partition: _Optional[int] = ..., response: _Optional[_Union[TailResponse, _Mapping]] = ..., end: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
+    class Progress(_message.Message):
+        __slots__ = ("open_tails",)
+        OPEN_TAILS_FIELD_NUMBER: _ClassVar[int]
+        open_tails: int
+        def __init__(self, open_tails: _Optional[int] = ...) -> None: ...
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    entries: _containers.RepeatedCompositeFieldContainer[TailManyResponse.Entry]
+    progress: TailManyResponse.Progress
+    def __init__(self, entries: _Optional[_Iterable[_Union[TailManyResponse.Entry, _Mapping]]] = ..., progress: _Optional[_Union[TailManyResponse.Progress, _Mapping]] = ...) -> None: ...
+
 class ReadRequest(_message.Message):
     __slots__ = ("topic", "partition", "offset", "earliest", "resume_token", "end_offset", "max_records", "max_bytes", "linearizable", "min_offset", "as_text", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "last_epoch")
     TOPIC_FIELD_NUMBER: _ClassVar[int]

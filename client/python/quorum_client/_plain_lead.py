@@ -1,0 +1,94 @@
+"""Lead for the plain interface: each shard's function has a thread."""
+
+import asyncio
+import contextlib
+import functools
+import inspect
+import threading
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future, wait
+
+from ._client import ClientCore
+from ._member import LeadOptions
+from ._shard import ShardBase, ShardCore
+from ._thread import LoopThread
+from ._values import Committed, Data, Headers, NewRecord
+
+_STOP_POLL_SECONDS = 0.1
+
+
+class Shard(ShardBase):
+    """A partition that this member owns, for one call of its function. Any thread may use it.
+
+    Each append is in the log once. After a successor's grant, the log refuses it with FencedError.
+    That error and an unknown outcome end the shard, and the partition is granted again.
+    """
+
+    def __init__(self, core: ShardCore, thread: LoopThread) -> None:
+        super().__init__(core)
+        self._thread = thread
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Waits until the function must return, and then gives True. False: the time is over."""
+        return self._core.ended.wait(timeout)
+
+    def put(self, key: Data, value: Data | None, *, headers: Headers = ()) -> Committed:
+        """Appends a record. The value None deletes the key. When this returns, the table has the
+        record, unless the shard has ended."""
+        return self.append_all([NewRecord(value, key, headers)])
+
+    def append_all(self, records: Iterable[NewRecord]) -> Committed:
+        """Like `put`, for several records. The log gets all of them in a row, or none."""
+        return self._thread.run(self._core.append(list(records)))
+
+
+async def _in_thread(
+    function: Callable[[Shard], object], thread: LoopThread, core: ShardCore
+) -> BaseException | None:
+    outcome: Future[BaseException | None] = Future()
+
+    def call() -> None:
+        try:
+            function(Shard(core, thread))
+        except BaseException as error:
+            outcome.set_result(error)
+        else:
+            outcome.set_result(None)
+
+    name = f"quorum-{core.topic}:{core.grant.partition}"
+    try:
+        threading.Thread(target=call, name=name, daemon=True).start()
+    except RuntimeError as error:
+        return error
+    done = asyncio.wrap_future(outcome)
+    while not done.done():
+        # A thread cannot be cancelled. It learns of the end from its shard.
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.wait([done])
+    return done.result()
+
+
+def lead(
+    client: ClientCore,
+    thread: LoopThread,
+    options: LeadOptions,
+    function: Callable[[Shard], object],
+    stop: threading.Event | None,
+) -> None:
+    if not callable(function) or inspect.iscoroutinefunction(function):
+        raise TypeError("function must be a plain function; for `async def`, use quorum_client.aio")
+    thread.check_may_wait()
+    member = client.member(options, functools.partial(_in_thread, function, thread))
+    running = asyncio.run_coroutine_threadsafe(client.run_member(member), thread.loop)
+    try:
+        while not running.done() and not (stop and stop.is_set()):
+            wait([running], _STOP_POLL_SECONDS)
+    finally:
+        # Also after Ctrl-C. A second one does not wait.
+        thread.loop.call_soon_threadsafe(member.leave)
+        try:
+            error = running.result()
+        finally:
+            thread.loop.call_soon_threadsafe(member.stop)
+    if error is not None:
+        raise error

@@ -1,0 +1,122 @@
+"""A member's Lead stream: it joins, sends heartbeats, and joins again after each failure."""
+
+import asyncio
+import collections
+import itertools
+import time
+from typing import Protocol
+
+import grpc
+
+from ._attempts import ATTEMPT_SECONDS, Attempts, Kind
+from ._duplex import Duplex
+from ._errors import Failure
+from ._link import LEAD
+from ._nodes import Nodes
+from ._table import ENDLESS_SECONDS
+from ._v1.lead_pb2 import LeadRequest, LeadResponse
+
+# The lease ends this early, for clocks that run at different rates.
+_LEASE_SHARE = 0.9
+_SILENT_STREAMS_MAX = 3
+_PASSING = ("MEMBER_EXPIRED", "REQUEST_TIMED_OUT", "INTERNAL")
+
+
+class Listener(Protocol):
+    def join_request(self) -> LeadRequest.Join: ...
+    def on_message(self, message: LeadResponse) -> None: ...
+    def on_lease(self, until: float) -> None: ...
+    def has_left(self) -> bool: ...
+
+
+class Session:
+    def __init__(self, nodes: Nodes, listener: Listener, timeout: float) -> None:
+        self._nodes = nodes
+        self._listener = listener
+        # Only the first join has a time limit.
+        self._attempts = Attempts(Kind.READ, timeout)
+        self._join_seconds = ATTEMPT_SECONDS
+        self._joined: Duplex[LeadResponse] | None = None
+        # The newest is last. To close a stream tells the coordinator that the member has ended, so
+        # silent ones stay open until a newer one has joined.
+        self._streams: collections.deque[Duplex[LeadResponse]] = collections.deque()
+        self._numbers = itertools.count(1)
+
+    def send(self, request: LeadRequest) -> bool:
+        """Returns False between two streams."""
+        if self._joined is not None:
+            self._joined.send(request)
+        return self._joined is not None
+
+    def close(self) -> None:
+        self._close_streams(keep=0)
+
+    async def run(self) -> None:
+        """Returns after the member has left, or raises an error that lasts."""
+        while True:
+            try:
+                with self._nodes.using(await self._nodes.acquire(self._attempts.left())) as link:
+                    self._close_streams(keep=_SILENT_STREAMS_MAX)
+                    self._streams.append(stream := Duplex(link, LEAD))
+                    await self._serve(stream, await self._join(stream))
+                if self._listener.has_left():
+                    return
+                raise Failure.lost("the coordinator has ended the stream")
+            except Failure as failure:
+                crowded = failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED and not failure.reason
+                if failure.reason in _PASSING or crowded:
+                    failure = Failure.lost(str(failure))
+                await self._nodes.pause(self._attempts, failure)
+
+    def _close_streams(self, keep: int) -> None:
+        for stream in list(self._streams):
+            if len(self._streams) > keep or not stream.is_open():
+                self._streams.remove(stream)
+                stream.close()
+
+    async def _join(self, stream: Duplex[LeadResponse]) -> LeadResponse:
+        join = self._listener.join_request()
+        join.cluster_id = self._nodes.cluster_id
+        stream.send(LeadRequest(join=join))
+        try:
+            answer = await stream.receive(min(self._join_seconds, self._attempts.left()))
+        except Failure as failure:
+            if failure.code is grpc.StatusCode.DEADLINE_EXCEEDED:
+                # A coordinator that is merely slow must get the time to check the claims.
+                self._join_seconds = min(2 * self._join_seconds, 4 * ATTEMPT_SECONDS)
+            raise
+        if answer is None or not answer.HasField("joined"):
+            raise Failure.lost("the stream did not begin with `joined`")
+        self._close_streams(keep=1)
+        self._attempts.restart(ENDLESS_SECONDS)
+        return answer
+
+    async def _serve(self, stream: Duplex[LeadResponse], first: LeadResponse) -> None:
+        timeout = first.joined.timeout.ToNanoseconds() / 1e9
+        interval = first.joined.heartbeat_interval.ToNanoseconds() / 1e9
+        self._join_seconds = min(timeout / 3, ATTEMPT_SECONDS)
+        sent_at: dict[int, float] = {}
+
+        async def beat() -> None:
+            while True:
+                sent_at[number := next(self._numbers)] = time.monotonic()
+                stream.send(LeadRequest(heartbeat=LeadRequest.Heartbeat(number=number)))
+                await asyncio.sleep(interval)
+
+        self._joined = stream
+        heart = asyncio.create_task(beat())
+        try:
+            self._listener.on_message(first)
+            heard_at = time.monotonic()
+            while message := await stream.receive(heard_at + timeout / 3 - time.monotonic()):
+                if not message.HasField("alive"):
+                    self._listener.on_message(message)
+                elif (answered := message.alive.number) in sent_at:
+                    heard_at = time.monotonic()
+                    self._attempts = Attempts(Kind.READ, ENDLESS_SECONDS)
+                    self._listener.on_lease(sent_at[answered] + _LEASE_SHARE * timeout)
+                    for number in [number for number in sent_at if number <= answered]:
+                        del sent_at[number]
+        finally:
+            self._joined = None
+            heart.cancel()

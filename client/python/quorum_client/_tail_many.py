@@ -1,0 +1,162 @@
+"""The tail of many partitions behind both interfaces."""
+
+import asyncio
+import collections
+import copy
+from collections.abc import Callable, Iterable, Mapping
+from typing import TypeAlias, TypeVar
+
+from ._cursor import Cursor
+from ._errors import QuorumError, closed
+from ._feeds import Feed, Feeds
+from ._nodes import Nodes
+from ._reader import Inbox, TailBase
+from ._values import Event, Position, Record, Start
+
+Taken = TypeVar("Taken")
+Starts: TypeAlias = Iterable[int] | Mapping[int, Start]
+
+
+class _Part(TailBase):
+    """One partition, which follows the rules of a single tail."""
+
+    def __init__(self, topic: str, partition: int, start: Start, follow: bool) -> None:
+        self.partition = partition
+        self.cursor = Cursor(topic, partition, start, follow)
+        self.inbox = Inbox()
+        self.feed: Feed | None = None
+        self.started = False
+        name = f"{topic}:{partition}"
+        super().__init__(self.inbox, name, self.cursor.position, start == "earliest")
+
+
+class ManyCore:
+    """One thread at a time may call `take`, `is_over` and `position`. All else runs in the loop."""
+
+    def __init__(self, nodes: Nodes, topic: str, follow: bool, timeout: float) -> None:
+        self.topic = topic
+        self._follow = follow
+        self._feeds = Feeds(nodes, timeout)
+        self._parts: dict[int, _Part] = {}
+        self._running: set[_Part] = set()
+        # A part enters after it has got its news, and may be here twice.
+        self._news: collections.deque[_Part] = collections.deque()
+        # Parts that have failed in `take`. Only the loop may remove their feeds.
+        self._failed: collections.deque[_Part] = collections.deque()
+        self._changed = asyncio.Event()
+        self._error: QuorumError | None = None
+        self._stopped = False
+
+    async def add(self, starts: Starts) -> None:
+        """Waits until the starts are fixed. A partition that fails reports that in `take`."""
+        if self._stopped:
+            raise self._error or closed("tail")
+        named: Mapping[int, Start]
+        named = starts if isinstance(starts, Mapping) else dict.fromkeys(starts, "earliest")
+        parts = [_Part(self.topic, index, start, self._follow) for index, start in named.items()]
+        await self.remove(named)
+        for part in parts:
+            self._start(part)
+        for part in parts:
+            while not part.started and part in self._running:
+                await self._wait()
+
+    async def remove(self, partitions: Iterable[int]) -> None:
+        for partition in partitions:
+            if partition in self._parts:
+                self._drop(self._parts[partition])
+        self._changed.set()
+
+    def stop(self, error: QuorumError | None = None) -> list[asyncio.Task[None]]:
+        if not self._stopped:
+            self._error, self._stopped = error, True
+        self._running.clear()
+        self._changed.set()
+        return self._feeds.close()
+
+    async def fill(self, seconds: float | None = None) -> None:
+        """Waits for news."""
+        while self._failed:
+            self._drop(self._failed.popleft())
+        if not self._news and not self.is_over():
+            try:
+                async with asyncio.timeout(seconds):
+                    await self._wait()
+            except TimeoutError:
+                return
+
+    def take_record(self) -> tuple[int, Record] | None:
+        return self._take(_Part._take_record)
+
+    def take_event(self) -> tuple[int, Event] | None:
+        return self._take(_Part._take_event)
+
+    def is_over(self) -> bool:
+        """Whether no event will come. Raises if the client was closed."""
+        if self._error is not None:
+            raise copy.copy(self._error)
+        return self._stopped or not (self._follow or self._running or self._news)
+
+    def position(self, partition: int) -> Position | None:
+        part = self._parts[partition]
+        part._settle()
+        return part.position
+
+    def _take(self, take: Callable[[_Part], Taken | None]) -> tuple[int, Taken] | None:
+        while self._news and not self._stopped:
+            part = self._news[0]
+            try:
+                if (taken := take(part)) is not None:
+                    return part.partition, taken
+                part._is_over()
+            except QuorumError as error:
+                part._closed = True
+                self._failed.append(part)
+                error.metadata["partition"] = str(part.partition)
+                raise
+            self._news.popleft()
+        return None
+
+    def _start(self, part: _Part) -> None:
+        def on_events(events: list[Event | Position]) -> None:
+            part.inbox.pending += events
+            self._tell(part)
+
+        def on_end(error: QuorumError | None) -> None:
+            part.inbox.error = error
+            part.inbox.ended = True
+            self._tell(part)
+            self._running.discard(part)
+
+        part.feed = Feed(part.cursor, on_events, on_end)
+        self._parts[part.partition] = part
+        self._running.add(part)
+        self._feeds.add(part.feed)
+
+    def _drop(self, part: _Part) -> None:
+        part._closed = True
+        self._running.discard(part)
+        if part.feed is not None:
+            self._feeds.remove(part.feed)
+
+    def _tell(self, part: _Part) -> None:
+        part.started = True
+        self._news.append(part)
+        self._feeds.wanted.clear()
+        self._changed.set()
+
+    async def _wait(self) -> None:
+        self._changed.clear()
+        self._feeds.wanted.set()
+        await self._changed.wait()
+
+
+class TailManyBase:
+    """The part of a tail of many partitions that needs no wait."""
+
+    def __init__(self, core: ManyCore) -> None:
+        self._core = core
+
+    def position(self, partition: int) -> Position | None:
+        """As `Tail.position`. It stays after the partition has ended, failed or was removed."""
+        return self._core.position(partition)
