@@ -964,3 +964,128 @@ class DescribeCallerResponse(_message.Message):
     certificate_expire_time: _timestamp_pb2.Timestamp
     certificate_start_time: _timestamp_pb2.Timestamp
     def __init__(self, principal: _Optional[str] = ..., grants: _Optional[_Iterable[_Union[AccessGrant, _Mapping]]] = ..., quota: _Optional[_Union[PrincipalQuota, _Mapping]] = ..., token_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_id: _Optional[int] = ..., tls_mode: _Optional[str] = ..., access_mode: _Optional[str] = ..., catalog_position: _Optional[int] = ..., certificate_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., certificate_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class DescribeNodeRequest(_message.Message):
+    __slots__ = ("cluster_id", "with_details")
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    WITH_DETAILS_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: str
+    with_details: bool
+    def __init__(self, cluster_id: _Optional[str] = ..., with_details: _Optional[bool] = ...) -> None: ...
+
+class DurationHistogram(_message.Message):
+    __slots__ = ("bound_seconds", "counts", "sum_seconds")
+    BOUND_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    COUNTS_FIELD_NUMBER: _ClassVar[int]
+    SUM_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    bound_seconds: _containers.RepeatedScalarFieldContainer[float]
+    counts: _containers.RepeatedScalarFieldContainer[int]
+    sum_seconds: float
+    def __init__(self, bound_seconds: _Optional[_Iterable[float]] = ..., counts: _Optional[_Iterable[int]] = ..., sum_seconds: _Optional[float] = ...) -> None: ...
+
+class DescribeNodeResponse(_message.Message):
+    __slots__ = ("cluster_id", "node_id", "directory_id", "incarnation", "software_version", "rack", "time", "start_time", "not_ready_reasons", "disk", "append_times", "appended_record_count", "appended_bytes", "open_tail_count", "replica_count", "leading_replica_count", "leaderless_replica_count", "quarantined_replica_count", "peers", "certificates", "credentials_stale", "suspected_bug_count", "details")
+    class Room(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        ROOM_UNSPECIFIED: _ClassVar[DescribeNodeResponse.Room]
+        ROOM_PLENTY: _ClassVar[DescribeNodeResponse.Room]
+        ROOM_LOW: _ClassVar[DescribeNodeResponse.Room]
+        ROOM_NONE: _ClassVar[DescribeNodeResponse.Room]
+    ROOM_UNSPECIFIED: DescribeNodeResponse.Room
+    ROOM_PLENTY: DescribeNodeResponse.Room
+    ROOM_LOW: DescribeNodeResponse.Room
+    ROOM_NONE: DescribeNodeResponse.Room
+    class Disk(_message.Message):
+        __slots__ = ("size_bytes", "free_bytes", "low_water_bytes", "room", "sync_times", "recent_sync_times", "sync_outstanding")
+        SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        LOW_WATER_BYTES_FIELD_NUMBER: _ClassVar[int]
+        ROOM_FIELD_NUMBER: _ClassVar[int]
+        SYNC_TIMES_FIELD_NUMBER: _ClassVar[int]
+        RECENT_SYNC_TIMES_FIELD_NUMBER: _ClassVar[int]
+        SYNC_OUTSTANDING_FIELD_NUMBER: _ClassVar[int]
+        size_bytes: int
+        free_bytes: int
+        low_water_bytes: int
+        room: DescribeNodeResponse.Room
+        sync_times: DurationHistogram
+        recent_sync_times: DurationHistogram
+        sync_outstanding: _duration_pb2.Duration
+        def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    class Peer(_message.Message):
+        __slots__ = ("node_id", "reached")
+        NODE_ID_FIELD_NUMBER: _ClassVar[int]
+        REACHED_FIELD_NUMBER: _ClassVar[int]
+        node_id: int
+        reached: bool
+        def __init__(self, node_id: _Optional[int] = ..., reached: _Optional[bool] = ...) -> None: ...
+    class Certificate(_message.Message):
+        __slots__ = ("file", "expire_time")
+        FILE_FIELD_NUMBER: _ClassVar[int]
+        EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
+        file: str
+        expire_time: _timestamp_pb2.Timestamp
+        def __init__(self, file: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    class Details(_message.Message):
+        __slots__ = ("flags", "metrics", "warnings")
+        class FlagsEntry(_message.Message):
+            __slots__ = ("key", "value")
+            KEY_FIELD_NUMBER: _ClassVar[int]
+            VALUE_FIELD_NUMBER: _ClassVar[int]
+            key: str
+            value: str
+            def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+        FLAGS_FIELD_NUMBER: _ClassVar[int]
+        METRICS_FIELD_NUMBER: _ClassVar[int]
+        WARNINGS_FIELD_NUMBER: _ClassVar[int]
+        flags: _containers.ScalarMap[str, str]
+        metrics: str
+        warnings: _containers.RepeatedScalarFieldContainer[str]
+        def __init__(self, flags: _Optional[_Mapping[str, str]] = ..., metrics: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    NODE_ID_FIELD_NUMBER: _ClassVar[int]
+    DIRECTORY_ID_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    SOFTWARE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    RACK_FIELD_NUMBER: _ClassVar[int]
+    TIME_FIELD_NUMBER: _ClassVar[int]
+    START_TIME_FIELD_NUMBER: _ClassVar[int]
+    NOT_READY_REASONS_FIELD_NUMBER: _ClassVar[int]
+    DISK_FIELD_NUMBER: _ClassVar[int]
+    APPEND_TIMES_FIELD_NUMBER: _ClassVar[int]
+    APPENDED_RECORD_COUNT_FIELD_NUMBER: _ClassVar[int]
+    APPENDED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    OPEN_TAIL_COUNT_FIELD_NUMBER: _ClassVar[int]
+    REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
+    LEADING_REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
+    LEADERLESS_REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
+    QUARANTINED_REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
+    PEERS_FIELD_NUMBER: _ClassVar[int]
+    CERTIFICATES_FIELD_NUMBER: _ClassVar[int]
+    CREDENTIALS_STALE_FIELD_NUMBER: _ClassVar[int]
+    SUSPECTED_BUG_COUNT_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: str
+    node_id: int
+    directory_id: str
+    incarnation: int
+    software_version: str
+    rack: str
+    time: _timestamp_pb2.Timestamp
+    start_time: _timestamp_pb2.Timestamp
+    not_ready_reasons: _containers.RepeatedScalarFieldContainer[str]
+    disk: DescribeNodeResponse.Disk
+    append_times: DurationHistogram
+    appended_record_count: int
+    appended_bytes: int
+    open_tail_count: int
+    replica_count: int
+    leading_replica_count: int
+    leaderless_replica_count: int
+    quarantined_replica_count: int
+    peers: _containers.RepeatedCompositeFieldContainer[DescribeNodeResponse.Peer]
+    certificates: _containers.RepeatedCompositeFieldContainer[DescribeNodeResponse.Certificate]
+    credentials_stale: bool
+    suspected_bug_count: int
+    details: DescribeNodeResponse.Details
+    def __init__(self, cluster_id: _Optional[str] = ..., node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., software_version: _Optional[str] = ..., rack: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., not_ready_reasons: _Optional[_Iterable[str]] = ..., disk: _Optional[_Union[DescribeNodeResponse.Disk, _Mapping]] = ..., append_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., appended_record_count: _Optional[int] = ..., appended_bytes: _Optional[int] = ..., open_tail_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., leading_replica_count: _Optional[int] = ..., leaderless_replica_count: _Optional[int] = ..., quarantined_replica_count: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[DescribeNodeResponse.Peer, _Mapping]]] = ..., certificates: _Optional[_Iterable[_Union[DescribeNodeResponse.Certificate, _Mapping]]] = ..., credentials_stale: _Optional[bool] = ..., suspected_bug_count: _Optional[int] = ..., details: _Optional[_Union[DescribeNodeResponse.Details, _Mapping]] = ...) -> None: ...
