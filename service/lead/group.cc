@@ -3,14 +3,17 @@
 #include "service/lead/group.h"
 
 #include <algorithm>
+#include <chrono>
 
 namespace quorum::lead {
 namespace {
 
+constexpr Duration kSlowestCall = std::chrono::seconds(8);
+
 // A call may take a fifth of the timeout, so that a claim survives a leader that is gone. Each
-// failure doubles that, up to three times, because a Bind that ends late gives no grant.
+// failure doubles that, because a Bind that ends late gives no grant.
 Duration LimitOfCall(Duration timeout, int failures) {
-  return timeout / 5 * (1 << std::min(failures, 3));
+  return std::min(timeout / 5 * (1 << failures), std::max(timeout / 5 * 4, kSlowestCall));
 }
 
 }  // namespace

@@ -1,0 +1,202 @@
+#include "tests/service/lead/stage.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "service/base/check.h"
+#include "service/base/overloaded.h"
+
+namespace quorum::lead {
+
+Stage::Stage(uint32_t partitions, const Settings& settings)
+    : partitions_(partitions), settings_(settings) {
+  Elect();
+}
+
+void Stage::Elect() {
+  if (coordinator_ != nullptr) Do(LeadershipEnded{});
+  held_.clear();
+  coordinator_ = std::make_unique<Coordinator>(partitions_, settings_, now_);
+}
+
+Actor& Stage::Start(const std::string& id, const std::string& group) {
+  Actor& actor = actors_.emplace_back();
+  actor.id = id;
+  actor.group = group;
+  actor.instance = actors_.size();
+  Rejoin(&actor);
+  return actor;
+}
+
+std::vector<Actor*> Stage::StartMany(int count) {
+  std::vector<Actor*> started;
+  for (int i = 0; i < count; ++i) started.push_back(&Start("m" + std::to_string(i)));
+  Pass(seconds(1));
+  return started;
+}
+
+void Stage::Rejoin(Actor* actor) {
+  actor->stream = ++last_stream_;
+  actor->joined = false;
+  actor->ended.reset();
+  actor->beats_at = kNever;
+  streams_[actor->stream] = actor;
+  Join join{actor->stream, actor->group, actor->id, actor->instance, "at " + actor->id};
+  for (const auto& [partition, holding] : actor->owns) join.claims.push_back(holding);
+  Do(join);
+}
+
+void Stage::Disconnect(Actor* actor, StreamGone::Cause cause) {
+  actor->joined = false;
+  actor->beats_at = kNever;
+  Do(StreamGone{actor->stream, cause});
+}
+
+void Stage::Do(Event event) {
+  events_.push_back(std::move(event));
+  Drain();
+}
+
+void Stage::Drain() {
+  for (; !events_.empty(); events_.pop_front()) {
+    ++steps;
+    for (const Effect& effect : coordinator_->Step(events_.front(), now_)) {
+      std::visit([this](const auto& kind) { Perform(kind); }, effect);
+    }
+    CHECK(coordinator_->wake_at() > now_) << "The coordinator would wake endlessly.";
+  }
+}
+
+void Stage::Pass(Duration time) {
+  const MonoTime end = now_ + time;
+  while (true) {
+    MonoTime next = coordinator_->wake_at();
+    for (const Actor& actor : actors_) next = std::min(next, actor.beats ? actor.beats_at : kNever);
+    if (next > end) break;
+    now_ = std::max(now_, next);
+    for (Actor& actor : actors_) {
+      if (!actor.beats || actor.beats_at > now_) continue;
+      actor.beats_at = now_ + settings_.heartbeat_interval();
+      Do(Heartbeat{actor.stream, ++actor.sent});
+    }
+    if (coordinator_->wake_at() <= now_) Do(TimePassed{});
+  }
+  now_ = end;
+}
+
+void Stage::Resume() {
+  for (const Effect& effect : std::exchange(held_, {})) {
+    if (const auto* prove = std::get_if<ProveLeadership>(&effect)) {
+      events_.emplace_back(RoundEnded{prove->round, !rounds_fail});
+    } else {
+      holds_binds = false;
+      Perform(std::get<Bind>(effect));
+    }
+  }
+  Drain();
+}
+
+void Stage::Perform(const Send& send) {
+  Actor& actor = *streams_.at(send.stream);
+  CHECK_EQ(send.stream, actor.stream);
+  CHECK_EQ(actor.joined, !std::holds_alternative<Joined>(send.message));
+  const auto on_joined = [&](const Joined& joined) {
+    actor.joined = true;
+    actor.beats_at = now_;
+    actor.losses += static_cast<int>(actor.owns.size() - joined.claims.size());
+    actor.owns.clear();
+    actor.reads.clear();
+    for (const Holding& holding : joined.claims) actor.owns[holding.partition] = holding;
+  };
+  const auto on_standby = [&](const Standby& standby) {
+    actor.reads.insert(standby.add.begin(), standby.add.end());
+    for (const uint32_t partition : standby.remove) actor.reads.erase(partition);
+    if (actor.answers_standby) events_.emplace_back(Ready{actor.stream, standby.add});
+  };
+  const auto on_grant = [&](const Grant& grant) {
+    for (const Grant::Partition& granted : grant.partitions) {
+      actor.owns[granted.holding.partition] = granted.holding;
+      ++actor.grants;
+      actor.warm_grants += static_cast<int>(actor.reads.erase(granted.holding.partition));
+    }
+  };
+  const auto on_revoke = [&](const Revoke& revoke) {
+    for (const Holding& holding : revoke.partitions) {
+      actor.revoked.insert(holding.partition);
+      if (actor.answers_revoke) actor.owns.erase(holding.partition);
+    }
+    if (actor.answers_revoke) events_.emplace_back(Release{actor.stream, revoke.partitions});
+  };
+  const auto on_lost = [&](const Lost& lost) {
+    for (const Holding& holding : lost.partitions) {
+      actor.losses += static_cast<int>(actor.owns.erase(holding.partition));
+    }
+  };
+  const auto on_alive = [&](const Alive& alive) { actor.answered = alive.number; };
+  std::visit(Overloaded{on_joined, on_standby, on_grant, on_revoke, on_lost, on_alive},
+             send.message);
+}
+
+void Stage::Perform(const EndStream& end) {
+  Actor& actor = *streams_.at(end.stream);
+  if (end.stream != actor.stream) {
+    CHECK(end.reason == EndStream::Reason::kSuperseded);
+    return;
+  }
+  actor.joined = false;
+  actor.ended = end.reason;
+  actor.beats_at = kNever;
+}
+
+void Stage::Perform(const ProveLeadership& prove) {
+  ++rounds;
+  if (holds_rounds) {
+    held_.emplace_back(prove);
+  } else {
+    events_.emplace_back(RoundEnded{prove.round, !rounds_fail});
+  }
+}
+
+void Stage::Perform(const AskBindings& ask) {
+  ++asks;
+  BindingsTold told{ask.group, ask.call, {}};
+  for (const uint32_t partition : ask.partitions) {
+    told.entries.push_back({partition, leaderless.count(partition) == 0});
+    const auto found = bindings_.find({ask.group, partition});
+    if (told.entries.back().answered && found != bindings_.end()) {
+      told.entries.back().binding = found->second;
+    }
+  }
+  events_.emplace_back(told);
+}
+
+void Stage::Perform(const Bind& bind) {
+  if (holds_binds) {
+    held_.emplace_back(bind);
+    return;
+  }
+  const bool lost = answers_to_lose > 0;
+  if (lost) --answers_to_lose;
+  BindEnded ended{bind.group, bind.call, {}};
+  for (const Bind::Entry& entry : bind.entries) {
+    ended.entries.push_back({entry.partition});
+    const auto found = bindings_.find({bind.group, entry.partition});
+    std::optional<Producer> present;
+    if (found != bindings_.end()) present = found->second.producer;
+    if (leaderless.count(entry.partition) > 0 || !(present == entry.replaces)) continue;
+    const Binding binding = Write(bind.group, entry.partition, entry.instance);
+    if (!lost) ended.entries.back().committed = binding;
+  }
+  events_.emplace_back(ended);
+}
+
+Binding Stage::Write(const std::string& group, uint32_t partition, uint64_t instance) {
+  Binding& binding = bindings_[{group, partition}];
+  binding = Binding{{7, binding.producer.epoch + 1}, instance, Offset(++writes), Epoch(1)};
+  return binding;
+}
+
+void Stage::InitProducer(uint32_t partition) { Write("lead", partition, 0); }
+
+}  // namespace quorum::lead
