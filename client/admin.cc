@@ -424,4 +424,10 @@ Result<v1::DescribeCallerResponse> Admin::DescribeCaller(CallOptions options) co
   return Read<v1::DescribeCallerResponse>(core_, v1::DescribeCallerRequest(), std::move(options));
 }
 
+Result<v1::DescribeNodeResponse> Admin::DescribeNode(bool with_details, CallOptions options) const {
+  v1::DescribeNodeRequest request;
+  request.set_with_details(with_details);
+  return Read<v1::DescribeNodeResponse>(core_, std::move(request), std::move(options));
+}
+
 }  // namespace quorum::client

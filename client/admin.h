@@ -249,6 +249,11 @@ class Admin {
   // Returns the principal of the caller and its grants, as one node sees them. It needs no grant.
   Result<v1::DescribeCallerResponse> DescribeCaller(CallOptions options = {}) const;
 
+  // The report of the node that answers. To choose the node, make the client with its address alone
+  // and with ClientOptions::direct. A node of an earlier release answers UNIMPLEMENTED.
+  Result<v1::DescribeNodeResponse> DescribeNode(bool with_details = false,
+                                                CallOptions options = {}) const;
+
  private:
   const std::shared_ptr<ClientCore> core_;
 };

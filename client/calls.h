@@ -52,6 +52,7 @@ QUORUM_PREPARE(DescribeCluster, admin)
 QUORUM_PREPARE(AlterAccess, admin)
 QUORUM_PREPARE(DescribeAccess, admin)
 QUORUM_PREPARE(DescribeCaller, admin)
+QUORUM_PREPARE(DescribeNode, admin)
 #undef QUORUM_PREPARE
 
 // Tells the server in the request how much time it may take. For requests with a field `timeout`.

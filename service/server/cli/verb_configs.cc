@@ -6,12 +6,14 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "service/base/text/shown.h"
 #include "service/server/cli/admin_flags.h"
 #include "service/server/cli/dev.h"
@@ -161,7 +163,20 @@ std::vector<Address> AddressesOfFlag(const std::string& list) {
 }
 
 // Leaves the advertised address empty if it is not given.
+// Ours, and those of libraries that were given. No flag holds a secret: some name files that do.
+std::map<std::string, std::string> FlagsAsText() {
+  std::vector<gflags::CommandLineFlagInfo> flags;
+  gflags::GetAllFlags(&flags);
+  std::map<std::string, std::string> values;
+  for (const gflags::CommandLineFlagInfo& flag : flags) {
+    if (flag.is_default && !absl::EndsWith(flag.filename, "service/server/cli/flags.cc")) continue;
+    values[absl::StrReplaceAll(flag.name, {{"_", "-"}})] = flag.current_value;
+  }
+  return values;
+}
+
 void ReadServeFlags(ServeConfig* config) {
+  config->flags = FlagsAsText();
   config->data_dir = FLAGS_data_dir;
   config->cluster_id = FLAGS_cluster_id;
   config->node = NodeId(static_cast<int32_t>(FLAGS_node_id));

@@ -152,6 +152,19 @@ bool HealthWatch::Update(HealthInputs inputs) {
   return became_ready;
 }
 
+size_t HealthWatch::CountUnreached() const {
+  std::set<NodeId> lost;
+  for (const auto& [node, reached] : reachable()) {
+    if (!reached) lost.insert(node);
+  }
+  if (lost.empty()) return 0;
+  const auto is_lost = [&lost](const ReplicaKey& key) { return lost.count(key.id) > 0; };
+  return CountPartitions(parts_.catalog, true, [&](const controller::PartitionView& partition) {
+    return std::all_of(partition.assignment.begin(), partition.assignment.end(), is_lost) &&
+           std::all_of(partition.leaving.begin(), partition.leaving.end(), is_lost);
+  });
+}
+
 // The events of Kubernetes show only that a probe has failed, so the log must have the reasons.
 void HealthWatch::TellWhyNotReady(MonoTime now) {
   const std::string why = parts_.health.WhyNotReady();

@@ -80,6 +80,9 @@ class HealthWatch {
   // For each other node, whether it has answered the last question of this one.
   std::map<NodeId, bool> reachable() const { return reachable_.Get(); }
 
+  // The partitions of the catalog whose replicas are all on nodes that this one does not reach.
+  size_t CountUnreached() const;
+
   // Asks no other node afterwards.
   void Shutdown() { poll_.Shutdown(); }
 

@@ -326,9 +326,10 @@ void AddState(const NodeStats& stats, Page* page) {
   }
   page->Gauge("quorum_quarantined_replicas", "Replicas that neither vote nor serve.");
   page->Row(Sum(stats, &ShardStats::quarantined));
-  page->Gauge("quorum_leaderless_partitions",
-              "Partitions whose voter on this node neither leads nor gets answers from a leader.");
-  page->Row(Sum(stats, &ShardStats::unled));
+  page->Gauge(
+      "quorum_leaderless_partitions",
+      "Partitions whose voter here hears no leader, or of which this node reaches no replica.");
+  page->Row(Sum(stats, &ShardStats::unled) + stats.unreached_partitions);
   page->Gauge("quorum_partitions_short_of_voters",
               "Partitions of the cluster with fewer live voters than voters or assigned replicas.");
   page->Row(stats.margin.short_of_voters);

@@ -34,12 +34,16 @@ struct NodeStats {
   double started_at = 0;
   std::vector<const ShardStats*> shards;
   storage::LogWriterThread::Counts writer;
+  // See RecentSyncs.
+  Histogram::Counts recent_syncs;
   MeterReadings meters;
   std::vector<transport::MethodReading> calls;
   // The open tails of all TailMany streams.
   uint64_t many_tails = 0;
   // See HealthWatch::reachable.
   std::map<NodeId, bool> reachable;
+  // See HealthWatch::CountUnreached.
+  size_t unreached_partitions = 0;
   // How long the present sync has taken so far.
   Duration sync_outstanding = Duration::zero();
   // How often the disk did not answer in time.
@@ -58,6 +62,8 @@ struct NodeStats {
   // The number of suspicious states that were logged (QUORUM_BUG).
   uint64_t bugs = 0;
   bool ready = false;
+  // See NodeHealth::WhyNotReady.
+  std::string why_not_ready;
   // The sum over all partitions of the cluster whose leaders have reported.
   transport::VoterMargin margin;
   // By this node's copy of the catalog: the partitions whose voters change, and this node's state.

@@ -1,17 +1,22 @@
 #include "service/server/node/front.h"
 
+#include <google/protobuf/util/time_util.h>
+
 #include <utility>
 #include <vector>
 
 #include "service/server/health/node_health.h"
+#include "service/server/health/node_report.h"
 #include "service/server/node/node_gate.h"
 #include "service/server/process/exit.h"
+#include "service/server/process/last_warnings.h"
 #include "service/server/process/loop_thread.h"
 #include "service/server/process/memory_limit.h"
 #include "service/transport/admin/admin_service.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/receiver.h"
 #include "service/transport/entrance/methods.h"
+#include "service/transport/listener/error_counts.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
 #include "service/transport/listener/reflection_service.h"
@@ -20,6 +25,7 @@
 #include "service/transport/peers/observer_service.h"
 #include "service/transport/peers/voter_service.h"
 #include "service/transport/routing/client_parts.h"
+#include "service/transport/runtime/call_meter.h"
 #include "storage/directory/worker_thread.h"
 
 namespace quorum::server {
@@ -67,6 +73,9 @@ struct Front::Impl {
         reflection_v1alpha(transport::ServiceNames()),
         security(parts.security),
         gate(MakeGate(parts)) {
+    admin_service.AddDescribeNode([this, config, stats = parts.stats](bool with_details) {
+      return Describe(config, stats(), with_details);
+    });
     if (gate == nullptr) return;
     for (transport::Service* service : Services()) gate->Guard(*service);
   }
@@ -82,6 +91,32 @@ struct Front::Impl {
     if (!started.ok()) return ConfigError(kPortInUse, std::string(started.status().message()));
     *listening = *std::move(started);
     return std::nullopt;
+  }
+
+  void AddStats(NodeStats* stats) const {
+    stats->errors = errors.Counts();
+    stats->calls = calls.Read();
+    stats->many_tails = client_parts.many_tails.load();
+    const transport::MemoryBudget& memory = client_parts.memory;
+    for (size_t i = 0; i < transport::kMemoryUses; ++i) {
+      const auto use = static_cast<transport::MemoryUse>(i);
+      stats->memory.push_back({transport::Name(use), memory.Held(use), memory.ShareOf(use)});
+    }
+    if (gate != nullptr) AddCounts(*gate, &stats->credentials.emplace(security->Stats()));
+  }
+
+  v1::DescribeNodeResponse Describe(const ServeConfig& config, NodeStats stats,
+                                    bool with_details) const {
+    AddStats(&stats);
+    v1::DescribeNodeResponse report = NodeReport(stats);
+    report.set_rack(config.rack);
+    if (with_details) {
+      *report.mutable_details() =
+          NodeDetails(stats, config.flags, LastWarnings::OfProcess().Read());
+    }
+    *report.mutable_time() =
+        google::protobuf::util::TimeUtil::MillisecondsToTimestamp(client_parts.clock.WallTimeMs());
+    return report;
   }
 
   transport::ErrorCounts errors;
@@ -135,18 +170,8 @@ void Front::SetHealth(const std::string& name, bool serving) {
   impl_->health_service.Set(name, serving);
 }
 
-const transport::ErrorCounts& Front::errors() const { return impl_->errors; }
-
-const transport::CallMeter& Front::calls() const { return impl_->calls; }
-
-size_t Front::many_tails() const { return impl_->client_parts.many_tails.load(); }
-
-const transport::MemoryBudget& Front::memory() const { return impl_->client_parts.memory; }
-
-std::optional<CredentialStats> Front::credentials() const {
-  if (impl_->gate == nullptr) return std::nullopt;
-  CredentialStats stats = impl_->security->Stats();
-  AddCounts(*impl_->gate, &stats);
+NodeStats Front::AddStats(NodeStats stats) const {
+  impl_->AddStats(&stats);
   return stats;
 }
 

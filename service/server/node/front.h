@@ -1,10 +1,11 @@
 // Front: the part of a node that answers gRPC calls: the listener, our own services, health and
 // reflection.
 //
-// Thread: Start, Drain and Shutdown from the owner's; SetHealth from any.
+// Thread: Start, Drain and Shutdown from the owner's; SetHealth and AddStats from any.
 
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,17 +14,14 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
-#include "service/server/health/credential_stats.h"
+#include "service/server/health/metrics.h"
 #include "service/server/node/node_security.h"
 #include "service/server/node/server_config.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/common/founding.h"
 #include "service/transport/common/leader_hints.h"
 #include "service/transport/common/peer_channels.h"
-#include "service/transport/listener/error_counts.h"
 #include "service/transport/peers/margin_report.h"
-#include "service/transport/routing/memory_budget.h"
-#include "service/transport/runtime/call_meter.h"
 #include "storage/api/recovery.h"
 
 namespace quorum::server {
@@ -43,6 +41,8 @@ class Front {
     const Clock& clock;
     // Null without TLS.
     NodeSecurity* security;
+    // The values of the node without those that AddStats adds. Any thread calls it.
+    std::function<NodeStats()> stats;
   };
 
   // Starts to answer calls. Returns PORT_IN_USE if an address cannot be bound.
@@ -56,15 +56,8 @@ class Front {
   // Sets the answer of grpc.health.v1 for a name (node_health.h).
   void SetHealth(const std::string& name, bool serving);
 
-  // The number of calls that were answered with an error.
-  const transport::ErrorCounts& errors() const;
-  const transport::CallMeter& calls() const;
-  // Absent without TLS.
-  std::optional<CredentialStats> credentials() const;
-  // The memory that calls of clients hold.
-  const transport::MemoryBudget& memory() const;
-  // The open tails of all TailMany streams.
-  size_t many_tails() const;
+  // Adds the calls, their errors and memory, and the credentials.
+  NodeStats AddStats(NodeStats stats) const;
 
   // From now on, new calls of clients are refused, and calls that wait give up.
   void Drain();

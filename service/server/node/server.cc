@@ -32,6 +32,7 @@
 #include "service/server/health/http_pages.h"
 #include "service/server/health/metrics.h"
 #include "service/server/health/node_health.h"
+#include "service/server/health/recent_syncs.h"
 #include "service/server/health/shard_pool.h"
 #include "service/server/health/stop_reasons.h"
 #include "service/server/node/fence.h"
@@ -158,6 +159,7 @@ struct Server::Node {
   transport::VoterMarginBoard margins{clock};
   Board<storage::DiskUse> disk_use;
   Board<storage::EngineBacklog> backlog;
+  RecentSyncs recent_syncs;
   NodeHealth health;
   std::unique_ptr<HealthWatch> health_watch;
 
@@ -354,16 +356,17 @@ void Server::Node::OpenReplicas() {
 }
 
 std::optional<FatalError> Server::Node::Listen() {
-  return Front::Start(config,
-                      Front::Parts{identity(), *shards, controller->view(), *controller, hints,
-                                   channels, founding, margins, clock, security.get()},
-                      &front);
+  return Front::Start(
+      config,
+      Front::Parts{identity(), *shards, controller->view(), *controller, hints, channels, founding,
+                   margins, clock, security.get(), [this] { return Stats(); }},
+      &front);
 }
 
 std::optional<FatalError> Server::Node::StartPages() {
   if (config.http_address.empty()) return std::nullopt;
   HttpPages::Pages made = HealthPages(health);
-  made["/metrics"] = [this] { return HttpAnswer{200, MetricsPage(Stats())}; };
+  made["/metrics"] = [this] { return HttpAnswer{200, MetricsPage(front->AddStats(Stats()))}; };
   return HttpPages::Start(config.http_address, std::move(made), &pages);
 }
 
@@ -401,6 +404,7 @@ MonoTime Server::Node::KeepFiles() {
 
 MonoTime Server::Node::KeepHouse() {
   watchdog->Tell();
+  recent_syncs.Note(clock.Now(), store->writer()->counts().sync_times);
   UpdateHealth();
   LookForLeader();
   const bool starts = !health.was_ready() && clock.Now() - started < kQuickStartTime;
@@ -480,8 +484,10 @@ NodeStats Server::Node::Stats() const {
   stats.started_at = static_cast<double>(started_wall_ms) / 1000;
   stats.shards = shards->stats();
   stats.writer = store->writer()->counts();
+  stats.recent_syncs = recent_syncs.Read();
   stats.meters = shards->meters().Read(NamesIn(controller->view()));
   stats.reachable = health_watch->reachable();
+  stats.unreached_partitions = health_watch->CountUnreached();
   stats.sync_outstanding = syncs.Outstanding(clock.Now());
   stats.backlog = backlog.Get();
   stats.disk_stalls = watchdog->stalls();
@@ -493,17 +499,7 @@ NodeStats Server::Node::Stats() const {
   stats.founding_number = controller->view().FoundingNumber();
   stats.bugs = BugCount().load();
   stats.ready = health.ready();
-  if (front != nullptr) {
-    stats.errors = front->errors().Counts();
-    stats.credentials = front->credentials();
-    stats.calls = front->calls().Read();
-    stats.many_tails = front->many_tails();
-    const transport::MemoryBudget& memory = front->memory();
-    for (size_t i = 0; i < transport::kMemoryUses; ++i) {
-      const auto use = static_cast<transport::MemoryUse>(i);
-      stats.memory.push_back({transport::Name(use), memory.Held(use), memory.ShareOf(use)});
-    }
-  }
+  stats.why_not_ready = health.WhyNotReady();
   stats.margin = health_watch->margin();
   stats.stoppable = health.stoppable();
   stats.has_met_cluster = HasMetCluster();

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -99,6 +100,8 @@ struct ServeConfig {
   // Path of the JSON-lines trace; empty for none.
   std::string trace_file;
   uint64_t seed = 0;
+  // The flags as text, by their names without dashes in front. Only for bug reports.
+  std::map<std::string, std::string> flags;
 };
 
 struct FormatConfig {

@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/grpc_version/grpc_log.h"
 #include "service/base/system_clock.h"
+#include "service/server/process/last_warnings.h"
 #include "service/server/process/line_limit.h"
 #include "service/server/process/log_format.h"
 
@@ -191,6 +192,9 @@ void LogOutput::send(google::LogSeverity severity, const char* /*full_filename*/
   std::string text = LineOfLog(severity, base_filename, line, time, {message, message_size});
   const bool fatal = severity == google::GLOG_FATAL;
   if (fatal) fatal_ = true;
+  if (severity >= google::GLOG_WARNING) {
+    LastWarnings::OfProcess().Note({message, message_size}, text);
+  }
   MutexLock lock(&mutex_);
   if (!fatal && queued_bytes_ + text.size() > queued_bytes_max_) {
     ++g_dropped;

@@ -6,6 +6,9 @@
 
 #pragma once
 
+#include <functional>
+
+#include "quorum/v1/admin.pb.h"
 #include "service/transport/routing/client_parts.h"
 #include "service/transport/routing/client_service.h"
 
@@ -15,6 +18,9 @@ class AdminService : public ClientService {
  public:
   // `parts` must outlive the gRPC server.
   explicit AdminService(ClientParts& parts);
+
+  // Adds DescribeNode, whose facts only the layer above knows. `report` runs on a worker.
+  void AddDescribeNode(std::function<v1::DescribeNodeResponse(bool with_details)> report);
 };
 
 }  // namespace quorum::transport

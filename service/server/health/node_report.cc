@@ -1,0 +1,125 @@
+#include "service/server/health/node_report.h"
+
+#include <google/protobuf/util/time_util.h>
+
+#include <chrono>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+
+#include "absl/strings/str_split.h"
+#include "service/base/text/shown.h"
+#include "service/server/process/version.h"
+
+namespace quorum::server {
+namespace {
+
+using google::protobuf::util::TimeUtil;
+using NodeAnswer = v1::DescribeNodeResponse;
+
+// Paths and old cluster ids may be any bytes, and a client refuses a string that is not UTF-8.
+std::string ReportedText(absl::string_view bytes) {
+  return text::IsUtf8(bytes) ? std::string(bytes) : text::Escaped(bytes);
+}
+
+void ReportTimes(const Histogram::Counts& counts, v1::DurationHistogram* times) {
+  for (size_t i = 0; i < Histogram::kBounds; ++i) {
+    times->add_bound_seconds(std::chrono::duration<double>(Histogram::Bound(i)).count());
+  }
+  for (const uint64_t count : counts.buckets) times->add_counts(count);
+  times->set_sum_seconds(counts.seconds);
+}
+
+NodeAnswer::Room ReportedRoom(shard::DiskRoom room) {
+  switch (room) {
+    case shard::DiskRoom::kPlenty:
+      return NodeAnswer::ROOM_PLENTY;
+    case shard::DiskRoom::kLow:
+      return NodeAnswer::ROOM_LOW;
+    case shard::DiskRoom::kNone:
+      return NodeAnswer::ROOM_NONE;
+  }
+  return NodeAnswer::ROOM_UNSPECIFIED;
+}
+
+void ReportDisk(const NodeStats& stats, NodeAnswer::Disk* disk) {
+  disk->set_size_bytes(stats.disk_space.size);
+  disk->set_free_bytes(stats.disk_space.free);
+  disk->set_low_water_bytes(stats.disk_low_water_mark);
+  disk->set_room(ReportedRoom(stats.disk_room));
+  ReportTimes(stats.writer.sync_times, disk->mutable_sync_times());
+  ReportTimes(stats.recent_syncs, disk->mutable_recent_sync_times());
+  *disk->mutable_sync_outstanding() =
+      TimeUtil::NanosecondsToDuration(stats.sync_outstanding.count());
+}
+
+void ReportWork(const NodeStats& stats, NodeAnswer* report) {
+  ReportTimes(stats.meters.stages[static_cast<size_t>(shard::AppendStage::kWhole)],
+              report->mutable_append_times());
+  for (const ShardStats* shard : stats.shards) {
+    report->set_appended_record_count(report->appended_record_count() + shard->appended_records);
+    report->set_appended_bytes(report->appended_bytes() + shard->appended_bytes);
+    report->set_replica_count(report->replica_count() + shard->replicas);
+    report->set_leaderless_replica_count(report->leaderless_replica_count() + shard->unled);
+    report->set_quarantined_replica_count(report->quarantined_replica_count() + shard->quarantined);
+    for (size_t i = 0; i < kRoles.size(); ++i) {
+      if (kRoles[i] != raft::RoleKind::kLeader) continue;
+      report->set_leading_replica_count(report->leading_replica_count() + shard->roles[i]);
+    }
+  }
+  uint64_t tails = stats.many_tails;
+  for (const transport::MethodReading& row : stats.calls) {
+    if (row.method == "quorum.v1.LogService/Tail") tails += row.open;
+  }
+  report->set_open_tail_count(tails);
+}
+
+void ReportCredentials(const CredentialStats& credentials, NodeAnswer* report) {
+  report->set_credentials_stale(credentials.stale);
+  for (const auto& [path, end] : credentials.ends) {
+    NodeAnswer::Certificate* certificate = report->add_certificates();
+    certificate->set_file(ReportedText(path));
+    certificate->mutable_expire_time()->set_seconds(end);
+  }
+}
+
+}  // namespace
+
+v1::DescribeNodeResponse NodeReport(const NodeStats& stats) {
+  NodeAnswer report;
+  report.set_cluster_id(ReportedText(stats.cluster_id));
+  report.set_node_id(stats.self.id.value());
+  report.set_directory_id(stats.self.directory.ToString());
+  report.set_incarnation(stats.incarnation.value());
+  report.set_software_version(kSoftwareVersion);
+  *report.mutable_start_time() =
+      TimeUtil::MillisecondsToTimestamp(std::llround(stats.started_at * 1000));
+  if (!stats.ready) {
+    for (const auto line : absl::StrSplit(stats.why_not_ready, '\n', absl::SkipEmpty())) {
+      report.add_not_ready_reasons(ReportedText(line));
+    }
+    if (report.not_ready_reasons().empty()) report.add_not_ready_reasons("the node is starting");
+  }
+  ReportDisk(stats, report.mutable_disk());
+  ReportWork(stats, &report);
+  for (const auto& [node, reached] : stats.reachable) {
+    NodeAnswer::Peer* peer = report.add_peers();
+    peer->set_node_id(node.value());
+    peer->set_reached(reached);
+  }
+  if (stats.credentials.has_value()) ReportCredentials(*stats.credentials, &report);
+  report.set_suspected_bug_count(stats.bugs);
+  return report;
+}
+
+v1::DescribeNodeResponse::Details NodeDetails(const NodeStats& stats,
+                                              const std::map<std::string, std::string>& flags,
+                                              const std::vector<std::string>& warnings) {
+  NodeAnswer::Details details;
+  for (const auto& [name, value] : flags) (*details.mutable_flags())[name] = ReportedText(value);
+  details.set_metrics(ReportedText(MetricsPage(stats)));
+  for (const std::string& line : warnings) details.add_warnings(ReportedText(line));
+  return details;
+}
+
+}  // namespace quorum::server
