@@ -17,6 +17,7 @@
 
 #include "client/partition_name.h"
 #include "client/quorumctl/completion.h"
+#include "client/quorumctl/diagnosis_commands.h"
 #include "client/quorumctl/exit_code.h"
 #include "client/quorumctl/security_commands.h"
 #include "client/tail_spec.h"
@@ -311,7 +312,7 @@ using Command =
                  SnapshotDownload, Backup, Verify, Restore, RecoverPlan, QuorumAlter, ChangeVoter,
                  NodeDrain, NodeRemove, NodePrepareStop, ClusterResize, TopicApply, BackupInto,
                  Completion, Suggest, CertsIssue, CertsCheck, AccessChange, AccessList,
-                 AccessWhoami, AccessApply, TokenNew, TokenCreate, ContextVerb>;
+                 AccessWhoami, AccessApply, TokenNew, TokenCreate, ContextVerb, Doctor, Bench>;
 
 // The output format.
 enum class Format { kTable, kJson, kJsonText, kRaw };

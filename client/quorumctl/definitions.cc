@@ -122,6 +122,7 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
   DefineBackups();
   DefineRecovery();
   DefineClusterVerbs();
+  DefineDiagnosis();
   DefineCerts();
   DefineAccess();
   DefineQuotas();

@@ -42,6 +42,8 @@ struct Words {
   std::string role;
   std::string write_rate;
   std::string read_rate;
+  std::string duration;
+  std::string size;
   // For options whose values are taken from WordsRead.
   std::string unread;
   std::vector<std::string> config;
@@ -55,6 +57,7 @@ struct Words {
   uint32_t batch = 1;
   uint32_t keep = 0;
   uint32_t calls = 0;
+  uint32_t writers = 0;
   int32_t days = 365;
   int64_t max_records = 0;
   int64_t last = 0;
@@ -125,6 +128,7 @@ class Definitions {
   void DefineBackups();
   void DefineRecovery();
   void DefineConnection();
+  void DefineDiagnosis();
   void DefineCerts();
   void DefineAccess();
   void DefineQuotas();

@@ -28,8 +28,10 @@ enum class ExitCode : int {
   kUnknown = 6,
   // The caller is not authenticated, or lacks a grant. The append or the change was not done.
   kDenied = 7,
-  // For status: a partition has no leader.
+  // For status: a partition has no leader. For doctor: it has found a problem.
   kUnhealthy = 10,
+  // For doctor: it has found no problem, but could not make all checks.
+  kIncomplete = 11,
 };
 
 // The exit code for a failed call of this kind. Not for appends.

@@ -31,7 +31,8 @@ Exit codes:
   6  unknown: the append or change may have been done; check that before you repeat it
   7  not authenticated, or a grant is missing; the append or change was not done
      (for an input of several records, 3 to 7 are about the first one that was not committed)
- 10  for status: a partition has no leader)";
+ 10  for status: a partition has no leader; for doctor: it has found a problem
+ 11  for doctor: it has found no problem, but could not make all checks)";
 
 inline constexpr char kTopicHelp[] = R"(Create, change, trim, delete, list and describe topics.
 

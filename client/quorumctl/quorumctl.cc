@@ -42,7 +42,7 @@ Need NeedOf(const Command& command) {
         kIsOneOf<C, QuorumAlter, ChangeVoter, NodeDrain, NodeRemove, Elect, ElectAll,
                  NodePrepareStop, ClusterResize, ClusterUpgrade, ReplicaRefill>;
     if (operates) return Need{v1::ACCESS_ROLE_OPERATE};
-    return kIsOneOf<C, Status> ? Need{v1::ACCESS_ROLE_OBSERVE} : Need{};
+    return kIsOneOf<C, Status, Doctor> ? Need{v1::ACCESS_ROLE_OBSERVE} : Need{};
   };
   return std::visit(Overloaded{of_append, of_others,
                                [](const Tail& c) {

@@ -31,6 +31,7 @@ std::string Verdict(ExitCode code) {
     case ExitCode::kFailed:
     case ExitCode::kUsage:
     case ExitCode::kUnhealthy:
+    case ExitCode::kIncomplete:
       return "failed";
   }
   return "failed";

@@ -29,8 +29,9 @@ int FinishOutput(int code, text::CheckedOutput* output, const Streams& streams) 
       "make room, or write to another place; an append or a change is not undone",
       streams.err_has_colour);
   // The other codes tell a script what has happened to its records, which matters more.
-  const bool keeps_code =
-      code != static_cast<int>(ExitCode::kDone) && code != static_cast<int>(ExitCode::kUnhealthy);
+  const bool keeps_code = code != static_cast<int>(ExitCode::kDone) &&
+                          code != static_cast<int>(ExitCode::kUnhealthy) &&
+                          code != static_cast<int>(ExitCode::kIncomplete);
   return keeps_code ? code : static_cast<int>(ExitCode::kFailed);
 }
 

@@ -27,6 +27,8 @@ ExitCode RunVerb(const ClusterDescribe& command, Session& session);
 ExitCode RunVerb(const Elect& command, Session& session);
 ExitCode RunVerb(const ElectAll& command, Session& session);
 ExitCode RunVerb(const Status& command, Session& session);
+ExitCode RunVerb(const Doctor& command, Session& session);
+ExitCode RunVerb(const Bench& command, Session& session);
 ExitCode RunVerb(const TopicAlter& command, Session& session);
 ExitCode RunVerb(const TopicTrim& command, Session& session);
 ExitCode RunVerb(const ClusterUpgrade& command, Session& session);

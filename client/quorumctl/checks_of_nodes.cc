@@ -1,0 +1,272 @@
+// The checks that judge the reports of single nodes. Their limits for room and certificates are
+// those of deploy/chart/monitoring/rules.yaml.
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <cstddef>
+#include <map>
+#include <numeric>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "client/quorumctl/checks.h"
+#include "service/base/tls/certificate.h"
+#include "service/base/tls/tls_files.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr double kClockApartSeconds = 1;
+// From here on, retention by time stops (the alarm clocks_disagree).
+constexpr double kClockFarApartSeconds = 600;
+
+// A sync is slow above the first time. Above the second one, it is slow if the other nodes are
+// faster by the factor.
+constexpr double kSlowSyncSeconds = 0.128;
+constexpr double kSuspectSyncSeconds = 0.032;
+constexpr double kSuspectSyncFactor = 8;
+// With fewer syncs, a single slow one would decide.
+constexpr uint64_t kJudgedSyncsMin = 4;
+// The default of --fetch-timeout-ms, after which a node hands over its leaderships.
+constexpr int64_t kHangingSyncSeconds = 2;
+
+constexpr double kCertificateEndsSeconds = 2 * 86400;
+constexpr double kCertificateEndsSoonSeconds = 7 * 86400;
+
+// The lower one of an even number. `values` is not empty.
+double MiddleValue(std::vector<double> values) {
+  std::sort(values.begin(), values.end());
+  return values[(values.size() - 1) / 2];
+}
+
+double InSeconds(Duration time) { return std::chrono::duration<double>(time).count(); }
+
+std::string AheadOrBehind(double seconds) {
+  return absl::StrCat(RoughTime(std::abs(seconds)), seconds > 0 ? " ahead of" : " behind");
+}
+
+// A finding about one node, whose summary begins with the node's name.
+Finding& AddAbout(const SurveyedNode& node, Severity severity, const char* check,
+                  const std::string& summary, Findings* found) {
+  Finding& finding = found->emplace_back();
+  finding.severity = severity;
+  finding.check = check;
+  finding.nodes = {node.entry.node_id()};
+  finding.summary = absl::StrCat("node ", node.entry.node_id(), ": ", summary);
+  return finding;
+}
+
+std::optional<Finding> JudgeCertificate(const std::string& file, int64_t end_ms, int64_t now_ms) {
+  const double left = static_cast<double>(end_ms - now_ms) / 1000;
+  if (left >= kCertificateEndsSoonSeconds) return std::nullopt;
+  Finding finding;
+  finding.severity = left < kCertificateEndsSeconds ? Severity::kCritical : Severity::kWarning;
+  finding.check = "certificates";
+  finding.summary = absl::StrCat("the certificate ", file,
+                                 left > 0 ? " ends in " + RoughTime(left) + "," : " has ended",
+                                 " at ", tls::ShownTime(end_ms));
+  finding.advice = "replace the file, because new connections fail after its end";
+  finding.heading = "A certificate ends";
+  return finding;
+}
+
+void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* found) {
+  for (const auto& certificate : node.report->certificates()) {
+    std::optional<Finding> finding =
+        JudgeCertificate(certificate.file(), 1000 * certificate.expire_time().seconds(), now_ms);
+    if (!finding.has_value()) continue;
+    finding->nodes = {node.entry.node_id()};
+    finding->summary.insert(0, absl::StrCat("node ", node.entry.node_id(), ": "));
+    finding->advice += "; the node needs no restart";
+    if (absl::EndsWith(certificate.file(), tls::kCertificateFile)) {
+      finding->command =
+          absl::StrCat("quorumctl certs node ", node.entry.node_id(), " --dir=pki --renew");
+    }
+    found->push_back(*std::move(finding));
+  }
+  if (!node.report->credentials_stale()) return;
+  Finding& stale = AddAbout(node, Severity::kWarning, "certificates",
+                            "it has refused new TLS or JWKS files, and uses the old ones", found);
+  stale.advice = "correct the file that its log names, or the node will not start again";
+  stale.heading = "New credentials are not used";
+}
+
+}  // namespace
+
+std::optional<double> RecentSyncSeconds(const SurveyedNode& node) {
+  if (!node.report.has_value()) return std::nullopt;
+  const v1::DurationHistogram& times = node.report->disk().recent_sync_times();
+  const uint64_t syncs = std::accumulate(times.counts().begin(), times.counts().end(), uint64_t{0});
+  return syncs < kJudgedSyncsMin ? std::nullopt : QuantileOf(times, 0.75);
+}
+
+void CheckVersions(const Survey& survey, Findings* found) {
+  std::map<std::string, std::set<int32_t>> by_version;
+  std::optional<uint32_t> level_of_all;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (node.entry.drained() && !SeemsToRun(survey, node)) continue;
+    if (!node.version().empty()) by_version[node.version()].insert(node.entry.node_id());
+    level_of_all = std::min(level_of_all.value_or(UINT32_MAX), node.entry.format_level_max());
+  }
+  Finding finding;
+  finding.check = "versions";
+  finding.heading = "An upgrade is not finished";
+  if (by_version.size() > 1) {
+    const auto name = [](std::string* out, const auto& entry) {
+      absl::StrAppend(out, entry.first, " on ", NodesNamed(entry.second));
+    };
+    finding.summary = "the versions differ: " + absl::StrJoin(by_version, "; ", name);
+    finding.advice = "install one version on all nodes, one node at a time";
+    found->push_back(finding);
+  } else if (level_of_all.value_or(0) > survey.cluster.format_level() &&
+             survey.cluster.has_controller_id()) {
+    finding.severity = Severity::kNote;
+    finding.summary = absl::StrCat("the cluster has format level ", survey.cluster.format_level(),
+                                   ", and all nodes support ", *level_of_all);
+    finding.advice = "finish the upgrade when you no longer need the way back";
+    finding.command = "quorumctl cluster upgrade";
+    found->push_back(finding);
+  }
+}
+
+// The clock in the middle counts as right, because that of this machine may be the wrong one.
+void CheckClocks(const Survey& survey, Findings* found) {
+  std::vector<std::pair<Duration, Duration>> clocks;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (node.report.has_value()) clocks.emplace_back(node.clock_offset, node.clock_doubt);
+  }
+  if (clocks.size() % 2 == 0) clocks.emplace_back(Duration::zero(), Duration::zero());
+  std::sort(clocks.begin(), clocks.end());
+  const auto [middle, doubt] = clocks[clocks.size() / 2];
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const double apart = InSeconds(node.clock_offset - middle);
+    const double at_least = std::abs(apart) - InSeconds(node.clock_doubt + doubt);
+    if (at_least <= kClockApartSeconds) continue;
+    Finding& finding = AddAbout(
+        node, at_least > kClockFarApartSeconds ? Severity::kCritical : Severity::kWarning, "clocks",
+        absl::StrCat("its clock is ", AheadOrBehind(apart), " the others"), found);
+    finding.advice = "synchronise it: times of records, retention and tokens depend on it";
+    finding.heading = "A clock is wrong";
+  }
+  if (std::abs(InSeconds(middle)) - InSeconds(doubt) <= kClockApartSeconds) return;
+  Finding& own = found->emplace_back();
+  own.severity = Severity::kNote;
+  own.check = "clocks";
+  own.summary = absl::StrCat("the clock of this machine is ", AheadOrBehind(-InSeconds(middle)),
+                             " the nodes");
+  own.advice = "find out which side is wrong, and synchronise it";
+  own.heading = "A clock is wrong";
+}
+
+void CheckSyncs(const Survey& survey, Findings* found) {
+  std::map<int32_t, double> times;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (const auto time = RecentSyncSeconds(node)) times[node.entry.node_id()] = *time;
+  }
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    std::vector<double> others;
+    for (const auto& [id, time] : times) {
+      if (id != node.entry.node_id()) others.push_back(time);
+    }
+    const double own = RecentSyncSeconds(node).value_or(0);
+    const double usual = others.empty() ? own : MiddleValue(others);
+    const int64_t outstanding = node.report->disk().sync_outstanding().seconds();
+    if (outstanding >= kHangingSyncSeconds) {
+      AddAbout(node, Severity::kCritical, "syncs",
+               absl::StrCat("its disk hangs: a sync has taken ", outstanding, " s so far"), found);
+    } else if (own > kSlowSyncSeconds ||
+               (own > kSuspectSyncSeconds && own > kSuspectSyncFactor * usual)) {
+      AddAbout(node, Severity::kWarning, "syncs",
+               absl::StrCat("its disk is slow: recent syncs take about ", RoughTime(own),
+                            others.empty() ? "" : ", and on the other nodes " + RoughTime(usual)),
+               found);
+    } else {
+      continue;
+    }
+    found->back().advice =
+        "look for other programs on that disk and for a used-up quota, or move the replicas away";
+    found->back().command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
+    found->back().heading = "A disk is slow";
+  }
+}
+
+void CheckRoom(const Survey& survey, Findings* found) {
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const v1::DescribeNodeResponse::Disk& disk = node.report->disk();
+    const auto free = static_cast<double>(disk.free_bytes());
+    const auto size = static_cast<double>(disk.size_bytes());
+    const std::string numbers =
+        absl::StrCat(RoughSize(free), " of ", RoughSize(size), " are free, and it needs ",
+                     RoughSize(static_cast<double>(disk.low_water_bytes())));
+    if (disk.room() == v1::DescribeNodeResponse::ROOM_NONE) {
+      AddAbout(node, Severity::kCritical, "room",
+               "its disk is full and takes no records: " + numbers, found);
+    } else if (disk.room() == v1::DescribeNodeResponse::ROOM_LOW) {
+      AddAbout(node, Severity::kCritical, "room", "its disk is nearly full: " + numbers, found);
+    } else if (free < size / 10) {
+      // A tenth of a large disk may last for months.
+      const bool soon = disk.free_bytes() / 2 < disk.low_water_bytes();
+      AddAbout(node, soon ? Severity::kWarning : Severity::kNote, "room",
+               "its disk is filling: " + numbers, found);
+    } else {
+      continue;
+    }
+    found->back().advice =
+        "enlarge the disk, delete or trim topics, or move the replicas to nodes with room";
+    found->back().command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
+    found->back().heading = "STORAGE_FULL";
+  }
+}
+
+void CheckCertificates(const Survey& survey, Findings* found) {
+  for (const SurveyedNode& node : survey.nodes) {
+    if (node.report.has_value()) CheckCertificatesOf(node, survey.taken_ms, found);
+  }
+  if (!survey.own_certificate.has_value()) return;
+  const auto& [file, end_ms] = *survey.own_certificate;
+  if (std::optional<Finding> finding = JudgeCertificate(file, end_ms, survey.taken_ms)) {
+    // The cluster is sound, and a person's certificate may be short-lived on purpose.
+    finding->severity = Severity::kNote;
+    finding->summary.insert(0, "this machine: ");
+    found->push_back(*std::move(finding));
+  }
+}
+
+void CheckReadiness(const Survey& survey, Findings* found) {
+  std::set<int32_t> explained;
+  for (const Finding& finding : *found) {
+    const bool is_cause = finding.check == "room" || finding.check == "links";
+    if (is_cause && finding.severity <= Severity::kWarning) {
+      explained.insert(finding.nodes.begin(), finding.nodes.end());
+    }
+  }
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const v1::DescribeNodeResponse& report = *node.report;
+    const bool damaged = report.quarantined_replica_count() > 0;
+    if (damaged ||
+        (report.not_ready_reasons_size() > 0 && explained.count(report.node_id()) == 0)) {
+      Finding& finding =
+          AddAbout(node, damaged ? Severity::kCritical : Severity::kWarning, "nodes",
+                   "it is not ready: " + absl::StrJoin(report.not_ready_reasons(), "; "), found);
+      finding.advice = damaged ? "restart no other node until the damaged replicas are refilled"
+                               : "wait if it has just started, and restart no other node meanwhile";
+      finding.command = "quorumctl status";
+      finding.heading = damaged ? "A replica is quarantined" : "A node is not ready";
+    }
+    if (report.suspected_bug_count() == 0) continue;
+    Finding& bug = AddAbout(node, Severity::kWarning, "nodes",
+                            "it has met a state that should not exist, and continues", found);
+    bug.advice = "report that with a bundle";
+    bug.command = "quorumctl doctor --bundle=quorum-bundle.json";
+    bug.heading = "The node suspects a bug";
+  }
+}
+
+}  // namespace quorum::client::quorumctl
