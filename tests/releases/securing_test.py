@@ -163,8 +163,8 @@ class SecuringTest(unittest.TestCase):
             "AdminService/DescribeCluster": admin_pb2.DescribeClusterRequest(),
             "AdminService/DescribeAccess": admin_pb2.DescribeAccessRequest(),
             "AdminService/DescribeTopic": admin_pb2.DescribeTopicRequest(name="lines"),
-            "AdminService/CreateTopic": admin_pb2.CreateTopicRequest(
-                name="tried", partitions=1, replicas=3, validate_only=True),
+            "AdminService/AlterTopic": admin_pb2.AlterTopicRequest(
+                name="table", config={"cleanup.policy": "compact"}),
             "LogService/InitProducer": log_pb2.InitProducerRequest(),
             "LogService/Append": log_pb2.AppendRequest(
                 topic="lines", partition=0, records=[{"value": b"tried"}]),
