@@ -57,6 +57,9 @@ Settings:
   max.compaction.lag.ms
                    with compact: a deleted or overwritten value leaves the disks within this time;
                    default -1, no deadline
+  lead.timeout.ms  a silent member of a group loses its partitions after this time; default 10000
+  lead.grace.ms    a member whose connection has closed has this time to return; default 300
+  lead.standbys    1 keeps a warm successor for each partition; default 0
 
 A setting that ends in .ms takes a duration, such as 90s, 12h, 7d or 1w2d. One that ends in .bytes
 takes a size, such as 500MB or 64MiB. A number without a unit is milliseconds or bytes.

@@ -55,10 +55,13 @@ absl::Status ReadTopicSettings(const FileJson& object, TopicConfig* config) {
     }
     (*config)[name] = SettingValue(name, PlainText(value));
   }
-  // Without cleanup.policy, the policy of the present topic counts, which is not known yet.
+  // Without cleanup.policy or lead.timeout.ms, those of the present topic count, which are not
+  // known yet.
   absl::Status status;
   for (const auto kind : {CleanupPolicy::Kind::kCompact, CleanupPolicy::Kind::kDelete}) {
-    status = topics::ParseTopicConfig(*config, {kind}).status();
+    CleanupPolicy widest{kind};
+    widest.lead.timeout_ms = kLeadTimeoutMsMax;
+    status = topics::ParseTopicConfig(*config, widest).status();
     if (status.ok()) return status;
   }
   const std::string units = UnitAdvice(*config);
@@ -140,9 +143,12 @@ absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
   if (present.has_value()) {
     if (absl::Status status = CheckFixedCounts(wanted, *present); !status.ok()) return status;
     // A newer node may name settings that this program does not know. The file cannot list those.
-    for (const auto& setting : TopicConfig(present->config().begin(), present->config().end())) {
-      before =
-          topics::ParseTopicConfig({setting}, before, /*segment_bytes_min=*/1).value_or(before);
+    // lead.grace.ms may be legal only after lead.timeout.ms, so it needs the second pass.
+    for (int pass = 0; pass < 2; ++pass) {
+      for (const auto& setting : TopicConfig(present->config().begin(), present->config().end())) {
+        before =
+            topics::ParseTopicConfig({setting}, before, /*segment_bytes_min=*/1).value_or(before);
+      }
     }
   }
   const absl::StatusOr<CleanupPolicy> after = topics::ParseTopicConfig(wanted.config, before);
@@ -152,8 +158,7 @@ absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
     if (absl::Status status = topics::CheckPolicyChange(before, *after); !status.ok())
       return status;
   }
-  const bool lag = after->compaction_lag_ms.has_value();
-  if (!LevelAllows(format_level, lag ? Feature::kCompactionLag : Feature::kTopicSettings)) {
+  if (!LevelAllows(format_level, topics::FeatureOf(*after))) {
     return TopicsFault("its settings need a higher format level than ", format_level,
                        "; run quorumctl cluster upgrade");
   }

@@ -1,5 +1,5 @@
 // CleanupPolicy: the settings of a topic that say how its partitions forget old records
-// (docs/internals/snapshots.md).
+// (docs/internals/snapshots.md). It also carries the other settings of the topic.
 //
 // Thread: a plain value.
 
@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <optional>
 #include <tuple>
+
+#include "service/base/lead_settings.h"
 
 namespace quorum {
 
@@ -36,11 +38,12 @@ struct CleanupPolicy {
   // Only for kCompact: a value leaves the disks at most this long after it was deleted or
   // overwritten. Absent means no deadline. Range [1, kPolicyMsMax].
   std::optional<int64_t> compaction_lag_ms = std::nullopt;
+  LeadSettings lead = {};
 
   friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
-    return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes,
-                    a.compaction_lag_ms) == std::tie(b.kind, b.retention_ms, b.retention_bytes,
-                                                     b.segment_bytes, b.compaction_lag_ms);
+    return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes, a.compaction_lag_ms,
+                    a.lead) == std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes,
+                                        b.compaction_lag_ms, b.lead);
   }
   friend bool operator!=(const CleanupPolicy& a, const CleanupPolicy& b) { return !(a == b); }
 };

@@ -27,12 +27,14 @@ constexpr uint32_t kVotersRecordField = 2;
 constexpr uint32_t kLogPointField = 5;
 constexpr uint32_t kProducerBindingField = 6;
 constexpr uint32_t kRecoveryField = 7;
+constexpr uint32_t kGrantField = 8;
 constexpr uint32_t kLeaderField = 1;
 constexpr uint32_t kVoterKeysField = 2;
 constexpr uint32_t kGrantingKeysField = 3;
 constexpr uint32_t kBindingNameField = 1;
 constexpr uint32_t kBindingIdField = 2;
 constexpr uint32_t kBindingEpochField = 3;
+constexpr uint32_t kBindingInstanceField = 4;
 constexpr uint32_t kOldVotersField = 1;
 constexpr uint32_t kLostField = 2;
 constexpr uint32_t kPlanDigestField = 3;
@@ -61,6 +63,7 @@ std::string EncodeBinding(const ProducerBinding& binding) {
   wire::AddBytes(kBindingNameField, binding.name, &out);
   wire::AddSignedVarint(kBindingIdField, binding.producer_id, &out);
   wire::AddSignedVarint(kBindingEpochField, binding.producer_epoch, &out);
+  if (binding.instance.has_value()) wire::AddVarint(kBindingInstanceField, *binding.instance, &out);
   return out;
 }
 
@@ -83,7 +86,9 @@ std::string EncodeControlRecord(const ControlRecord& record) {
                           wire::AddBytes(kVotersRecordField, EncodeVoterSet(voters.voters), &out);
                         },
                         [&out](const ProducerBinding& binding) {
-                          wire::AddBytes(kProducerBindingField, EncodeBinding(binding), &out);
+                          wire::AddBytes(
+                              binding.instance.has_value() ? kGrantField : kProducerBindingField,
+                              EncodeBinding(binding), &out);
                         },
                         [&out](const RecoveryRecord& recovery) {
                           wire::AddBytes(kRecoveryField, EncodeRecovery(recovery), &out);
@@ -135,10 +140,11 @@ bool TakeNumber(const wire::Field& field, uint64_t max, std::optional<uint64_t>*
   return true;
 }
 
-std::optional<ProducerBinding> DecodeBinding(absl::string_view bytes) {
+std::optional<ProducerBinding> DecodeBinding(absl::string_view bytes, bool grant) {
   std::optional<std::string> name;
   std::optional<uint64_t> id;
   std::optional<uint64_t> epoch;
+  std::optional<uint64_t> instance;
   wire::Reader reader(bytes);
   wire::Field field;
   while (reader.Next(&field)) {
@@ -149,11 +155,15 @@ std::optional<ProducerBinding> DecodeBinding(absl::string_view bytes) {
       if (!TakeNumber(field, std::numeric_limits<int64_t>::max(), &id)) return std::nullopt;
     } else if (field.number == kBindingEpochField) {
       if (!TakeNumber(field, std::numeric_limits<int32_t>::max(), &epoch)) return std::nullopt;
+    } else if (field.number == kBindingInstanceField && grant) {
+      if (!TakeNumber(field, std::numeric_limits<uint64_t>::max(), &instance)) return std::nullopt;
     }
   }
+  if (grant && !instance.has_value()) return std::nullopt;
   const bool whole = reader.ok() && name.has_value() && id.has_value() && epoch.has_value();
   if (!whole || !IsLegalName(*name) || *id < uint64_t{kNamedProducerIds}) return std::nullopt;
-  return ProducerBinding{*std::move(name), static_cast<int64_t>(*id), static_cast<int32_t>(*epoch)};
+  return ProducerBinding{*std::move(name), static_cast<int64_t>(*id), static_cast<int32_t>(*epoch),
+                         instance};
 }
 
 std::optional<RecoveryRecord> DecodeRecovery(absl::string_view bytes) {
@@ -188,7 +198,7 @@ std::optional<ControlRecord> DecodeOneOf(const wire::Field& field) {
     case kRecoveryField:
       return DecodeRecovery(field.content);
     default:
-      return DecodeBinding(field.content);
+      return DecodeBinding(field.content, field.number == kGrantField);
   }
 }
 
@@ -199,7 +209,7 @@ std::optional<ControlRecord> DecodeControlRecord(absl::string_view bytes) {
   while (reader.Next(&field)) {
     if (field.number != kLeaderChangeField && field.number != kVotersRecordField &&
         field.number != kLogPointField && field.number != kProducerBindingField &&
-        field.number != kRecoveryField) {
+        field.number != kRecoveryField && field.number != kGrantField) {
       continue;
     }
     if (record.has_value() || field.type != wire::Type::kLengthDelimited) return std::nullopt;

@@ -51,18 +51,20 @@ inline constexpr int64_t kNamedProducerIds = int64_t{1} << 62;
 // The largest size of a producer's name in bytes. A name is never empty.
 inline constexpr size_t kProducerNameMax = 255;
 
-// Binds the name of a producer, on this partition, to an id and an epoch (InitProducer). From here
-// on, appends of earlier producers with this name are refused.
+// Binds the name of a producer, on this partition, to an id and an epoch (InitProducer, Lead). From
+// here on, appends of earlier producers with this name are refused.
 struct ProducerBinding {
   std::string name;
   // kNamedProducerIds plus the offset of the record that first bound the name. So no two names of a
   // partition share an id.
   int64_t producer_id = 0;
   int32_t producer_epoch = 0;
+  // Present in a grant (grant.h), which is a kind of its own in the log.
+  std::optional<uint64_t> instance = std::nullopt;
 
   friend bool operator==(const ProducerBinding& a, const ProducerBinding& b) {
     return a.name == b.name && a.producer_id == b.producer_id &&
-           a.producer_epoch == b.producer_epoch;
+           a.producer_epoch == b.producer_epoch && a.instance == b.instance;
   }
 };
 

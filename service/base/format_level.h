@@ -24,6 +24,7 @@ inline constexpr uint32_t kLevelOfVoterChanges = kLevelOfPoints;
 inline constexpr uint32_t kLevelOfFoundingNumbers = 2;
 inline constexpr uint32_t kLevelOfCompactionLags = 2;
 inline constexpr uint32_t kLevelOfAccess = 2;
+inline constexpr uint32_t kLevelOfLead = 2;
 // The highest level that this program supports.
 inline constexpr uint32_t kFormatLevelMax = 2;
 
@@ -49,6 +50,8 @@ enum class Feature {
   kCompactionLag,
   // Grants, static tokens and quotas.
   kAccess,
+  // The bindings of Lead (grant.h), and the topic settings lead.*.
+  kLead,
 };
 
 // The lowest level at which the feature may be written.
@@ -69,6 +72,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfCompactionLags;
     case Feature::kAccess:
       return kLevelOfAccess;
+    case Feature::kLead:
+      return kLevelOfLead;
   }
   return kFormatLevelMax;
 }

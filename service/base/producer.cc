@@ -15,6 +15,7 @@ absl::StatusOr<BatchHeader> HeaderOf(const RecordBatch& batch) {
   header.max_timestamp_ms = batch.max_timestamp_ms();
   header.crc = batch.crc();
   header.size = batch.size();
+  header.leader_epoch = batch.epoch();
   if (!batch.control()) return header;
   absl::StatusOr<std::vector<ControlRecord>> records = DecodeControlBatch(batch);
   if (!records.ok()) return records.status();

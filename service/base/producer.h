@@ -16,6 +16,7 @@
 
 #include "absl/status/statusor.h"
 #include "service/base/control_record.h"
+#include "service/base/grant.h"
 #include "service/base/ids.h"
 #include "service/base/log_point.h"
 #include "service/base/record_batch.h"
@@ -53,11 +54,14 @@ struct ProducerState {
   int64_t last_timestamp_ms = 0;
   // The last batches of all its epochs, oldest first, at most kProducerBatchesMax.
   std::vector<ProducerBatch> batches;
+  // Present if the newest binding of the name is a grant.
+  std::optional<Grant> grant = std::nullopt;
 
   friend bool operator==(const ProducerState& a, const ProducerState& b) {
     return a.id == b.id && a.epoch == b.epoch && a.next_sequence == b.next_sequence &&
            a.name == b.name && a.last_offset == b.last_offset &&
-           a.last_timestamp_ms == b.last_timestamp_ms && a.batches == b.batches;
+           a.last_timestamp_ms == b.last_timestamp_ms && a.batches == b.batches &&
+           a.grant == b.grant;
   }
 };
 
@@ -102,6 +106,7 @@ struct BatchHeader {
   uint32_t crc = 0;
   // In bytes.
   uint64_t size = 0;
+  Epoch leader_epoch = {};
 
   uint32_t record_count() const { return static_cast<uint32_t>(next_offset - base_offset); }
 };

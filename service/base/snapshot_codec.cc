@@ -46,6 +46,7 @@ std::string EncodeProducer(const ProducerState& producer) {
     AddUnlessZero(4, batch.base_offset.value(), &encoded);
     wire::AddBytes(7, encoded, &out);
   }
+  if (producer.grant.has_value()) wire::AddBytes(8, EncodeGrant(*producer.grant), &out);
   return out;
 }
 
@@ -82,6 +83,7 @@ std::optional<ProducerState> DecodeProducer(absl::string_view bytes) {
   producer.last_offset = fields.TakeOffset(5);
   producer.last_timestamp_ms = fields.Number<int64_t>(6);
   TakeAll(7, DecodeBatch, kProducerBatchesMax, &fields, &producer.batches);
+  producer.grant = fields.Message(8, DecodeGrant);
   if (!fields.Finished() || producer.name.size() > kProducerNameMax) return std::nullopt;
   // The next binding of the name would repeat the id, and a binding must have a named id.
   if (!producer.name.empty() && producer.id < kNamedProducerIds) return std::nullopt;
@@ -136,6 +138,12 @@ const char* WhyNotProducers(const PointState& state) {
       return "two producers have the same name";
     }
     if (producer.last_offset >= state.offset()) return "a producer is newer than the point";
+    if (const std::optional<Grant>& grant = producer.grant; grant.has_value()) {
+      if (producer.name.empty()) return "a grant has no name";
+      if (grant->token > producer.last_offset || grant->leader_epoch > state.epoch) {
+        return "a grant is newer than its producer";
+      }
+    }
     for (const ProducerBatch& batch : producer.batches) {
       if (batch.base_offset + batch.record_count > state.offset()) {
         return "a batch of a producer ends above the point";
@@ -177,6 +185,24 @@ const char* WhyNotState(const PointState& state) {
 }
 
 }  // namespace
+
+std::string EncodeGrant(const Grant& grant) {
+  std::string out;
+  AddUnlessZero(1, grant.token.value(), &out);
+  AddUnlessZero(2, grant.leader_epoch.value(), &out);
+  AddUnlessZero(3, grant.instance, &out);
+  return out;
+}
+
+std::optional<Grant> DecodeGrant(absl::string_view bytes) {
+  FieldSequence fields(bytes);
+  Grant grant;
+  grant.token = fields.TakeOffset(1);
+  grant.leader_epoch = Epoch(fields.Number(2, kEpochLimit.value() - 1));
+  grant.instance = fields.Number<uint64_t>(3);
+  if (!fields.Finished() || grant.leader_epoch < Epoch(1)) return std::nullopt;
+  return grant;
+}
 
 std::string EncodePointState(const PointState& state) {
   std::string out;

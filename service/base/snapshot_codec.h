@@ -13,10 +13,12 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "service/base/grant.h"
 #include "service/base/log_start.h"
 
 namespace quorum {
@@ -36,5 +38,9 @@ std::string EncodeSnapshotHead(const LogStart& start);
 
 std::string EncodeImageId(const ImageId& image);
 absl::StatusOr<ImageId> DecodeImageId(absl::string_view bytes);
+
+// quorum.storage.v1.StoredGrant. Decoding gives nothing if the bytes are malformed.
+std::string EncodeGrant(const Grant& grant);
+std::optional<Grant> DecodeGrant(absl::string_view bytes);
 
 }  // namespace quorum

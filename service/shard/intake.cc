@@ -194,6 +194,8 @@ void Router::OnCall(ShardCall call) {
       Overloaded{
           [&](AppendCall& c) { appends_.OnCall(std::move(c), context_.now, steps_); },
           [&](BindProducerCall& c) { appends_.OnCall(std::move(c), steps_); },
+          [&](BindIfCall& c) { appends_.OnCall(std::move(c), steps_); },
+          [&](WhoIsBoundCall& c) { appends_.OnCall(std::move(c)); },
           [&](ReadCall& c) { OnRead(std::move(c)); },
           [&](DescribeCall& c) { OnDescribe(std::move(c)); },
           [&](ResignCall& c) { OnResign(c); },

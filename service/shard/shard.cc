@@ -24,6 +24,8 @@ Caller CallerOf(const ShardCall& call) {
                         [](const DescribeCall& c) { return shard::CallerOf(c.partition); },
                         [](const ResignCall& c) { return shard::CallerOf(c.partition); },
                         [](const ReadImageCall& c) { return shard::CallerOf(c.partition); },
+                        [](const BindIfCall&) { return Caller::kClient; },
+                        [](const WhoIsBoundCall&) { return Caller::kClient; },
                         [](const TrimCall&) { return Caller::kClient; },
                         [](const UploadCall&) { return Caller::kClient; },
                         [](const RefillCall&) { return Caller::kClient; },

@@ -96,7 +96,7 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     *((name, {}, set()) for name in (
         "Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "UpdateVoter", "Fetch", "FetchStream",
         "FetchSnapshot", "DiscoverBrokers", "RegisterBroker", "DescribeVoterMargin",
-        "ReportPlans")),
+        "ExchangeBindings", "ReportPlans")),
 ]
 
 

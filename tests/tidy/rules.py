@@ -69,7 +69,8 @@ FOLDERS = {
 # The parts of the shard never use one another, so that none of them is entered again in the middle
 # of its own work (service/shard/state/steps.h). Each is listed with its further sources.
 SHARD_PARTS = {
-    "appends": [], "cleaner": [], "downloads": [], "fetches": ["loose_fetches", "session_fetches"],
+    "appends": ["grants"], "cleaner": [], "downloads": [],
+    "fetches": ["loose_fetches", "session_fetches"],
     "log_keeper": [], "peer_answers": [], "peer_links": [], "proofs": [], "reads": [],
     "refills": [], "scrubber": [], "snapshot_pieces": [], "start_calls": [], "trimmer": [],
     "voter_plans": [], "witnesses": [],

@@ -21,6 +21,9 @@ constexpr char kRetentionMs[] = "retention.ms";
 constexpr char kRetentionBytes[] = "retention.bytes";
 constexpr char kSegmentBytes[] = "segment.bytes";
 constexpr char kCompactionLagMs[] = "max.compaction.lag.ms";
+constexpr char kLeadTimeoutMs[] = "lead.timeout.ms";
+constexpr char kLeadGraceMs[] = "lead.grace.ms";
+constexpr char kLeadStandbys[] = "lead.standbys";
 // Kafka's default, which means no deadline.
 constexpr char kKafkasNoLag[] = "9223372036854775807";
 
@@ -46,7 +49,11 @@ std::optional<uint64_t> ParseNumber(const std::string& text, uint64_t min, uint6
 absl::Status SetKind(const std::string& value, CleanupPolicy* policy) {
   for (const Kind kind : {Kind::kNone, Kind::kDelete, Kind::kCompact, Kind::kSnapshot}) {
     if (!value.empty() && value != PolicyName(kind)) continue;
-    if (kind != policy->kind) *policy = {kind, std::nullopt, std::nullopt, policy->segment_bytes};
+    if (kind == policy->kind) return absl::OkStatus();
+    policy->kind = kind;
+    policy->retention_ms.reset();
+    policy->retention_bytes.reset();
+    policy->compaction_lag_ms.reset();
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
@@ -84,14 +91,17 @@ absl::Status SetLimit(const TopicConfig::value_type& setting, Kind kind, const L
   return absl::OkStatus();
 }
 
-absl::Status SetSegment(const std::string& value, uint64_t min, CleanupPolicy* policy) {
-  const std::optional<uint64_t> number =
-      value.empty() ? CleanupPolicy().segment_bytes : ParseNumber(value, min, kBytesMax);
+// `fallback` is the default.
+template <typename Number>
+absl::Status SetNumber(const TopicConfig::value_type& setting, uint64_t min, uint64_t max,
+                       Number fallback, Number* into) {
+  const auto& [name, value] = setting;
+  const std::optional<uint64_t> number = value.empty() ? fallback : ParseNumber(value, min, max);
   if (!number.has_value()) {
-    return absl::InvalidArgumentError(absl::StrCat(kSegmentBytes, " must be a whole number in [",
-                                                   min, ", ", kBytesMax, "], not ", Quote(value)));
+    return absl::InvalidArgumentError(absl::StrCat(name, " must be a whole number in [", min, ", ",
+                                                   max, "], not ", Quote(value)));
   }
-  policy->segment_bytes = *number;
+  *into = static_cast<Number>(*number);
   return absl::OkStatus();
 }
 
@@ -104,6 +114,7 @@ std::string FormatLimit(const std::optional<Number>& limit) {
 
 absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, CleanupPolicy base,
                                                uint64_t segment_bytes_min) {
+  const CleanupPolicy defaults;
   // The map is sorted, so the policy is set before the limits that depend on it.
   for (const auto& setting : config) {
     const auto& [name, value] = setting;
@@ -118,13 +129,28 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
       status = SetLimit({name, value == kKafkasNoLag ? "" : value}, base.kind, kCompactionLagRule,
                         &base.compaction_lag_ms);
     } else if (name == kSegmentBytes) {
-      status = SetSegment(value, segment_bytes_min, &base);
+      status = SetNumber(setting, segment_bytes_min, kBytesMax, defaults.segment_bytes,
+                         &base.segment_bytes);
+    } else if (name == kLeadTimeoutMs) {
+      status = SetNumber(setting, kLeadTimeoutMsMin, kLeadTimeoutMsMax, defaults.lead.timeout_ms,
+                         &base.lead.timeout_ms);
+    } else if (name == kLeadGraceMs) {
+      status =
+          SetNumber(setting, 0, kLeadTimeoutMsMax, defaults.lead.grace_ms, &base.lead.grace_ms);
+    } else if (name == kLeadStandbys) {
+      status = SetNumber(setting, 0, kLeadStandbysMax, defaults.lead.standbys, &base.lead.standbys);
     } else {
       status = absl::InvalidArgumentError(absl::StrCat(
           "a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
-          kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, " and ", kSegmentBytes));
+          kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ", kSegmentBytes, ", ",
+          kLeadTimeoutMs, ", ", kLeadGraceMs, " and ", kLeadStandbys));
     }
     if (!status.ok()) return status;
+  }
+  if (base.lead.grace_ms > base.lead.timeout_ms) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(kLeadGraceMs, " (", base.lead.grace_ms, ") must not be above ", kLeadTimeoutMs,
+                     " (", base.lead.timeout_ms, "); change both together"));
   }
   return base;
 }
@@ -147,7 +173,17 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
   if (policy.compaction_lag_ms.has_value()) {
     config[kCompactionLagMs] = absl::StrCat(*policy.compaction_lag_ms);
   }
+  const LeadSettings& lead = policy.lead;
+  const LeadSettings usual;
+  if (lead.timeout_ms != usual.timeout_ms) config[kLeadTimeoutMs] = absl::StrCat(lead.timeout_ms);
+  if (lead.grace_ms != usual.grace_ms) config[kLeadGraceMs] = absl::StrCat(lead.grace_ms);
+  if (lead.standbys != usual.standbys) config[kLeadStandbys] = absl::StrCat(lead.standbys);
   return config;
+}
+
+Feature FeatureOf(const CleanupPolicy& policy) {
+  if (policy.lead != LeadSettings()) return Feature::kLead;
+  return policy.compaction_lag_ms.has_value() ? Feature::kCompactionLag : Feature::kTopicSettings;
 }
 
 const char* PolicyName(CleanupPolicy::Kind kind) {

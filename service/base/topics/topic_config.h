@@ -5,6 +5,7 @@
 //   retention.bytes  the same
 //   segment.bytes    64 MiB by default
 //   max.compaction.lag.ms  only with compact; -1 (default) means no deadline
+//   lead.timeout.ms, lead.grace.ms, lead.standbys  see lead_settings.h
 //
 // Numbers are decimal and have no unit. An empty value stands for the default.
 //
@@ -19,6 +20,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "service/base/cleanup_policy.h"
+#include "service/base/format_level.h"
 
 namespace quorum::topics {
 
@@ -36,8 +38,12 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after);
 
 // The settings that apply to the policy, defaults included. Parsing them gives `policy` again.
-// max.compaction.lag.ms is named only if it is set, so that older clusters can restore the topic.
+// max.compaction.lag.ms and lead.* are named only if they differ from their defaults, so that older
+// clusters can restore the topic.
 TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
+
+// The feature of the highest format level that the settings need.
+Feature FeatureOf(const CleanupPolicy& policy);
 
 // The value of cleanup.policy.
 const char* PolicyName(CleanupPolicy::Kind kind);

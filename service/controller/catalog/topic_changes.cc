@@ -50,10 +50,11 @@ std::optional<ReplicaKey> FindAbsentTaker(const Facts& facts) {
 }
 
 std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy& policy) {
-  if (policy.compaction_lag_ms.has_value()) {
-    return RefuseFeature(facts, Feature::kCompactionLag, "topics with max.compaction.lag.ms");
-  }
-  return RefuseFeature(facts, Feature::kTopicSettings, "topic settings and restores");
+  const Feature feature = topics::FeatureOf(policy);
+  const char* what = "topic settings and restores";
+  if (feature == Feature::kCompactionLag) what = "topics with max.compaction.lag.ms";
+  if (feature == Feature::kLead) what = "topics with settings of Lead";
+  return RefuseFeature(facts, feature, what);
 }
 
 // The refusal for a call that names no topic of a user; absent if it names one.

@@ -18,6 +18,7 @@
 
 #include "service/base/cleanup_policy.h"
 #include "service/base/election_state.h"
+#include "service/base/grant.h"
 #include "service/base/ids.h"
 #include "service/base/log_point.h"
 #include "service/base/record_batch.h"
@@ -140,6 +141,37 @@ struct BindProducerCall {
   std::string name;
   MonoTime deadline = kNever;
   std::function<void(BindProducerResult)> done;
+};
+
+// --- Lead
+
+struct BindingResult {
+  BindingReport report;
+  // With kRefused, one of these says why. kUnsupportedVersion: the format level is too low.
+  raft::RaftError error = raft::RaftError::kNone;
+  // kStorageFull or kRestoring.
+  AppendRefusal refusal = AppendRefusal::kNone;
+  LeaderHint hint;
+};
+
+// Writes a grant, if the name is bound as the wish expects. Otherwise the call is answered like a
+// WhoIsBoundCall. Only the leader takes it.
+struct BindIfCall {
+  PartitionId partition;
+  // 1 to kProducerNameMax bytes.
+  std::string name;
+  GrantWish wish;
+  MonoTime deadline = kNever;
+  std::function<void(BindingResult)> done;
+};
+
+// Asks who has the name. The leader answers when that binding is committed, and when it has proved
+// that it led when the call came (read_rounds.h). The call writes nothing and steps no replica.
+struct WhoIsBoundCall {
+  PartitionId partition;
+  std::string name;
+  MonoTime deadline = kNever;
+  std::function<void(BindingResult)> done;
 };
 
 // --- Read
@@ -533,10 +565,10 @@ struct CutsCall {
   Cuts cuts;
 };
 
-using ShardCall =
-    std::variant<AppendCall, BindProducerCall, ReadCall, DescribeCall, ResignCall, BirthCall,
-                 BuryCall, CatalogPositionCall, DiscoveryCall, ShutdownCall, ResignAllCall,
-                 DiskRoomCall, ReadImageCall, TrimCall, UploadCall, ForgetCall, PolicyCall,
-                 CatalogViewCall, RefillCall, RecoveryCall, PlanCall, CutsCall>;
+using ShardCall = std::variant<AppendCall, BindProducerCall, ReadCall, DescribeCall, ResignCall,
+                               BirthCall, BuryCall, CatalogPositionCall, DiscoveryCall,
+                               ShutdownCall, ResignAllCall, DiskRoomCall, ReadImageCall, TrimCall,
+                               UploadCall, ForgetCall, PolicyCall, CatalogViewCall, RefillCall,
+                               RecoveryCall, PlanCall, CutsCall, BindIfCall, WhoIsBoundCall>;
 
 }  // namespace quorum::shard

@@ -1,5 +1,5 @@
-// Appends: serves the Append and InitProducer calls of clients. It judges whether a batch may be
-// appended, and tells the caller the outcome.
+// Appends: serves the Append and InitProducer calls of clients, and the bindings of Lead
+// (grants.cc). It judges whether a batch may be appended, and tells the caller the outcome.
 //
 // The core chooses the offsets, and knows about leadership and epochs. Producers and conditions are
 // judged here, against everything in the log, before the core is asked. A batch that is in the log
@@ -21,6 +21,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "service/base/ids.h"
@@ -52,6 +53,8 @@ class Appends {
   // `posted_at` is the time at which the call was handed to the shard.
   void OnCall(AppendCall call, MonoTime posted_at, Steps& steps);
   void OnCall(BindProducerCall call, Steps& steps);
+  void OnCall(BindIfCall call, Steps& steps);
+  void OnCall(WhoIsBoundCall call);
 
   // Takes the outcome of an append from the replica. The caller gets it when the election state of
   // the replica is synced, even if the replica has changed its role by then, because the outcome is
@@ -121,6 +124,12 @@ class Appends {
   static Judged Duplicate(const HostedReplica& hosted, const ProducerVerdict& verdict);
   static Judged RefusedBy(const HostedReplica& hosted, const ProducerVerdict& verdict);
   static Judged Mismatch(const HostedReplica& hosted, Offset rests_on);
+
+  // The replica, if it leads and may take the call. Otherwise `done` has got the refusal.
+  const HostedReplica* AdmitBinding(PartitionId partition, MonoTime deadline,
+                                    const std::function<void(BindingResult)>& done);
+  void TellHolder(const HostedReplica& hosted, const std::string& name, MonoTime deadline,
+                  std::function<void(BindingResult)> done);
 
   // Tells the caller the judgement, now or when it has become certain.
   void Add(const HostedReplica& hosted, Judged judged);

@@ -93,6 +93,9 @@ void LogKeeper::Replace(HostedReplica& hosted, const LogStart& start) {
   log.noted_bound = log.noted_derived = start.point().offset;
   log.write = log.start_write = writer_.number();
   writer_.RaiseFormatLevel(LevelOf(Feature::kPoints));
+  for (const auto& [id, producer] : log.derived.producers().producers()) {
+    if (producer.grant.has_value()) writer_.RaiseFormatLevel(LevelOf(Feature::kLead));
+  }
   writer_.Add(storage::ReplaceLog{hosted.id, start});
   writer_.TouchLog(hosted.id);
 }
@@ -112,6 +115,9 @@ void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {
   const absl::StatusOr<BatchHeader> header = HeaderOf(batch);
   CHECK(header.ok()) << header.status();
   if (header->point != nullptr) writer_.RaiseFormatLevel(LevelOf(Feature::kPoints));
+  for (const auto& [offset, binding] : header->bindings) {
+    if (binding.instance.has_value()) writer_.RaiseFormatLevel(LevelOf(Feature::kLead));
+  }
   log.derived.Note(*header, LogIndexes{hosted.replica.log().epochs(), hosted.replica.voters()});
   cache_.Append(hosted.id, batch);
   writer_.Add(storage::AppendBatch{hosted.id, batch});

@@ -127,6 +127,31 @@ ProducerBinding ProducerStates::NextBinding(const std::string& name, Offset offs
   return ProducerBinding{name, kNamedProducerIds + offset.value(), first};
 }
 
+std::optional<NameHolder> ProducerStates::HolderOf(const std::string& name, Epoch epoch) const {
+  const auto known = names_.find(name);
+  if (known == names_.end()) return std::nullopt;
+  const ProducerState& producer = producers_.at(known->second);
+  NameHolder holder{BoundProducer{producer.id, producer.epoch}, producer.grant};
+  // The recovery may have lost records of this owner, or a later grant.
+  if (holder.grant.has_value() && IsLaterGeneration(holder.grant->leader_epoch, epoch)) {
+    holder.grant.reset();
+  }
+  return holder;
+}
+
+// The batches of a producer change nothing that HolderOf tells, so a busy owner delays no answer.
+Offset ProducerStates::HolderRestsOn(const std::string& name) const {
+  for (auto step = overlay_.rbegin(); step != overlay_.rend(); ++step) {
+    for (const Change& change : step->changes) {
+      if (change.after.has_value() && !step->control) continue;
+      const std::optional<ProducerState>& state =
+          change.after.has_value() ? change.after : change.before;
+      if (state.has_value() && state->name == name) return step->after.offset;
+    }
+  }
+  return Offset(0);
+}
+
 void ProducerStates::Note(const BatchHeader& batch) {
   CHECK_GE(batch.base_offset, end_.offset);
   end_.offset = batch.next_offset;
@@ -137,7 +162,9 @@ void ProducerStates::Note(const BatchHeader& batch) {
   step.control = batch.control;
   step.after = end_;
   if (batch.producer.has_value()) Apply(*batch.producer, batch, &step);
-  for (const auto& [offset, binding] : batch.bindings) Apply(offset, binding, &step);
+  for (const auto& [offset, binding] : batch.bindings) {
+    Apply(offset, batch.leader_epoch, binding, &step);
+  }
   Forget(&step);
   overlay_.push_back(std::move(step));
 }
@@ -158,7 +185,7 @@ void ProducerStates::Apply(const ProducerStamp& stamp, const BatchHeader& batch,
   Replace(stamp.id, std::move(producer), step);
 }
 
-void ProducerStates::Apply(Offset offset, const ProducerBinding& binding, Step* step) {
+void ProducerStates::Apply(Offset offset, Epoch epoch, const ProducerBinding& binding, Step* step) {
   const auto bound = names_.find(binding.name);
   if (bound != names_.end() && bound->second != binding.producer_id) {
     // The name has used all epochs of its old id. Nobody may use that id from now on.
@@ -172,19 +199,22 @@ void ProducerStates::Apply(Offset offset, const ProducerBinding& binding, Step* 
   producer.epoch = binding.producer_epoch;
   producer.next_sequence = 0;
   producer.name = binding.name;
+  producer.grant.reset();
+  if (binding.instance.has_value()) producer.grant = Grant{offset, epoch, *binding.instance};
   producer.last_offset = offset;
   producer.last_timestamp_ms = end_.timestamp_ms;
   Replace(binding.producer_id, std::move(producer), step);
 }
 
 void ProducerStates::Forget(Step* step) {
+  while (by_token_.size() > kGrantsMax) Replace(by_token_.begin()->second, std::nullopt, step);
   // The time of the log never goes back. So the producer with the lowest offset is also the one
   // that expires first.
   while (!by_age_.empty()) {
     const int64_t id = by_age_.begin()->second;
     const ProducerState& oldest = producers_.at(id);
     const bool expired = end_.timestamp_ms - oldest.last_timestamp_ms >= expiry_ms_;
-    if (!expired && producers_.size() <= limits_.producers_max) return;
+    if (!expired && by_age_.size() <= limits_.producers_max) return;
     Replace(id, std::nullopt, step);
   }
 }
@@ -203,6 +233,7 @@ void ProducerStates::Set(int64_t id, std::optional<ProducerState> state) {
   const auto known = producers_.find(id);
   if (known != producers_.end()) {
     by_age_.erase({known->second.last_offset, id});
+    if (known->second.grant.has_value()) by_token_.erase({known->second.grant->token, id});
     const auto name = names_.find(known->second.name);
     if (name != names_.end() && name->second == id) names_.erase(name);
   }
@@ -210,7 +241,11 @@ void ProducerStates::Set(int64_t id, std::optional<ProducerState> state) {
     if (known != producers_.end()) producers_.erase(known);
     return;
   }
-  by_age_.emplace(state->last_offset, id);
+  if (state->grant.has_value()) {
+    by_token_.emplace(state->grant->token, id);
+  } else {
+    by_age_.emplace(state->last_offset, id);
+  }
   if (!state->name.empty()) names_[state->name] = id;
   if (known != producers_.end()) {
     known->second = *std::move(state);

@@ -25,7 +25,9 @@
 //      was fenced stays fenced, even after it was forgotten;
 //   5. each generation (service/base/generation.h) binds names to epochs of its own, above those of
 //      all earlier generations. So a binding that a recovery has lost is never made again, and the
-//      next binding of the name fences its owner.
+//      next binding of the name fences its owner;
+//   6. rules 2 and 3 do not apply to a producer whose newest binding is a grant, because an owner
+//      may be idle for long. At most kGrantsMax of these are known; the lowest token goes first.
 //
 // Thread: a plain value.
 
@@ -92,6 +94,11 @@ class ProducerStates {
   // id.
   ProducerBinding NextBinding(const std::string& name, Offset offset, int64_t generation) const;
 
+  // The holder of the name at the end of the log, as a leader of `epoch` tells it.
+  std::optional<NameHolder> HolderOf(const std::string& name, Epoch epoch) const;
+  // That answer is final once everything below this offset is committed.
+  Offset HolderRestsOn(const std::string& name) const;
+
   // Notes a batch that was appended at the end of the log.
   void Note(const BatchHeader& batch);
   // Undoes the changes of all batches that a truncation to `end` has removed.
@@ -138,7 +145,7 @@ class ProducerStates {
   };
 
   void Apply(const ProducerStamp& stamp, const BatchHeader& batch, Step* step);
-  void Apply(Offset offset, const ProducerBinding& binding, Step* step);
+  void Apply(Offset offset, Epoch epoch, const ProducerBinding& binding, Step* step);
   // Forgets the producers that have expired, and those above the limit.
   void Forget(Step* step);
   // Sets or removes the state of a producer, and adds the change to `step`.
@@ -154,8 +161,10 @@ class ProducerStates {
   // At the end of the log.
   std::map<int64_t, ProducerState> producers_;
   std::map<std::string, int64_t> names_;
-  // The newest offset and the id of each producer. The first one is forgotten next.
+  // The newest offset and the id of each producer without a grant. The first one is forgotten next.
   std::set<std::pair<Offset, int64_t>> by_age_;
+  // The same for the others, with their tokens.
+  std::set<std::pair<Offset, int64_t>> by_token_;
   // One per uncommitted batch, in order.
   std::deque<Step> overlay_;
   // Committed changes that TakeUnwritten has not returned yet. A value is absent if the producer

@@ -137,6 +137,8 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.ObserverService/DiscoverBrokers", kOfNodes, kLists, Repeat::kAlways},
     {"/quorum.v1.ObserverService/RegisterBroker", kRegistration, kLists, Repeat::kAlways},
 
+    {"/quorum.v1.NodeService/ExchangeBindings",
+     Needs(Right::kNode).Excusing("name topics.topic topics.topic_id"), kLists, Repeat::kNever},
     {"/quorum.v1.NodeService/DescribeVoterMargin", Needs(Right::kNode), kPlain, Repeat::kAlways},
     {"/quorum.v1.NodeService/ReportPlans", kPlanReport, kPlain, Repeat::kAlways},
 

@@ -1,0 +1,85 @@
+// Grants: the bindings of a producer's name by which Lead gives a partition to one member of a
+// group. Unlike a binding of InitProducer, a grant names the producer that it replaces, and the
+// partition remembers its place in the log and its member.
+//
+// Thread: plain values.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <tuple>
+
+#include "service/base/ids.h"
+
+namespace quorum {
+
+// A partition remembers the grants of so many names. The one with the lowest token goes first.
+inline constexpr size_t kGrantsMax = 100;
+
+struct Grant {
+  // The offset of the binding. All records of earlier owners lie below it.
+  Offset token;
+  // The leader epoch of the binding. Offsets can repeat after a recovery, but this pair cannot.
+  Epoch leader_epoch;
+  // The member that the grant is for.
+  uint64_t instance = 0;
+
+  friend bool operator==(const Grant& a, const Grant& b) {
+    return std::tie(a.token, a.leader_epoch, a.instance) ==
+           std::tie(b.token, b.leader_epoch, b.instance);
+  }
+};
+
+// The id and the epoch to which a name is bound.
+struct BoundProducer {
+  int64_t id = 0;
+  int32_t epoch = 0;
+
+  friend bool operator==(const BoundProducer& a, const BoundProducer& b) {
+    return a.id == b.id && a.epoch == b.epoch;
+  }
+  friend bool operator!=(const BoundProducer& a, const BoundProducer& b) { return !(a == b); }
+};
+
+// The producer that may write to a partition under a name.
+struct NameHolder {
+  BoundProducer producer;
+  // Absent if no claim holds: InitProducer has bound the name, or the grant is older than a
+  // recovery from a lost majority.
+  std::optional<Grant> grant;
+
+  friend bool operator==(const NameHolder& a, const NameHolder& b) {
+    return a.producer == b.producer && a.grant == b.grant;
+  }
+};
+
+// Asks for a grant, on the condition that nobody else was bound meanwhile.
+struct GrantWish {
+  // Absent: the name must not be bound.
+  std::optional<BoundProducer> replaces;
+  uint64_t instance = 0;
+};
+
+// The answer of a partition to a GrantWish, or to the question who is bound.
+struct BindingReport {
+  enum class Outcome {
+    // The grant is committed. `holder` is the new one.
+    kBound,
+    // Nothing was written, because the call was a question or its condition failed. `holder` is
+    // committed, and was the newest one at some moment during the call.
+    kFound,
+    // Nothing was written, and nothing was learnt.
+    kRefused,
+    // The grant may be committed, now or later. A question never ends so.
+    kUnknown,
+  };
+  Outcome outcome = Outcome::kRefused;
+  // With kFound: absent if the name is not bound.
+  std::optional<NameHolder> holder;
+  // With kBound: the offset after the last record of a client below the token.
+  Offset data_end;
+};
+
+}  // namespace quorum

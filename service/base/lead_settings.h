@@ -1,0 +1,36 @@
+// LeadSettings: the settings of a topic for the groups that share its partitions by Lead.
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <cstdint>
+#include <tuple>
+
+namespace quorum {
+
+inline constexpr uint32_t kLeadTimeoutMsMin = 500;
+inline constexpr uint32_t kLeadTimeoutMsMax = 3'600'000;
+inline constexpr uint32_t kLeadStandbysMax = 1;
+
+struct LeadSettings {
+  // A member loses its partitions after this time without a heartbeat.
+  uint32_t timeout_ms = 10'000;
+  // A member whose connection has closed has this time to come back.
+  uint32_t grace_ms = 300;
+  // The warm successors of each partition.
+  uint32_t standbys = 0;
+
+  bool IsLegal() const {
+    return timeout_ms >= kLeadTimeoutMsMin && timeout_ms <= kLeadTimeoutMsMax &&
+           grace_ms <= timeout_ms && standbys <= kLeadStandbysMax;
+  }
+
+  friend bool operator==(const LeadSettings& a, const LeadSettings& b) {
+    return std::tie(a.timeout_ms, a.grace_ms, a.standbys) ==
+           std::tie(b.timeout_ms, b.grace_ms, b.standbys);
+  }
+  friend bool operator!=(const LeadSettings& a, const LeadSettings& b) { return !(a == b); }
+};
+
+}  // namespace quorum

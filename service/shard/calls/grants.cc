@@ -1,0 +1,129 @@
+// The bindings of Lead (service/base/grant.h). A grant is an append with a condition on the name.
+// The question who is bound is answered like the refusal of an append: when the records that the
+// answer rests on are committed, and a read round has proved the leadership.
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "service/base/control_record.h"
+#include "service/base/format_level.h"
+#include "service/base/generation.h"
+#include "service/base/grant.h"
+#include "service/base/plant.h"
+#include "service/shard/calls/appends.h"
+
+namespace quorum::shard {
+namespace {
+
+BindingResult Unbound(raft::RaftError error, AppendRefusal refusal = AppendRefusal::kNone) {
+  BindingResult result;
+  result.error = error;
+  result.refusal = refusal;
+  return result;
+}
+
+BindingResult Granted(const ProducerBinding& binding, Offset data_end,
+                      const AppendResult& appended) {
+  BindingResult result = Unbound(appended.error, appended.refusal);
+  result.hint = appended.hint;
+  if (appended.outcome == AppendResult::Outcome::kUnknown) {
+    result.report.outcome = BindingReport::Outcome::kUnknown;
+  } else if (appended.outcome == AppendResult::Outcome::kCommitted) {
+    const NameHolder holder{BoundProducer{binding.producer_id, binding.producer_epoch},
+                            Grant{appended.base_offset, appended.epoch, *binding.instance}};
+    result.report = BindingReport{BindingReport::Outcome::kBound, holder, data_end};
+  }
+  return result;
+}
+
+bool IsExpected(const GrantWish& wish, const std::optional<NameHolder>& holder) {
+  if (Planted(Plant::kBindingIgnoresItsCondition)) return true;
+  return holder.has_value() ? wish.replaces == holder->producer : !wish.replaces.has_value();
+}
+
+}  // namespace
+
+void Appends::OnCall(BindIfCall call, Steps& steps) {
+  const HostedReplica* hosted = AdmitBinding(call.partition, call.deadline, call.done);
+  if (hosted == nullptr) return;
+  if (!writer_.Allows(Feature::kLead)) {
+    return call.done(Unbound(raft::RaftError::kUnsupportedVersion));
+  }
+  const ProducerStates& producers = hosted->log.derived.producers();
+  const Epoch epoch = hosted->replica.election().epoch;
+  if (!IsExpected(call.wish, producers.HolderOf(call.name, epoch))) {
+    return TellHolder(*hosted, call.name, call.deadline, std::move(call.done));
+  }
+  // The owner could neither read the records of its predecessors nor write.
+  if (IsRestoring(*hosted)) {
+    return call.done(Unbound(raft::RaftError::kNone, AppendRefusal::kRestoring));
+  }
+  if (!rooms_.HasRoomForRecords(*hosted)) {
+    context_.seams.observer.OnAppendJudged(AppendRefusal::kStorageFull);
+    return call.done(Unbound(raft::RaftError::kNone, AppendRefusal::kStorageFull));
+  }
+  ProducerBinding binding =
+      producers.NextBinding(call.name, hosted->replica.log().end(), GenerationOf(epoch));
+  binding.instance = call.wish.instance;
+  if (Planted(Plant::kGrantLeavesBeforeCommit)) {
+    AppendResult early;
+    early.outcome = AppendResult::Outcome::kCommitted;
+    early.base_offset = hosted->replica.log().end();
+    early.epoch = epoch;
+    std::exchange(call.done,
+                  [](const BindingResult&) {})(Granted(binding, producers.data_end(), early));
+  }
+  const raft::Token token =
+      Await(call.partition, call.name.size(), call.deadline, std::nullopt,
+            [binding, data_end = producers.data_end(), done = std::move(call.done)](
+                const AppendResult& appended) { done(Granted(binding, data_end, appended)); });
+  steps.Add(StepWanted{call.partition, raft::AppendRequested{token, 1, std::nullopt},
+                       EncodeControlBatch({binding}, 0)});
+}
+
+void Appends::OnCall(WhoIsBoundCall call) {
+  const HostedReplica* hosted = AdmitBinding(call.partition, call.deadline, call.done);
+  if (hosted != nullptr) TellHolder(*hosted, call.name, call.deadline, std::move(call.done));
+}
+
+const HostedReplica* Appends::AdmitBinding(PartitionId partition, MonoTime deadline,
+                                           const std::function<void(BindingResult)>& done) {
+  raft::RaftError error = raft::RaftError::kNone;
+  if (!Admit(partition, 0, deadline, &error)) {
+    done(Unbound(error));
+    return nullptr;
+  }
+  const HostedReplica& hosted = *replicas_.Find(partition);
+  if (Leads(hosted.replica)) return &hosted;
+  // The core is not asked, because a step would wake the replica.
+  BindingResult result = Unbound(raft::RaftError::kNotLeaderOrFollower);
+  if (writer_.IsDurable(hosted.election_write)) result.hint = HintOf(hosted.replica);
+  done(result);
+  return nullptr;
+}
+
+void Appends::TellHolder(const HostedReplica& hosted, const std::string& name, MonoTime deadline,
+                         std::function<void(BindingResult)> done) {
+  const ProducerStates& producers = hosted.log.derived.producers();
+  Judged judged = JudgedAt(hosted, producers.HolderRestsOn(name));
+  // A refusal without a reason: it waits for the proof, and no metric counts it.
+  judged.if_committed.outcome = AppendResult::Outcome::kRefused;
+  judged.token =
+      Await(hosted.id, name.size(), deadline, std::nullopt,
+            [holder = producers.HolderOf(name, judged.epoch),
+             done = std::move(done)](const AppendResult& told) {
+              BindingResult result = Unbound(told.error);
+              result.hint = told.hint;
+              if (told.outcome == AppendResult::Outcome::kUnknown) {
+                result.error = raft::RaftError::kRequestTimedOut;
+              } else if (told.error == raft::RaftError::kNone) {
+                result.report = BindingReport{BindingReport::Outcome::kFound, holder, Offset(0)};
+              }
+              done(result);
+            });
+  Add(hosted, std::move(judged));
+}
+
+}  // namespace quorum::shard
