@@ -49,11 +49,18 @@ std::string KeysText(const std::vector<ReplicaKey>& keys) {
   return text;
 }
 
-// Adds the audit record, if the batch has one.
-void AddRecovery(const RecordBatch& batch, FieldLine* line) {
+// Adds the grant or the audit record of a recovery, if the batch has one.
+void AddControl(const RecordBatch& batch, FieldLine* line) {
   const absl::StatusOr<std::vector<ControlRecord>> records = DecodeControlBatch(batch);
   if (!records.ok()) return;
   for (const ControlRecord& record : *records) {
+    const auto* binding = std::get_if<ProducerBinding>(&record);
+    if (binding != nullptr && binding->instance.has_value()) {
+      line->AddText("grant", absl::CHexEscape(binding->name));
+      line->AddNumber("producer_id", binding->producer_id);
+      line->AddNumber("producer_epoch", binding->producer_epoch);
+      line->AddText("instance", absl::StrCat(*binding->instance));
+    }
     const auto* recovery = std::get_if<RecoveryRecord>(&record);
     if (recovery == nullptr) continue;
     line->AddText("recovered_by_plan", recovery->plan.ToHex());
@@ -72,7 +79,7 @@ FieldLine BatchLine(PartitionId partition, const RecordBatch& batch, DumpFormat 
   line.AddNumber("bytes", static_cast<int64_t>(batch.size()));
   line.AddNumber("max_timestamp_ms", batch.max_timestamp_ms());
   line.AddText("kind", batch.control() ? "control" : "data");
-  if (batch.control()) AddRecovery(batch, &line);
+  if (batch.control()) AddControl(batch, &line);
   if (batch.producer().has_value()) {
     line.AddNumber("producer_id", batch.producer()->id);
     line.AddNumber("producer_epoch", batch.producer()->epoch);

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <limits>
 
+#include "service/base/snapshot_codec.h"
 #include "service/base/wire.h"
 
 namespace quorum::storage {
@@ -76,6 +77,9 @@ bool TakeProducerField(const wire::Field& field, ProducerState* producer) {
     case 6:
       return DecodeBatch(field, &producer->batches.emplace_back()) &&
              producer->batches.size() <= kProducerBatchesMax;
+    case 7:
+      producer->grant = DecodeGrant(field.content);
+      return producer->grant.has_value() && !producer->name.empty();
     default:
       return false;
   }
@@ -112,6 +116,7 @@ std::string EncodeProducer(ValuePlace place, const ProducerState& producer) {
   for (const ProducerBatch& batch : producer.batches) {
     wire::AddBytes(6, EncodeBatch(batch), &payload);
   }
+  if (producer.grant.has_value()) wire::AddBytes(7, EncodeGrant(*producer.grant), &payload);
   return SealValue(place, payload);
 }
 
