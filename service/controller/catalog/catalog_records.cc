@@ -111,6 +111,11 @@ void Fill(const CleanupPolicy& policy, wire::TopicSettings* message) {
   if (policy.compaction_lag_ms.has_value()) {
     message->set_compaction_lag_ms(*policy.compaction_lag_ms);
   }
+  if (policy.lead != LeadSettings()) {
+    message->mutable_lead()->set_timeout_ms(policy.lead.timeout_ms);
+    message->mutable_lead()->set_grace_ms(policy.lead.grace_ms);
+    message->mutable_lead()->set_standbys(policy.lead.standbys);
+  }
 }
 
 std::string Fill(const Topic& topic, wire::CatalogRecord* record) {
@@ -252,6 +257,13 @@ absl::StatusOr<CleanupPolicy> Read(const wire::TopicSettings& message) {
       return absl::DataLossError("it gives a topic a compaction lag that is out of range");
     }
     policy.compaction_lag_ms = message.compaction_lag_ms();
+  }
+  if (message.has_lead()) {
+    const wire::TopicSettings::Lead& lead = message.lead();
+    policy.lead = LeadSettings{lead.timeout_ms(), lead.grace_ms(), lead.standbys()};
+    if (!policy.lead.IsLegal()) {
+      return absl::DataLossError("it gives a topic a setting of Lead that is out of range");
+    }
   }
   for (const auto& [kind, stored] : kPolicies) {
     policy.kind = kind;

@@ -20,6 +20,7 @@
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
 #include "service/transport/listener/reflection_service.h"
+#include "service/transport/log/bindings.h"
 #include "service/transport/log/log_service.h"
 #include "service/transport/peers/node_service.h"
 #include "service/transport/peers/observer_service.h"
@@ -66,6 +67,7 @@ struct Front::Impl {
                           parts.channels.addresses()},
                          config.memory_max),
         node_service(parts.node.cluster_id, parts.node.node, parts.margins, parts.controller),
+        binding_service(client_parts),
         log_service(client_parts, config.shards),
         admin_service(client_parts),
         health_service(NodeHealth::Names()),
@@ -81,7 +83,7 @@ struct Front::Impl {
   }
 
   std::vector<transport::Service*> Services() {
-    return {&voter_service, &observer_service, &node_service,  &log_service,
+    return {&voter_service, &observer_service, &node_service,  &binding_service,   &log_service,
             &admin_service, &health_service,   &reflection_v1, &reflection_v1alpha};
   }
 
@@ -125,6 +127,7 @@ struct Front::Impl {
   transport::VoterService voter_service;
   transport::ObserverService observer_service;
   transport::NodeService node_service;
+  transport::BindingService binding_service;
   transport::LogService log_service;
   transport::AdminService admin_service;
   transport::HealthService health_service;
