@@ -23,13 +23,13 @@ generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 
 import health_pb2  # noqa: E402
 from google.rpc import error_details_pb2, status_pb2  # noqa: E402
-from quorum.v1 import admin_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2  # noqa: E402
+from quorum.v1 import admin_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2  # noqa: E402
 
 # The path and the types of the request and the response, by the short name of the method.
 METHODS = {
     method.name: (f"/{service.full_name}/{method.name}", getattr(module, method.input_type.name),
                   getattr(module, method.output_type.name))
-    for module in (admin_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2, health_pb2)
+    for module in (admin_pb2, lead_pb2, log_pb2, node_pb2, observer_pb2, voter_pb2, health_pb2)
     for service in module.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }
@@ -117,7 +117,7 @@ def end_of(stream: Any) -> Outcome:
 
 def call(channel: grpc.Channel, method: str, headers: Headers = (), **fields: Any) -> Outcome:
     stream = open_stream(channel, method, [fields], headers)
-    return first_of(stream) if method in ("Tail", "Watch") else end_of(stream)
+    return first_of(stream) if method in ("Tail", "Watch", "WatchOwners") else end_of(stream)
 
 
 def must(channel: grpc.Channel, method: str, **fields: Any) -> Any:

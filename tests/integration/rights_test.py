@@ -76,6 +76,10 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("Append", record("orders", producer=STAMP), FENCERS),
     ("UploadSnapshot", {"header": {**PLACE, "end_offset": 1, "producer": STAMP}}, FENCERS),
     ("UploadSnapshot", {"header": {**PLACE, "end_offset": 1, "restore": True}}, MANAGERS),
+    # Only the coordinator refuses the claim, so the stream is relayed and nothing is granted.
+    ("Lead", {"join": {"topic": "orders", "member": "m", "instance": 1,
+                       "claims": [{"partition": 9, "token": 1, "leader_epoch": 1}]}}, FENCERS),
+    *((name, {"topic": "orders"}, DESCRIBERS) for name in ("DescribeOwners", "WatchOwners")),
     ("CreateTopic", {"name": "orders"}, MANAGERS),
     ("DeleteTopic", {"name": "orders", "topic_id": 2}, MANAGERS),
     ("AlterTopic", {"name": "orders", "topic_id": 2}, MANAGERS),

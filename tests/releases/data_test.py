@@ -19,9 +19,9 @@ import generated_stubs
 import grpc
 import operations_document
 from local_cluster import wait_until
-from mixed_cluster import NODES, MixedCluster, Programs, json_lines
+from mixed_cluster import BOOTSTRAP, NODES, MixedCluster, Programs, json_lines
 from release import Release
-from stamped import Stamp, connect, reason_of
+from stamped import OPTIONS, Stamp, answer_of, connect, reason_of
 
 RELEASE = Release(sys.argv[1])
 QUORUMD, QUORUMCTL, *CLOCK_BACK = (pathlib.Path(path).resolve() for path in sys.argv[2:])
@@ -109,6 +109,16 @@ class DataCase(unittest.TestCase):
             self.assertGreater(int(created["topicId"]), int(old_id))
             self.assertEqual(self.ctl(f"tail {topic}:0 --until-end --linearizable -o json"), "")
 
+    def join_group(self):
+        """Returns the kind of the first message that a member of Lead gets."""
+        from quorum.v1 import lead_pb2, lead_pb2_grpc
+
+        channel = self.enterContext(grpc.insecure_channel(f"ipv4:{BOOTSTRAP}", OPTIONS))
+        lead = lead_pb2_grpc.LeadServiceStub(channel).Lead
+        join = lead_pb2.LeadRequest(join={"topic": "orders", "member": "m", "instance": 1})
+        answer = answer_of(lambda request, timeout: next(lead(iter([request]), timeout)), join)
+        return answer.WhichOneof("kind")
+
     def start(self, nodes):
         if nodes == NODES:
             self.cluster.start(self.programs)
@@ -124,6 +134,9 @@ class DataCase(unittest.TestCase):
             self.start(nodes)
             self.check_answers(note)
             self.check_producers(note)
+            with self.assertRaises(grpc.RpcError) as caught:
+                self.join_group()
+            self.assertEqual(reason_of(caught.exception), "FORMAT_LEVEL_TOO_LOW")
             lost = "".join(f" --without={node}" for node in NODES if node not in nodes)
             self.programs.insist(f"quorumctl cluster upgrade{lost}")
             self.cluster.kill(nodes)
@@ -131,6 +144,7 @@ class DataCase(unittest.TestCase):
             self.check_answers(note)
             self.check_producers(note)
             self.check_work_goes_on(note)
+            self.assertEqual(self.join_group(), "joined")
             self.cluster.stop(nodes)
         for node in nodes:
             self.programs.output(f"quorumd verify --data-dir=node{node}")

@@ -53,6 +53,9 @@ LAYERS = {
     "service/transport/routing/": _ROUTING,
     "service/transport/log/": _ROUTING + ["service/transport/log/"],
     "service/transport/admin/": _ROUTING + ["service/transport/log/", "service/transport/admin/"],
+    "service/transport/lead/": _ROUTING + [
+        "service/lead/", "service/transport/log/", "service/transport/lead/",
+    ],
     "service/transport/peers/": _TRANSPORT + ["service/transport/peers/"],
     "service/transport/listener/": _TRANSPORT + ["service/transport/listener/"],
     "service/server/": ["service/", "storage/", "quorum/"],

@@ -377,6 +377,23 @@ void AddState(const NodeStats& stats, Page* page) {
   page->Row(1.0, std::move(labels));
 }
 
+void AddLead(const transport::LeadStats& lead, Page* page) {
+  page->Gauge("quorum_lead_streams",
+              "Open streams of members and watchers, relayed ones included.");
+  page->Row(lead.streams);
+  page->Gauge("quorum_lead_groups", "Groups with members that this node coordinates.");
+  page->Row(lead.groups);
+  page->Gauge("quorum_lead_members", "Members of the groups that this node coordinates.");
+  page->Row(lead.members);
+  page->Gauge(
+      "quorum_lead_partitions",
+      "Partitions of the groups that this node coordinates, by whether they have an owner.");
+  page->Row(lead.owned, {{"state", "owned"}});
+  page->Row(lead.unowned, {{"state", "unowned"}});
+  page->Counter("quorum_lead_grants_total", "Partitions that this node has granted to members.");
+  page->Row(lead.grants);
+}
+
 void AddPartitions(const NodeStats& stats, Page* page) {
   using Facts = const PartitionFacts&;
   // Adds a row for each partition for which `value` returns a number.
@@ -480,6 +497,7 @@ std::string MetricsPage(const NodeStats& stats) {
   AddStarts(stats, &page);
   AddState(stats, &page);
   AddVoters(stats, &page);
+  AddLead(stats.lead, &page);
   if (!stats.partitions.empty()) AddPartitions(stats, &page);
   if (stats.credentials.has_value()) AddCredentials(*stats.credentials, &page);
   AddProcess(stats, &page);

@@ -19,6 +19,7 @@
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
 #include "service/shard/api/disk_room.h"
+#include "service/transport/common/lead_stats.h"
 #include "service/transport/peers/voter_margin.h"
 #include "service/transport/runtime/call_meter.h"
 #include "storage/directory/data_directory.h"
@@ -40,6 +41,7 @@ struct NodeStats {
   std::vector<transport::MethodReading> calls;
   // The open tails of all TailMany streams.
   uint64_t many_tails = 0;
+  transport::LeadStats lead;
   // See HealthWatch::reachable.
   std::map<NodeId, bool> reachable;
   // See HealthWatch::CountUnreached.

@@ -32,7 +32,7 @@
 //   readiness        the node serves and is sound, and the next node may be restarted
 //   stoppable        no partition loses its majority when this node stops
 //   no-stop-*        see stop_notice.h
-//   quorum.v1.*      LogService and AdminService: the node can serve. VoterService,
+//   quorum.v1.*      LogService, LeadService and AdminService: the node can serve. VoterService,
 //                    ObserverService and NodeService: same as liveness, because other nodes must
 //                    reach a node that is still catching up
 //

@@ -13,9 +13,11 @@
 #include "service/server/process/loop_thread.h"
 #include "service/server/process/memory_limit.h"
 #include "service/transport/admin/admin_service.h"
+#include "service/transport/common/connection_ages.h"
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/receiver.h"
 #include "service/transport/entrance/methods.h"
+#include "service/transport/lead/lead_service.h"
 #include "service/transport/listener/error_counts.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
@@ -46,6 +48,12 @@ transport::ClientLimits LimitsOf(const ServeConfig& config) {
   return limits;
 }
 
+std::unique_ptr<transport::ConnectionAges> AgesOf(const Front::Parts& parts) {
+  if (parts.security == nullptr) return nullptr;
+  return std::make_unique<transport::ConnectionAges>(parts.clock,
+                                                     parts.security->config().connection_age);
+}
+
 std::vector<std::string> MethodPaths() {
   std::vector<std::string> paths;
   for (const transport::Method& method : transport::AllMethods()) paths.emplace_back(method.path);
@@ -69,6 +77,8 @@ struct Front::Impl {
         node_service(parts.node.cluster_id, parts.node.node, parts.margins, parts.controller),
         binding_service(client_parts),
         log_service(client_parts, config.shards),
+        ages(AgesOf(parts)),
+        lead_service(client_parts, ages.get()),
         admin_service(client_parts),
         health_service(NodeHealth::Names()),
         reflection_v1(transport::ServiceNames()),
@@ -83,8 +93,9 @@ struct Front::Impl {
   }
 
   std::vector<transport::Service*> Services() {
-    return {&voter_service, &observer_service, &node_service,  &binding_service,   &log_service,
-            &admin_service, &health_service,   &reflection_v1, &reflection_v1alpha};
+    return {&voter_service, &observer_service,  &node_service,  &binding_service,
+            &log_service,   &lead_service,      &admin_service, &health_service,
+            &reflection_v1, &reflection_v1alpha};
   }
 
   std::optional<FatalError> Listen(const transport::GrpcServerOptions& options,
@@ -98,6 +109,7 @@ struct Front::Impl {
   void AddStats(NodeStats* stats) const {
     stats->errors = errors.Counts();
     stats->calls = calls.Read();
+    stats->lead = lead_service.stats();
     stats->many_tails = client_parts.many_tails.load();
     const transport::MemoryBudget& memory = client_parts.memory;
     for (size_t i = 0; i < transport::kMemoryUses; ++i) {
@@ -129,6 +141,9 @@ struct Front::Impl {
   transport::NodeService node_service;
   transport::BindingService binding_service;
   transport::LogService log_service;
+  // Null without TLS.
+  const std::unique_ptr<transport::ConnectionAges> ages;
+  transport::LeadService lead_service;
   transport::AdminService admin_service;
   transport::HealthService health_service;
   transport::CallMeter calls{client_parts.clock, MethodPaths()};
@@ -157,6 +172,7 @@ std::optional<FatalError> Front::Start(const ServeConfig& config, const Parts& p
     peer.secured.emplace(
         transport::SecuredPort{transport::Port::kPeer, security->config(), security->peer_port()});
     if (auto error = impl->Listen(peer, &impl->peer_server)) return error;
+    options.ages = impl->ages.get();
     options.secured.emplace(transport::SecuredPort{transport::Port::kClient, security->config(),
                                                    security->client_port()});
   }
@@ -203,6 +219,7 @@ void Front::Shutdown(Duration grace) {
   }
   impl_->server.reset();
   impl_->peer_server.reset();
+  impl_->lead_service.Stop();
 }
 
 }  // namespace quorum::server

@@ -22,7 +22,8 @@ constexpr RequestBudget kRecords{kLists.parsed_bytes_max, true};
 //   - An id of a topic, and the one in a resume token, is only compared with the id of the topic
 //     that the request names. It never selects a topic.
 //   - A page token is a place in a list that is filtered, or in the request itself.
-//   - The names of headers belong to the records.
+//   - The names of headers belong to the records. The name of a group, and the token of a grant,
+//     belong to the topic that the request or its stream names.
 //   - A node, and an administrator, has every right on every topic.
 constexpr Rights kAppend = Needs(Right::kWrite)
                                .On("topic")
@@ -51,6 +52,14 @@ constexpr Rights kUpload = Needs(Right::kFence)
                                .RaisedBy("header.restore", Right::kManage)
                                .Excusing("header.topic_id")
                                .SentBy("header.forwarded_by");
+// A member whose appends use up its quota must not lose its partitions for lack of heartbeats.
+constexpr Rights kLeading =
+    Needs(Right::kFence)
+        .On("join.topic")
+        .Excusing("join.topic_id join.name join.claims.token release.partitions.token")
+        .SentBy("join.forwarded_by")
+        .FreeOfRates();
+constexpr Rights kOwners = Needs(Right::kDescribe).On("topic").Excusing("topic_id name");
 constexpr Rights kDescribing = Needs(Right::kDescribe).OnEntries("topics.topic");
 constexpr Rights kManaging = Needs(Right::kManage).On("name").Excusing("topic_id");
 constexpr Rights kTrim =
@@ -91,6 +100,10 @@ constexpr Method kMethods[] = {
      Repeat::kAlways},
     {"/quorum.v1.LogService/InitProducer", kInitProducer, kPlain, Repeat::kNever},
     {"/quorum.v1.LogService/UploadSnapshot", kUpload, kPlain, Repeat::kAlways},
+
+    {"/quorum.v1.LeadService/Lead", kLeading, kPlain, Repeat::kAlways},
+    {"/quorum.v1.LeadService/DescribeOwners", kOwners, kName, Repeat::kAlways},
+    {"/quorum.v1.LeadService/WatchOwners", kOwners, kName, Repeat::kAlways},
 
     {"/quorum.v1.AdminService/CreateTopic", kManaging.Excusing("replace_topic_id"), kLists,
      Repeat::kNever},

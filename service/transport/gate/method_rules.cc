@@ -111,6 +111,7 @@ MethodRules::MethodRules(const Method& method)
     : method_(method),
       declared_(DeclarationOf(method)),
       is_for_clients_(absl::StartsWith(name(), "quorum.v1.LogService/") ||
+                      absl::StartsWith(name(), "quorum.v1.LeadService/") ||
                       absl::StartsWith(name(), "quorum.v1.AdminService/")) {
   const Descriptor& request = *declared_.input_type();
   topics_ = ResolvePaths(request, rights().topics);
