@@ -36,28 +36,13 @@
 #include "client/consumer.h"
 #include "client/error.h"
 #include "client/partition_name.h"
+#include "client/table_fold.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
 
 namespace quorum::client {
 
 class QuorumClient;
-
-struct TableRow {
-  std::string value;
-  // The offset of the record that has set the value.
-  Offset offset;
-};
-
-// All that a table needs to continue after a restart. Save the members together.
-struct TableState {
-  // Empty until a server has told it.
-  std::optional<uint64_t> topic_id = {};
-  Offset next_offset = Offset(0);
-  std::map<std::string, TableRow> rows = {};
-  // The epoch that belongs to `next_offset`. Empty until a server has told it.
-  std::optional<Epoch> last_epoch = {};
-};
 
 struct TableOptions {
   // Called after a key has got a new row, or with null after it was deleted. The function may read
@@ -97,46 +82,22 @@ class KeyedTable {
   // Like WaitFor, for every append that was acknowledged before this call. Needs a leader.
   Result<Offset> Sync(Duration time_max);
 
-  const TableState& state() const { return shown_.state; }
+  const TableState& state() const { return fold_.state(); }
   // Null if the key has no value. Valid until the table changes.
   const TableRow* Find(const std::string& key) const;
   // True while a snapshot is loaded aside. The rows are then known to be old.
-  bool loading() const { return aside_.has_value(); }
+  bool loading() const { return fold_.loading(); }
 
  private:
-  struct Version {
-    TableState state;
-    // The memory of the rows.
-    size_t bytes = 0;
-    // The rows have not changed since this position. Empty: it is that of `state`.
-    std::optional<TailPosition> last_used = {};
-  };
-
   // Applies one event. After an error, the next Poll opens another stream.
   Result<bool> Handle(TailEvent& next);
-  Result<bool> Take(TailRecords& event);
-  Result<bool> Take(const TailProgress& event);
-  Result<bool> Take(const TailReset& event);
-  Result<bool> Take(const TailSnapshotPiece& event);
-  Result<bool> Take(const TailSnapshotEnd& event);
-  Result<bool> Take(const TailFailure& event) { return event.error; }
-  Result<bool> Take(const TailReplayed&) { return false; }
-  Result<bool> Take(const TailEnd&) { return false; }
-  // Returns false if the record does not fit into `bytes_max`.
-  bool Apply(TailRecord* record);
-  // Notes that everything below `offset` is applied. Returns true if that is new.
-  bool Reach(Offset offset, std::optional<Epoch> epoch);
-  // Replaces the rows with those that were loaded aside, and tells the differences.
-  void Swap();
 
   const QuorumClient& client_;
   const PartitionName partition_;
   const TableOptions options_;
   Consumer consumer_;
   bool reading_ = false;
-  bool in_snapshot_ = false;
-  Version shown_;
-  std::optional<Version> aside_;
+  TableFold fold_;
 };
 
 }  // namespace quorum::client

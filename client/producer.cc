@@ -56,6 +56,11 @@ class ProducerCore : public Closable {
     return *lane;
   }
 
+  void Adopt(const PartitionName& partition, const ProducerIdentity& identity) {
+    if (const auto old = lanes_.extract(partition)) old.mapped()->Close();
+    LaneOf(partition).Adopt(identity);
+  }
+
   void Close() override {
     closed_ = true;
     for (const auto& [partition, lane] : lanes_) lane->Close();
@@ -104,6 +109,16 @@ Result<ProducerIdentity> Producer::Init(const PartitionName& partition) {
   });
   if (!posted) return NotSentError("the client has ended");
   return waiter.Take();
+}
+
+void Producer::Adopt(const PartitionName& partition, const ProducerIdentity& identity) {
+  CHECK(!core_->options.name.empty()) << "only a producer with a name adopts an identity";
+  core_->client->loop.Post(
+      [core = core_, partition, identity] { core->Adopt(partition, identity); });
+}
+
+void Producer::Drop(const PartitionName& partition) {
+  core_->client->loop.Post([core = core_, partition] { core->LaneOf(partition).Close(); });
 }
 
 void Producer::Append(AppendSpec spec, Done done) {

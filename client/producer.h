@@ -129,6 +129,15 @@ class Producer {
   // not run in a callback.
   Result<ProducerIdentity> Init(const PartitionName& partition);
 
+  // Goes on with an identity that the partition has bound to this producer's name for somebody
+  // else, such as a grant of Lead (lead.h), instead of fencing it. The identity must not have
+  // appended yet. Earlier appends to the partition are decided as by Drop.
+  void Adopt(const PartitionName& partition, const ProducerIdentity& identity);
+
+  // Decides all appends to the partition as the destructor does, and refuses later ones until
+  // Adopt.
+  void Drop(const PartitionName& partition);
+
   // Appends, and calls `done` once with the outcome. May wait for room in memory, see above.
   void Append(AppendSpec spec, Done done);
 

@@ -85,6 +85,12 @@ void ProducerLane::Init(InitDone done) {
   if (phase_ == Phase::kNew) StartInit();
 }
 
+void ProducerLane::Adopt(const ProducerIdentity& identity) {
+  if (phase_ != Phase::kNew) return;
+  identity_ = identity;
+  phase_ = Phase::kReady;
+}
+
 void ProducerLane::NoteFailure(int64_t ticket) {
   if (!options_.stop_at_failure) return;
   failed_ticket_ = std::min(failed_ticket_.value_or(ticket), ticket);

@@ -57,6 +57,9 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
   // Calls `done` with the identity, or with the error if there will be none.
   void Init(InitDone done);
 
+  // Gives a new lane its identity, so that it asks for none.
+  void Adopt(const ProducerIdentity& identity);
+
   // Notes that the append with this ticket was not committed. With stop_at_failure, no append with
   // a later ticket gets sequence numbers from now on. Those that have numbers need no care, because
   // the log takes no batch behind a missing one.

@@ -1,0 +1,197 @@
+// DuplexFlow: a CallFlow whose attempts are streams in both directions, and which has no deadline.
+// If a stream breaks or falls silent, the flow opens another one, at another node if possible. Its
+// owner begins each stream in `on_open`.
+//
+// A stream that the flow has left stays open until Settle, because its end would tell a coordinator
+// that the member has gone. Nothing of it reaches the owner any more.
+//
+// Thread: the event loop's.
+
+#pragma once
+
+#include <grpcpp/client_context.h>
+#include <grpcpp/support/async_stream.h>
+#include <grpcpp/support/status.h>
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "client/call_flow.h"
+#include "client/calls.h"
+#include "client/deadline.h"
+
+namespace quorum::client {
+
+template <typename Request, typename Response>
+class DuplexFlow final : public CallFlow {
+ public:
+  using Call = std::unique_ptr<grpc::ClientAsyncReaderWriter<Request, Response>>;
+  struct Steps {
+    std::function<Call(NodeStubs&, grpc::ClientContext*, grpc::CompletionQueue*)> prepare;
+    // A new stream takes requests.
+    std::function<void()> on_open;
+    std::function<void(Response&)> on_message;
+    // Whether a stream that ends with OK ends the flow. Empty: never.
+    std::function<bool()> may_end;
+    // The flow is over; `error` is null after such an end. No step runs after this one, nor after
+    // Stop.
+    std::function<void(const Error* error)> on_finish;
+  };
+
+  DuplexFlow(ClientCore& core, std::optional<PartitionName> partition,
+             std::function<void(const RetryNotice&)> on_retry, Steps steps)
+      : CallFlow(core, {CallKind::kRead, std::move(partition), {kTimeMax, std::move(on_retry)}}),
+        steps_(std::move(steps)) {}
+
+  // Does nothing between two streams.
+  void Write(Request request) {
+    if (stream_ == nullptr) return;
+    stream_->unsent.push_back(std::move(request));
+    if (stream_->unsent.size() == 1 && stream_->started) WriteNext(stream_);
+  }
+
+  // Leaves the stream unless the next call of this function comes within `time`.
+  void ExpectWithin(Duration time) {
+    core().loop.CancelTimer(watch_);
+    watch_ = core().loop.RunAfter(time, [self = SharedAs<DuplexFlow>()] {
+      self->Leave(ClientError(google::rpc::UNAVAILABLE, "the node has not answered in time"));
+    });
+  }
+
+  // The stream works: closes the earlier ones, and lets the next failure count as the first.
+  void Settle() {
+    Progressed();
+    CloseLeft(0);
+  }
+
+  // Goes on at another node. The client may have been given only the address of this one.
+  void Leave(Error why) {
+    if (stream_ == nullptr) return;
+    left_.push_back(stream_);
+    CloseLeft(kLeftMax);
+    AskForNodes(core());
+    EndAttempt(std::move(why));
+  }
+
+  void Stop() {
+    stopped_ = true;
+    Cancel();
+  }
+
+ protected:
+  void Send(NodeStubs& node) override {
+    stream_ = std::make_shared<Stream>();
+    stream_->call = steps_.prepare(node, &stream_->context, core().loop.queue());
+    stream_->call->StartCall(Then(stream_, [this](bool ok) {
+      stream_->started = ok;
+      if (ok && !stream_->unsent.empty()) WriteNext(stream_);
+      ok ? Read() : AwaitStatus();
+    }));
+    steps_.on_open();
+  }
+
+  void CancelSend() override {
+    stream_->context.TryCancel();
+    EndAttempt(ClientError(google::rpc::CANCELLED, "the client cancelled the call"));
+  }
+
+  void Finish(const Error* error) override {
+    CloseLeft(0);
+    if (!stopped_) steps_.on_finish(error);
+  }
+
+ private:
+  struct Stream {
+    grpc::ClientContext context;
+    // Lies in memory that belongs to `context`.
+    Call call;
+    bool started = false;
+    // The first one is being written. Bounded by the time that ExpectWithin allows.
+    std::deque<Request> unsent;
+    Response message;
+    grpc::Status status;
+  };
+  using StreamPointer = std::shared_ptr<Stream>;
+
+  static constexpr size_t kLeftMax = 8;
+
+  // Makes the tag of an operation. `next` runs only if `stream` is still the current one, so a
+  // stream that was left or cancelled starts no operation on a queue that may be shut down.
+  void* Then(const StreamPointer& stream, std::function<void(bool)> next) {
+    return EventLoop::Tag([self = SharedAs<DuplexFlow>(), stream, next = std::move(next)](bool ok) {
+      if (self->stream_ == stream) next(ok);
+    });
+  }
+
+  // After a failed write the read fails too, and asks for the status.
+  void WriteNext(const StreamPointer& stream) {
+    stream->call->Write(stream->unsent.front(), Then(stream, [this](bool ok) {
+                          if (!ok) return;
+                          stream_->unsent.pop_front();
+                          if (stream_->started && !stream_->unsent.empty()) WriteNext(stream_);
+                        }));
+  }
+
+  void Read() {
+    stream_->call->Read(&stream_->message, Then(stream_, [this](bool ok) {
+      if (!ok) return AwaitStatus();
+      Response message = std::move(stream_->message);
+      Read();
+      steps_.on_message(message);
+    }));
+  }
+
+  void AwaitStatus() {
+    stream_->started = false;
+    stream_->call->Finish(&stream_->status, Then(stream_, [this](bool) { OnStatus(); }));
+  }
+
+  void OnStatus() {
+    const grpc::Status status = stream_->status;
+    if (status.ok() && steps_.may_end && steps_.may_end()) {
+      core().loop.CancelTimer(watch_);
+      stream_.reset();
+      return Conclude(nullptr);
+    }
+    Error error =
+        ErrorFromStatus(status.error_code(), status.error_message(), status.error_details());
+    if (status.ok()) error.message = "the stream ended too early";
+    if (EndsOnlyTheStream(error)) {
+      error = ClientError(google::rpc::UNAVAILABLE,
+                          error.reason_name.empty() ? error.message : error.ToString());
+    }
+    EndAttempt(std::move(error));
+  }
+
+  // For errors that would end an ordinary call, but that a new stream mends.
+  static bool EndsOnlyTheStream(const Error& error) {
+    if (error.origin == Error::Origin::kTransport) {
+      return error.code != google::rpc::UNIMPLEMENTED && !IsDenial(error);
+    }
+    return error.reason == v1::ERROR_REASON_MEMBER_EXPIRED ||
+           error.reason == v1::ERROR_REASON_REQUEST_TIMED_OUT;
+  }
+
+  void EndAttempt(Error error) {
+    core().loop.CancelTimer(watch_);
+    stream_.reset();
+    AttemptFailed(std::move(error));
+  }
+
+  void CloseLeft(size_t kept) {
+    for (; left_.size() > kept; left_.pop_front()) left_.front()->context.TryCancel();
+  }
+
+  const Steps steps_;
+  // Null between two streams.
+  StreamPointer stream_;
+  std::deque<StreamPointer> left_;
+  EventLoop::TimerId watch_;
+  bool stopped_ = false;
+};
+
+}  // namespace quorum::client

@@ -1,0 +1,76 @@
+#include "client/lead.h"
+
+#include <utility>
+
+#include "client/append_spec.h"
+#include "client/deadline.h"
+#include "client/member_core.h"
+#include "client/quorum_client.h"
+#include "service/base/check.h"
+
+namespace quorum::client {
+namespace {
+
+ProducerOptions ProducerOptionsOf(const LeadOptions& lead) {
+  ProducerOptions options;
+  // The producer only adopts grants, so it never sends this name.
+  options.name = "lead";
+  options.timeout = lead.timeout;
+  options.on_retry = lead.on_retry;
+  return options;
+}
+
+}  // namespace
+
+void Shard::AwaitEnd() {
+  while (!AwaitEnd(kTimeMax)) {
+  }
+}
+
+const TableRow* Shard::Find(const std::string& key) const {
+  const auto found = table().rows.find(key);
+  return found == table().rows.end() ? nullptr : &found->second;
+}
+
+AppendOutcome Shard::Put(std::string key, std::string value) {
+  return Append({RecordOf(std::move(key), std::move(value))});
+}
+
+AppendOutcome Shard::Delete(std::string key) {
+  v1::Record tombstone;
+  tombstone.set_key(std::move(key));
+  return Append({std::move(tombstone)});
+}
+
+Member::Member(const QuorumClient& client, std::string topic, LeadOptions options, Work work)
+    : producer_(client, ProducerOptionsOf(options)),
+      core_(std::make_shared<MemberCore>(*client.core(), producer_, std::move(topic),
+                                         std::move(options), std::move(work))) {
+  core_->loop().Post([core = core_] { core->Start(); });
+}
+
+Member::~Member() {
+  Leave();
+  Wait();
+}
+
+void Member::Leave() {
+  core_->loop().Post([core = core_] { core->Leave(); });
+}
+
+std::optional<Error> Member::Wait() {
+  while (!AwaitEnd(kTimeMax)) {
+  }
+  return core_->error();
+}
+
+bool Member::AwaitEnd(Duration time_max) {
+  CHECK(!core_->loop().OnLoopThread()) << "a callback may not block";
+  return core_->AwaitEnd(time_max);
+}
+
+bool Member::has_joined() const { return core_->has_joined(); }
+
+const std::string& Member::id() const { return core_->id(); }
+
+}  // namespace quorum::client

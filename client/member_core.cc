@@ -1,0 +1,350 @@
+#include "client/member_core.h"
+
+#include <sys/random.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/deadline.h"
+#include "service/base/check.h"
+
+namespace quorum::client {
+namespace {
+
+// A function that returns at once would otherwise fill the log with bindings.
+constexpr Duration kEarlyReturnPause = std::chrono::seconds(1);
+// A node may take this long for `joined`, however short the group's timeout is.
+constexpr Duration kJoinPatienceMin = std::chrono::seconds(1);
+
+// Not from the client's seed, because two copies of a program may have the same one.
+uint64_t RandomInstance() {
+  uint64_t instance = 0;
+  while (instance == 0) CHECK_EQ(getentropy(&instance, sizeof(instance)), 0);
+  return instance;
+}
+
+std::string MadeMemberId(uint64_t instance) {
+  std::array<char, 200> host = {};
+  if (gethostname(host.data(), host.size() - 1) != 0) host = {};
+  return absl::StrCat(host.data(), "-", absl::Hex(instance >> 32, absl::kZeroPad8));
+}
+
+// The server may be broken, so the result is in [1 ms, 1 year].
+Duration JoinedDuration(const google::protobuf::Duration& message) {
+  const std::chrono::seconds seconds(std::clamp<int64_t>(message.seconds(), 0, 365 * 86'400));
+  return std::max<Duration>(seconds + Duration(message.nanos()), std::chrono::milliseconds(1));
+}
+
+}  // namespace
+
+bool MemberCore::Place::RunsGrant() const {
+  return running != nullptr && grant.has_value() && running->grant().token == grant->token &&
+         running->grant().leader_epoch == grant->leader_epoch;
+}
+
+MemberCore::MemberCore(ClientCore& client, Producer& producer, std::string topic,
+                       LeadOptions options, Member::Work work)
+    : client_(client),
+      producer_(producer),
+      topic_(std::move(topic)),
+      options_(std::move(options)),
+      work_(std::move(work)),
+      instance_(RandomInstance()),
+      id_(options_.member.empty() ? MadeMemberId(instance_) : options_.member) {}
+
+void MemberCore::Start() {
+  Set(&limit_, options_.timeout, [this] {
+    Stop(last_failure_.value_or(
+        ClientError(google::rpc::DEADLINE_EXCEEDED, "no coordinator has answered in time")));
+  });
+  Flow::Steps steps;
+  steps.prepare = [](NodeStubs& node, grpc::ClientContext* context, grpc::CompletionQueue* queue) {
+    return node.lead->PrepareAsyncLead(context, queue);
+  };
+  steps.on_open = [this] { SendJoin(); };
+  steps.on_message = [this](const v1::LeadResponse& message) { OnMessage(message); };
+  steps.may_end = [this] { return leaving_; };
+  steps.on_finish = [this](const Error* error) {
+    Stop(error == nullptr ? std::nullopt : std::optional(*error));
+  };
+  const auto on_retry = [this](const RetryNotice& notice) {
+    joined_ = false;
+    last_failure_ = notice.error;
+    if (options_.on_retry) options_.on_retry(notice);
+  };
+  flow_ = std::make_shared<Flow>(client_, PartitionName{topic_, 0}, on_retry, std::move(steps));
+  flow_->Start();
+}
+
+void MemberCore::Leave() {
+  if (stopped_ || std::exchange(leaving_, true)) return;
+  if (!has_joined()) return Stop(std::nullopt);
+  Set(&limit_, options_.timeout, [this] { Stop(std::nullopt); });
+  if (joined_) SendLeave();
+}
+
+void MemberCore::SendJoin() {
+  joined_ = false;
+  beats_.clear();
+  releases_.Clear();
+  readies_.Clear();
+  v1::LeadRequest request;
+  v1::LeadRequest::Join& join = *request.mutable_join();
+  join.set_topic(topic_);
+  if (topic_id_.has_value()) join.set_topic_id(*topic_id_);
+  join.set_name(options_.name);
+  join.set_member(id_);
+  join.set_instance(instance_);
+  join.set_address(options_.address);
+  for (const auto& [partition, place] : places_) {
+    if (!place.grant.has_value()) continue;
+    v1::Holding* claim = join.add_claims();
+    claim->set_partition(partition);
+    claim->set_token(place.grant->token.value());
+    claim->set_leader_epoch(place.grant->leader_epoch.value());
+  }
+  flow_->Write(std::move(request));
+  flow_->ExpectWithin(has_joined() ? std::max(Patience(), kJoinPatienceMin)
+                                   : client_.options.attempt_timeout);
+}
+
+void MemberCore::SendLeave() {
+  v1::LeadRequest request;
+  request.mutable_leave();
+  flow_->Write(std::move(request));
+}
+
+Duration MemberCore::Patience() const { return std::max(timeout_ / 3, 2 * heartbeat_interval_); }
+
+void MemberCore::Beat() {
+  if (!joined_) return;
+  beats_[++last_beat_] = loop().Now();
+  v1::LeadRequest request;
+  request.mutable_heartbeat()->set_number(last_beat_);
+  flow_->Write(std::move(request));
+  Set(&beat_, heartbeat_interval_, [this] { Beat(); });
+}
+
+void MemberCore::OnMessage(const v1::LeadResponse& message) {
+  if (message.has_joined()) OnJoined(message.joined());
+  if (!joined_) return;
+  if (message.has_standby()) OnStandby(message.standby());
+  if (message.has_alive()) OnAlive(message.alive().number());
+  for (const auto& granted : message.grant().partitions()) OnGrant(granted);
+  for (const auto& held : message.revoke().partitions()) EndGrant(held, Shard::State::kRevoked);
+  for (const auto& held : message.lost().partitions()) EndGrant(held, Shard::State::kLost);
+}
+
+void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
+  if (!has_joined_.exchange(true)) loop().CancelTimer(limit_);
+  joined_ = true;
+  if (joined.has_topic_id()) topic_id_ = joined.topic_id();
+  timeout_ = JoinedDuration(joined.timeout());
+  heartbeat_interval_ = JoinedDuration(joined.heartbeat_interval());
+  flow_->Settle();
+  flow_->ExpectWithin(Patience());
+  if (options_.tables && !tables_.has_value()) {
+    tables_.emplace(client_, topic_, topic_id_, options_,
+                    ShardTables::Steps{[this](uint32_t partition) { Advance(partition); },
+                                       [this](const Error& error) { Stop(error); }});
+  }
+  std::set<uint32_t> confirmed;
+  for (const v1::Holding& claim : joined.claims()) {
+    const std::optional<Grant>& grant = places_[claim.partition()].grant;
+    if (grant.has_value() && grant->token == Offset(claim.token())) {
+      confirmed.insert(claim.partition());
+    } else {
+      // The function has returned since the claim was sent.
+      Release(claim.partition(), Offset(claim.token()));
+    }
+  }
+  for (auto& [partition, place] : places_) {
+    place.standby = false;
+    if (place.grant.has_value() && confirmed.count(partition) == 0) {
+      Lose(partition);
+      place.grant.reset();
+    }
+  }
+  keep_tables_until_ = loop().Now() + timeout_;
+  Set(&sweep_, timeout_, [this] { AdvanceAll(); });
+  Beat();
+  if (leaving_) SendLeave();
+}
+
+void MemberCore::OnStandby(const v1::LeadResponse::Standby& standby) {
+  for (const uint32_t partition : standby.remove()) {
+    places_[partition].standby = false;
+    Advance(partition);
+  }
+  for (const uint32_t partition : standby.add()) {
+    places_[partition].standby = true;
+    places_[partition].told_ready = false;
+    Advance(partition);
+  }
+}
+
+void MemberCore::OnGrant(const v1::LeadResponse::Grant::Partition& granted) {
+  const uint32_t partition = granted.partition();
+  Lose(partition);
+  Place& place = places_[partition];
+  place.standby = false;
+  place.grant = Grant{{topic_, partition},
+                      Offset(granted.token()),
+                      Epoch(granted.leader_epoch()),
+                      Offset(granted.data_end()),
+                      {granted.producer_id(), granted.producer_epoch(), std::nullopt, topic_id_}};
+  if (tables_.has_value()) tables_->Complete(*place.grant);
+  Advance(partition);
+}
+
+void MemberCore::OnAlive(uint64_t number) {
+  const auto beat = beats_.find(number);
+  if (beat == beats_.end()) return;
+  const bool had_lease = loop().Now() < lease_end_.load();
+  LoseAllIfLeaseIsOver();
+  lease_end_ = beat->second + timeout_ / 10 * 9;
+  beats_.erase(beats_.begin(), std::next(beat));
+  Set(&lease_, lease_end_.load() - loop().Now(), [this] { LoseAllIfLeaseIsOver(); });
+  flow_->ExpectWithin(Patience());
+  if (!had_lease) AdvanceAll();
+}
+
+void MemberCore::EndGrant(const v1::Holding& holding, Shard::State state) {
+  const uint32_t partition = holding.partition();
+  Place& place = places_[partition];
+  if (!place.grant.has_value() || place.grant->token != Offset(holding.token())) return;
+  if (state == Shard::State::kLost) {
+    Lose(partition);
+  } else if (place.RunsGrant()) {
+    return place.running->End(state);
+  } else {
+    Release(partition, place.grant->token);
+  }
+  place.grant.reset();
+  Advance(partition);
+}
+
+// An append that waits for its outcome must not keep the function from returning.
+void MemberCore::Lose(uint32_t partition) {
+  const std::shared_ptr<OwnedShard>& running = places_[partition].running;
+  if (running == nullptr) return;
+  running->End(Shard::State::kLost);
+  producer_.Drop(running->grant().partition);
+}
+
+void MemberCore::LoseAllIfLeaseIsOver() {
+  if (loop().Now() < lease_end_.load()) return;
+  for (const auto& [partition, place] : places_) Lose(partition);
+}
+
+void MemberCore::Advance(uint32_t partition) {
+  if (stopped_) return;
+  Place& place = places_[partition];
+  if (place.grant.has_value() && place.running == nullptr && loop().Now() < lease_end_.load() &&
+      (!tables_.has_value() || tables_->IsComplete(*place.grant))) {
+    Run(partition);
+  }
+  if (tables_.has_value()) {
+    if (place.standby || (place.grant.has_value() && !place.RunsGrant())) {
+      tables_->Follow(partition);
+    } else if (loop().Now() >= keep_tables_until_) {
+      tables_->Drop(partition);
+    }
+  }
+  if (place.standby && !place.told_ready &&
+      (!tables_.has_value() || tables_->HasCaughtUp(partition))) {
+    place.told_ready = true;
+    readies_.add_partitions(partition);
+    FlushSoon();
+  }
+}
+
+void MemberCore::AdvanceAll() {
+  for (const auto& [partition, place] : places_) Advance(partition);
+}
+
+void MemberCore::Run(uint32_t partition) {
+  Place& place = places_[partition];
+  std::optional<TableState> table;
+  if (tables_.has_value()) table = tables_->Take(partition);
+  producer_.Adopt(place.grant->partition, place.grant->producer);
+  const auto shard = std::make_shared<OwnedShard>(*place.grant, std::move(table), producer_,
+                                                  lease_end_, client_.clock);
+  place.running = shard;
+  threads_[shard.get()] = std::thread([self = shared_from_this(), shard, partition] {
+    self->work_(*shard);
+    shard->AwaitEnd(kEarlyReturnPause);
+    // The successor does not wait while a large table is freed, and neither does the loop.
+    self->loop().Post([self, partition] { self->OnReturned(partition); });
+    shard->DropTable();
+    self->loop().Post([self, shard] {
+      self->threads_.extract(shard.get()).mapped().join();
+      self->EndIfIdle();
+    });
+  });
+}
+
+void MemberCore::OnReturned(uint32_t partition) {
+  Place& place = places_[partition];
+  if (place.RunsGrant()) Release(partition, std::exchange(place.grant, std::nullopt)->token);
+  place.running.reset();
+  Advance(partition);
+}
+
+// Without a stream nothing is sent. The next `join` does not claim the partition instead.
+void MemberCore::Release(uint32_t partition, Offset token) {
+  if (!joined_) return;
+  v1::Holding* holding = releases_.add_partitions();
+  holding->set_partition(partition);
+  holding->set_token(token.value());
+  FlushSoon();
+}
+
+void MemberCore::FlushSoon() {
+  if (!joined_) return;
+  Set(&flush_, Duration(0), [this] {
+    v1::LeadRequest request;
+    *request.mutable_release() = std::exchange(releases_, {});
+    if (joined_ && request.release().partitions_size() > 0) flow_->Write(request);
+    *request.mutable_ready() = std::exchange(readies_, {});
+    if (joined_ && request.ready().partitions_size() > 0) flow_->Write(request);
+  });
+}
+
+void MemberCore::Set(EventLoop::TimerId* timer, Duration delay, EventLoop::Task task) {
+  loop().CancelTimer(*timer);
+  *timer = loop().RunAfter(delay, std::move(task));
+}
+
+void MemberCore::Stop(std::optional<Error> error) {
+  if (std::exchange(stopped_, true)) return;
+  joined_ = false;
+  error_ = std::move(error);
+  for (const auto& timer : {limit_, beat_, lease_, sweep_, flush_}) loop().CancelTimer(timer);
+  for (const auto& [partition, place] : places_) Lose(partition);
+  if (tables_.has_value()) tables_->Stop();
+  flow_->Stop();
+  // The caller may be a step of a flow, which goes on using this object.
+  loop().Post([self = shared_from_this()] { self->EndIfIdle(); });
+}
+
+void MemberCore::EndIfIdle() {
+  if (!stopped_ || !threads_.empty()) return;
+  MutexLock lock(&mutex_);
+  ended_ = true;
+  changed_.NotifyAll();
+}
+
+bool MemberCore::AwaitEnd(Duration time_max) {
+  const MonoTime until = DeadlineAfter(loop().Now(), time_max);
+  MutexLock lock(&mutex_);
+  while (!ended_ && loop().Now() < until) changed_.WaitFor(&mutex_, until - loop().Now());
+  return ended_;
+}
+
+}  // namespace quorum::client

@@ -1,0 +1,133 @@
+// MemberCore: the protocol of a Member (lead.h). It keeps the Lead stream and the lease, and starts
+// and ends the function of each partition:
+//
+//   standby --> grant --> table complete, lease valid --> function runs --> returns --> release
+//
+// Every event only notes its fact in the partition's Place, and Advance then takes the steps that
+// have become possible. So the order in which a grant, its table and the lease come does not
+// matter.
+//
+// Lifecycle: Start once. After the end nothing refers to the producer or runs on the loop, except a
+// late Leave. Thread: the event loop's, unless a function says otherwise.
+
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "absl/base/thread_annotations.h"
+#include "client/client_core.h"
+#include "client/duplex_flow.h"
+#include "client/lead.h"
+#include "client/owned_shard.h"
+#include "client/shard_tables.h"
+#include "quorum/v1/lead.pb.h"
+#include "service/base/mutex.h"
+
+namespace quorum::client {
+
+class MemberCore : public std::enable_shared_from_this<MemberCore> {
+ public:
+  // On any thread.
+  MemberCore(ClientCore& client, Producer& producer, std::string topic, LeadOptions options,
+             Member::Work work);
+
+  void Start();
+  void Leave();
+
+  // These five may run on any thread. `error` is valid after the end.
+  bool AwaitEnd(Duration time_max);
+  const std::optional<Error>& error() const { return error_; }
+  bool has_joined() const { return has_joined_.load(); }
+  const std::string& id() const { return id_; }
+  EventLoop& loop() const { return client_.loop; }
+
+ private:
+  using Flow = DuplexFlow<v1::LeadRequest, v1::LeadResponse>;
+  struct Place {
+    // The grant that is neither released nor lost.
+    std::optional<Grant> grant;
+    // The shard whose function runs. It may belong to an earlier grant.
+    std::shared_ptr<OwnedShard> running;
+    bool standby = false;
+    bool told_ready = false;
+
+    bool RunsGrant() const;
+  };
+
+  void SendJoin();
+  void SendLeave();
+  void Beat();
+  void OnMessage(const v1::LeadResponse& message);
+  void OnJoined(const v1::LeadResponse::Joined& joined);
+  void OnStandby(const v1::LeadResponse::Standby& standby);
+  void OnGrant(const v1::LeadResponse::Grant::Partition& granted);
+  void OnAlive(uint64_t number);
+  // Ends the grant if it has the token of `holding`.
+  void EndGrant(const v1::Holding& holding, Shard::State state);
+  void Lose(uint32_t partition);
+  void LoseAllIfLeaseIsOver();
+  // How long the coordinator may take to answer.
+  Duration Patience() const;
+
+  void Advance(uint32_t partition);
+  void AdvanceAll();
+  void Run(uint32_t partition);
+  void OnReturned(uint32_t partition);
+  void Release(uint32_t partition, Offset token);
+  // Sends all releases and readies of this round of the loop together.
+  void FlushSoon();
+
+  void Set(EventLoop::TimerId* timer, Duration delay, EventLoop::Task task);
+  void Stop(std::optional<Error> error);
+  void EndIfIdle();
+
+  ClientCore& client_;
+  Producer& producer_;
+  const std::string topic_;
+  const LeadOptions options_;
+  const Member::Work work_;
+  const uint64_t instance_;
+  const std::string id_;
+
+  std::shared_ptr<Flow> flow_;
+  // Absent before the first `joined`, and without LeadOptions::tables.
+  std::optional<ShardTables> tables_;
+  // Bounded by the partitions of the topic.
+  std::map<uint32_t, Place> places_;
+  std::map<const OwnedShard*, std::thread> threads_;
+  v1::LeadRequest::Release releases_;
+  v1::LeadRequest::Ready readies_;
+
+  // From the last `joined`.
+  std::optional<uint64_t> topic_id_;
+  Duration timeout_ = Duration(0);
+  Duration heartbeat_interval_ = Duration(0);
+  // A new coordinator names its standbys only after a while, and mostly the same ones.
+  MonoTime keep_tables_until_ = MonoTime::min();
+  // When the heartbeats without an answer were sent on the current stream, by their numbers.
+  std::map<uint64_t, MonoTime> beats_;
+  uint64_t last_beat_ = 0;
+  std::atomic<MonoTime> lease_end_{MonoTime::min()};
+
+  std::optional<Error> last_failure_;
+  std::atomic<bool> has_joined_{false};
+  // The current stream has brought `joined`.
+  bool joined_ = false;
+  bool leaving_ = false;
+  bool stopped_ = false;
+  std::optional<Error> error_;
+  // Stop cancels all of them. `limit_` is for the first join, and later for leaving.
+  EventLoop::TimerId limit_, beat_, lease_, sweep_, flush_;
+
+  Mutex mutex_;
+  CondVar changed_;
+  bool ended_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace quorum::client

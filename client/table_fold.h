@@ -1,0 +1,93 @@
+// TableFold: turns the events of a tail into the last value of each key. It gives the guarantees of
+// KeyedTable (keyed_table.h), and does not know where the events come from.
+//
+// Thread: a plain value.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "client/error.h"
+#include "client/partition_name.h"
+#include "client/tail_event.h"
+#include "client/tail_spec.h"
+#include "service/base/ids.h"
+
+namespace quorum::client {
+
+struct TableRow {
+  std::string value;
+  // The offset of the record that has set the value.
+  Offset offset;
+};
+
+// All that a table needs to continue after a restart. Save the members together.
+struct TableState {
+  // Empty until a server has told it.
+  std::optional<uint64_t> topic_id = {};
+  Offset next_offset = Offset(0);
+  std::map<std::string, TableRow> rows = {};
+  // The epoch that belongs to `next_offset`. Empty until a server has told it.
+  std::optional<Epoch> last_epoch = {};
+};
+
+class TableFold {
+ public:
+  // As in TableOptions.
+  struct Options {
+    size_t bytes_max = 0;
+    std::function<void(const std::string& key, const TableRow* row)> on_change = nullptr;
+    std::function<bool(const std::string& key)> keeps = nullptr;
+  };
+
+  TableFold(PartitionName partition, Options options, TableState saved);
+
+  // The tail that continues the table.
+  TailSpec Rest() const;
+  // Returns true if the event has brought the table or its snapshot further. After an error the
+  // state stays valid, and needs a new tail.
+  Result<bool> Handle(TailEvent& next);
+
+  const TableState& state() const { return shown_.state; }
+  TableState TakeState() && { return std::move(shown_.state); }
+  const TableRow* Find(const std::string& key) const;
+  bool loading() const { return aside_.has_value(); }
+
+ private:
+  struct Version {
+    TableState state;
+    // The memory of the rows.
+    size_t bytes = 0;
+    // The rows have not changed since this position. Empty: it is that of `state`.
+    std::optional<TailPosition> last_used = {};
+  };
+
+  Result<bool> Take(TailRecords& event);
+  Result<bool> Take(const TailProgress& event);
+  Result<bool> Take(const TailReset& event);
+  Result<bool> Take(const TailSnapshotPiece& event);
+  Result<bool> Take(const TailSnapshotEnd& event);
+  Result<bool> Take(const TailFailure& event) { return event.error; }
+  Result<bool> Take(const TailReplayed&) { return false; }
+  Result<bool> Take(const TailEnd&) { return false; }
+  // Returns false if the record does not fit into `bytes_max`.
+  bool Apply(TailRecord* record);
+  // Notes that everything below `offset` is applied. Returns true if that is new.
+  bool Reach(Offset offset, std::optional<Epoch> epoch);
+  // Replaces the rows with those that were loaded aside, and tells the differences.
+  void Swap();
+
+  const PartitionName partition_;
+  const Options options_;
+  bool in_snapshot_ = false;
+  Version shown_;
+  std::optional<Version> aside_;
+};
+
+}  // namespace quorum::client
