@@ -160,6 +160,8 @@ class DuplexFlow final : public CallFlow {
     Error error =
         ErrorFromStatus(status.error_code(), status.error_message(), status.error_details());
     if (status.ok()) error.message = "the stream ended too early";
+    // A stream that was left may have joined after this one, so the member must not wait long.
+    if (error.reason == v1::ERROR_REASON_MEMBER_EXPIRED) Progressed();
     if (EndsOnlyTheStream(error)) {
       error = ClientError(google::rpc::UNAVAILABLE,
                           error.reason_name.empty() ? error.message : error.ToString());

@@ -56,6 +56,8 @@ struct Grant {
   // The offset after the last record of a client below the token.
   Offset data_end;
   ProducerIdentity producer;
+  // The id of the owner.
+  std::string member;
 };
 
 // Shard: one partition, from its grant until the function returns.
@@ -119,8 +121,8 @@ struct LeadOptions {
 
 class Member {
  public:
-  // If the function returns while it owns its partition, the member gives the partition back a
-  // second later. The partition is then granted again, perhaps to the same member.
+  // If the function returns while it owns its partition, the member keeps the partition, and calls
+  // the function again only for a new grant.
   using Work = std::function<void(Shard&)>;
 
   // Begins to join, and does not wait.

@@ -16,8 +16,6 @@
 namespace quorum::client {
 namespace {
 
-// A function that returns at once would otherwise fill the log with bindings.
-constexpr Duration kEarlyReturnPause = std::chrono::seconds(1);
 // A node may take this long for `joined`, however short the group's timeout is.
 constexpr Duration kJoinPatienceMin = std::chrono::seconds(1);
 
@@ -38,6 +36,14 @@ std::string MadeMemberId(uint64_t instance) {
 Duration JoinedDuration(const google::protobuf::Duration& message) {
   const std::chrono::seconds seconds(std::clamp<int64_t>(message.seconds(), 0, 365 * 86'400));
   return std::max<Duration>(seconds + Duration(message.nanos()), std::chrono::milliseconds(1));
+}
+
+v1::Holding HoldingOf(const Grant& grant) {
+  v1::Holding holding;
+  holding.set_partition(grant.partition.index);
+  holding.set_token(grant.token.value());
+  holding.set_leader_epoch(grant.leader_epoch.value());
+  return holding;
 }
 
 }  // namespace
@@ -91,7 +97,6 @@ void MemberCore::Leave() {
 void MemberCore::SendJoin() {
   joined_ = false;
   beats_.clear();
-  releases_.Clear();
   readies_.Clear();
   v1::LeadRequest request;
   v1::LeadRequest::Join& join = *request.mutable_join();
@@ -102,11 +107,11 @@ void MemberCore::SendJoin() {
   join.set_instance(instance_);
   join.set_address(options_.address);
   for (const auto& [partition, place] : places_) {
-    if (!place.grant.has_value()) continue;
-    v1::Holding* claim = join.add_claims();
-    claim->set_partition(partition);
-    claim->set_token(place.grant->token.value());
-    claim->set_leader_epoch(place.grant->leader_epoch.value());
+    if (place.grant.has_value()) *join.add_claims() = HoldingOf(*place.grant);
+  }
+  // A new coordinator would wait a whole timeout for the owner of a partition that nobody claims.
+  for (const auto& [partition, returned] : releases_) {
+    if (!places_[partition].grant.has_value()) *join.add_claims() = returned;
   }
   flow_->Write(std::move(request));
   flow_->ExpectWithin(has_joined() ? std::max(Patience(), kJoinPatienceMin)
@@ -158,9 +163,6 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
     const std::optional<Grant>& grant = places_[claim.partition()].grant;
     if (grant.has_value() && grant->token == Offset(claim.token())) {
       confirmed.insert(claim.partition());
-    } else {
-      // The function has returned since the claim was sent.
-      Release(claim.partition(), Offset(claim.token()));
     }
   }
   for (auto& [partition, place] : places_) {
@@ -173,6 +175,7 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   keep_tables_until_ = loop().Now() + timeout_;
   Set(&sweep_, timeout_, [this] { AdvanceAll(); });
   Beat();
+  FlushSoon();
   if (leaving_) SendLeave();
 }
 
@@ -197,8 +200,8 @@ void MemberCore::OnGrant(const v1::LeadResponse::Grant::Partition& granted) {
                       Offset(granted.token()),
                       Epoch(granted.leader_epoch()),
                       Offset(granted.data_end()),
-                      {granted.producer_id(), granted.producer_epoch(), std::nullopt, topic_id_}};
-  if (tables_.has_value()) tables_->Complete(*place.grant);
+                      {granted.producer_id(), granted.producer_epoch(), std::nullopt, topic_id_},
+                      id_};
   Advance(partition);
 }
 
@@ -223,7 +226,7 @@ void MemberCore::EndGrant(const v1::Holding& holding, Shard::State state) {
   } else if (place.RunsGrant()) {
     return place.running->End(state);
   } else {
-    Release(partition, place.grant->token);
+    Release(partition);
   }
   place.grant.reset();
   Advance(partition);
@@ -250,8 +253,10 @@ void MemberCore::Advance(uint32_t partition) {
     Run(partition);
   }
   if (tables_.has_value()) {
-    if (place.standby || (place.grant.has_value() && !place.RunsGrant())) {
-      tables_->Follow(partition);
+    if (place.grant.has_value() && !place.RunsGrant()) {
+      tables_->Follow(partition, place.grant->token + 1);
+    } else if (place.standby) {
+      tables_->Follow(partition, Offset(0));
     } else if (loop().Now() >= keep_tables_until_) {
       tables_->Drop(partition);
     }
@@ -278,7 +283,7 @@ void MemberCore::Run(uint32_t partition) {
   place.running = shard;
   threads_[shard.get()] = std::thread([self = shared_from_this(), shard, partition] {
     self->work_(*shard);
-    shard->AwaitEnd(kEarlyReturnPause);
+    shard->Shard::AwaitEnd();
     // The successor does not wait while a large table is freed, and neither does the loop.
     self->loop().Post([self, partition] { self->OnReturned(partition); });
     shard->DropTable();
@@ -291,28 +296,28 @@ void MemberCore::Run(uint32_t partition) {
 
 void MemberCore::OnReturned(uint32_t partition) {
   Place& place = places_[partition];
-  if (place.RunsGrant()) Release(partition, std::exchange(place.grant, std::nullopt)->token);
+  if (place.RunsGrant()) Release(partition);
   place.running.reset();
   Advance(partition);
 }
 
-// Without a stream nothing is sent. The next `join` does not claim the partition instead.
-void MemberCore::Release(uint32_t partition, Offset token) {
-  if (!joined_) return;
-  v1::Holding* holding = releases_.add_partitions();
-  holding->set_partition(partition);
-  holding->set_token(token.value());
+void MemberCore::Release(uint32_t partition) {
+  const Grant grant = *std::exchange(places_[partition].grant, std::nullopt);
+  releases_[partition] = HoldingOf(grant);
   FlushSoon();
 }
 
 void MemberCore::FlushSoon() {
   if (!joined_) return;
   Set(&flush_, Duration(0), [this] {
+    if (!joined_) return;
     v1::LeadRequest request;
-    *request.mutable_release() = std::exchange(releases_, {});
-    if (joined_ && request.release().partitions_size() > 0) flow_->Write(request);
+    for (const auto& [partition, holding] : std::exchange(releases_, {})) {
+      *request.mutable_release()->add_partitions() = holding;
+    }
+    if (request.release().partitions_size() > 0) flow_->Write(request);
     *request.mutable_ready() = std::exchange(readies_, {});
-    if (joined_ && request.ready().partitions_size() > 0) flow_->Write(request);
+    if (request.ready().partitions_size() > 0) flow_->Write(request);
   });
 }
 

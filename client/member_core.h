@@ -79,7 +79,8 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void AdvanceAll();
   void Run(uint32_t partition);
   void OnReturned(uint32_t partition);
-  void Release(uint32_t partition, Offset token);
+  // Ends the grant, and tells the coordinator as soon as there is one.
+  void Release(uint32_t partition);
   // Sends all releases and readies of this round of the loop together.
   void FlushSoon();
 
@@ -101,7 +102,8 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   // Bounded by the partitions of the topic.
   std::map<uint32_t, Place> places_;
   std::map<const OwnedShard*, std::thread> threads_;
-  v1::LeadRequest::Release releases_;
+  // Not sent yet.
+  std::map<uint32_t, v1::Holding> releases_;
   v1::LeadRequest::Ready readies_;
 
   // From the last `joined`.

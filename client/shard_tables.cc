@@ -25,31 +25,29 @@ ShardTables::ShardTables(ClientCore& core, std::string topic, std::optional<uint
       options_(options),
       steps_(std::move(steps)) {}
 
-void ShardTables::Follow(uint32_t partition) {
-  if (tables_.count(partition) > 0) return;
-  TableFold fold({topic_, partition}, {options_.table_bytes_max}, {topic_id_});
-  TailCursor cursor(fold.Rest());
-  tables_.emplace(partition, Followed{std::move(fold), std::move(cursor)});
+// An open tail says nothing when it passes the binding of a grant, which is a record of the system.
+// A new tail tells when it has caught up.
+void ShardTables::Follow(uint32_t partition, Offset min_offset) {
+  auto table = tables_.find(partition);
+  if (table == tables_.end()) {
+    TableFold fold({topic_, partition}, {options_.table_bytes_max}, {topic_id_});
+    TailCursor cursor(fold.Rest());
+    table = tables_.emplace(partition, Followed{std::move(fold), std::move(cursor)}).first;
+  } else if (table->second.min_offset == min_offset) {
+    return;
+  }
+  table->second.min_offset = min_offset;
+  RemoveTail(&table->second);
   due_.insert(partition);
-  FlushAfter(Duration(0));
-}
-
-// An open tail says nothing when it passes the binding, which is a record of the system. A new tail
-// tells when it has caught up.
-void ShardTables::Complete(const Grant& grant) {
-  Follow(grant.partition.index);
-  if (IsComplete(grant)) return;
-  Followed& table = tables_.at(grant.partition.index);
-  table.min_offset = grant.token + 1;
-  RemoveTail(&table);
-  due_.insert(grant.partition.index);
   FlushAfter(Duration(0));
 }
 
 // Without the grant's epoch, the table may have reached `data_end` with records that a recovery has
 // given up.
 bool ShardTables::IsComplete(const Grant& grant) const {
-  const TableFold& fold = tables_.at(grant.partition.index).fold;
+  const auto table = tables_.find(grant.partition.index);
+  if (table == tables_.end()) return false;
+  const TableFold& fold = table->second.fold;
   return !fold.loading() && fold.state().next_offset >= grant.data_end &&
          fold.state().last_epoch.value_or(Epoch(0)) >= grant.leader_epoch;
 }
@@ -148,9 +146,7 @@ void ShardTables::OnTailEnd(uint32_t partition, const Error& error) {
   if (error.reason == v1::ERROR_REASON_RECORDS_LOST) {
     const Offset min_offset = tables_.at(partition).min_offset;
     Drop(partition);
-    Follow(partition);
-    tables_.at(partition).min_offset = min_offset;
-    return;
+    return Follow(partition, min_offset);
   }
   if (!RetryPolicy::MayRepeat(CallKind::kRead, error)) return steps_.on_failure(error);
   due_.insert(partition);

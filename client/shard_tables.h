@@ -37,10 +37,8 @@ class ShardTables {
   ShardTables(ClientCore& core, std::string topic, std::optional<uint64_t> topic_id,
               const LeadOptions& options, Steps steps);
 
-  // Begins the table, unless it exists.
-  void Follow(uint32_t partition);
-  // The same, and makes sure that the table will come to be complete for the grant.
-  void Complete(const Grant& grant);
+  // Begins the table, unless it exists. `on_progress` runs when it has reached `min_offset`.
+  void Follow(uint32_t partition, Offset min_offset);
   // Does nothing if there is no such table.
   void Drop(uint32_t partition);
   // Ends a table and returns it.
@@ -48,8 +46,9 @@ class ShardTables {
   // Ends all tables. No step runs afterwards.
   void Stop();
 
-  // Both are for a table that exists.
+  // For a table that exists.
   bool HasCaughtUp(uint32_t partition) const { return tables_.at(partition).caught_up; }
+  // Whether there is a table with all records of the owners before this grant.
   bool IsComplete(const Grant& grant) const;
 
  private:

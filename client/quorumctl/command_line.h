@@ -19,6 +19,7 @@
 #include "client/quorumctl/completion.h"
 #include "client/quorumctl/diagnosis_commands.h"
 #include "client/quorumctl/exit_code.h"
+#include "client/quorumctl/lead_commands.h"
 #include "client/quorumctl/security_commands.h"
 #include "client/tail_spec.h"
 #include "service/base/ids.h"
@@ -305,14 +306,13 @@ struct Suggest {
   Suggestions suggestions;
 };
 
-using Command =
-    std::variant<TopicCreate, TopicDelete, TopicList, TopicDescribe, Append, Tail, Offsets,
-                 QuorumDescribe, ClusterDescribe, Elect, ElectAll, Status, TopicAlter, TopicTrim,
-                 ClusterUpgrade, ReplicaRefill, ReadRange, ShowTable, SnapshotUpload,
-                 SnapshotDownload, Backup, Verify, Restore, RecoverPlan, QuorumAlter, ChangeVoter,
-                 NodeDrain, NodeRemove, NodePrepareStop, ClusterResize, TopicApply, BackupInto,
-                 Completion, Suggest, CertsIssue, CertsCheck, AccessChange, AccessList,
-                 AccessWhoami, AccessApply, TokenNew, TokenCreate, ContextVerb, Doctor, Bench>;
+using Command = std::variant<
+    TopicCreate, TopicDelete, TopicList, TopicDescribe, Append, Tail, Offsets, QuorumDescribe,
+    ClusterDescribe, Elect, ElectAll, Status, TopicAlter, TopicTrim, ClusterUpgrade, ReplicaRefill,
+    ReadRange, ShowTable, SnapshotUpload, SnapshotDownload, Backup, Verify, Restore, RecoverPlan,
+    QuorumAlter, ChangeVoter, NodeDrain, NodeRemove, NodePrepareStop, ClusterResize, TopicApply,
+    BackupInto, Completion, Suggest, CertsIssue, CertsCheck, AccessChange, AccessList, AccessWhoami,
+    AccessApply, TokenNew, TokenCreate, ContextVerb, Doctor, Bench, LeadCommand, ShowOwners>;
 
 // The output format.
 enum class Format { kTable, kJson, kJsonText, kRaw };

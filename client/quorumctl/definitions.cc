@@ -118,6 +118,7 @@ Definitions::Definitions() : app_(kHelp, "quorumctl") {
   DefineTopicVerbs();
   DefineAppend();
   DefineReading();
+  DefineLead();
   DefineSnapshots();
   DefineBackups();
   DefineRecovery();

@@ -44,6 +44,10 @@ struct Words {
   std::string read_rate;
   std::string duration;
   std::string size;
+  std::string kill_after = "5s";
+  std::string give_up_after;
+  std::string hold;
+  LeadCommand lead;
   // For options whose values are taken from WordsRead.
   std::string unread;
   std::vector<std::string> config;
@@ -124,6 +128,7 @@ class Definitions {
   void DefineVoterChanges(CLI::App* quorum);
   void DefineNodeVerbs();
   void DefineResize(CLI::App* cluster);
+  void DefineLead();
   void DefineSnapshots();
   void DefineBackups();
   void DefineRecovery();

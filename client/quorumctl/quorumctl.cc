@@ -22,6 +22,9 @@ constexpr Duration kContactTimeMax = std::chrono::milliseconds(1500);
 template <typename T, typename... Others>
 constexpr bool kIsOneOf = (std::is_same_v<T, Others> || ...);
 
+Need NeedOfGroup(const LeadCommand& command) { return {v1::ACCESS_ROLE_FENCE, command.topic}; }
+Need NeedOfGroup(const ShowOwners& command) { return {v1::ACCESS_ROLE_READ, command.topic}; }
+
 // Only for the verbs whose first call may need less than the whole verb, or does not name the
 // topic.
 Need NeedOf(const Command& command) {
@@ -41,6 +44,7 @@ Need NeedOf(const Command& command) {
     const bool operates =
         kIsOneOf<C, QuorumAlter, ChangeVoter, NodeDrain, NodeRemove, Elect, ElectAll,
                  NodePrepareStop, ClusterResize, ClusterUpgrade, ReplicaRefill>;
+    if constexpr (kIsOneOf<C, LeadCommand, ShowOwners>) return NeedOfGroup(c);
     if (operates) return Need{v1::ACCESS_ROLE_OPERATE};
     return kIsOneOf<C, Status, Doctor> ? Need{v1::ACCESS_ROLE_OBSERVE} : Need{};
   };

@@ -76,6 +76,8 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look) {
                           look);
     case v1::ERROR_REASON_PRODUCER_FENCED:
       return absl::StrCat("another producer of that name has taken over; see what it did: ", look);
+    case v1::ERROR_REASON_MEMBER_REPLACED:
+      return absl::StrCat("give each running copy its own --member; see the others: ", look);
     case v1::ERROR_REASON_TOPIC_ALREADY_EXISTS:
       return absl::StrCat("see the existing topic: ", look);
     case v1::ERROR_REASON_NOT_ENOUGH_NODES:

@@ -35,6 +35,8 @@ ExitCode RunVerb(const ClusterUpgrade& command, Session& session);
 ExitCode RunVerb(const ReplicaRefill& command, Session& session);
 ExitCode RunVerb(const ReadRange& command, Session& session);
 ExitCode RunVerb(const ShowTable& command, Session& session);
+ExitCode RunVerb(const LeadCommand& command, Session& session);
+ExitCode RunVerb(const ShowOwners& command, Session& session);
 ExitCode RunVerb(const SnapshotUpload& command, Session& session);
 ExitCode RunVerb(const SnapshotDownload& command, Session& session);
 ExitCode RunVerb(const Backup& command, Session& session);

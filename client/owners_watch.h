@@ -1,0 +1,40 @@
+// OwnersWatch: follows the members of a group (lead.h) and their partitions, through failovers.
+//
+//   OwnersWatch watch(client, "orders");
+//   for (auto owners = watch.Next(); owners.ok(); owners = watch.Next()) Route(owners.value());
+//
+// Thread: one at a time, and not in a callback. Ownership: the client must outlive the watch.
+
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "client/client_options.h"
+#include "client/error.h"
+#include "quorum/v1/lead.pb.h"
+
+namespace quorum::client {
+
+class QuorumClient;
+
+class OwnersWatch {
+ public:
+  // An empty `name` means "lead". `on_retry` is as in CallOptions.
+  OwnersWatch(const QuorumClient& client, std::string topic, std::string name = "",
+              std::function<void(const RetryNotice&)> on_retry = nullptr);
+  ~OwnersWatch();
+  OwnersWatch(const OwnersWatch&) = delete;
+  OwnersWatch& operator=(const OwnersWatch&) = delete;
+
+  // Returns the newest state, as soon as it differs from the last one. Waits without a limit, also
+  // while no node answers. Errors: the lasting ones of WatchOwners in lead.proto; they are final.
+  Result<v1::Owners> Next();
+
+ private:
+  struct Core;
+  const std::shared_ptr<Core> core_;
+};
+
+}  // namespace quorum::client
