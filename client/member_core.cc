@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/deadline.h"
 #include "service/base/check.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client {
 namespace {
@@ -64,6 +65,12 @@ MemberCore::MemberCore(ClientCore& client, Producer& producer, std::string topic
       id_(options_.member.empty() ? MadeMemberId(instance_) : options_.member) {}
 
 void MemberCore::Start() {
+  for (const std::string& words : {topic_, options_.name, id_, options_.address}) {
+    if (text::IsUtf8(words)) continue;
+    Error error = NotSentError(absl::StrCat("\"", text::Shown(words), "\" is not UTF-8"));
+    error.code = google::rpc::INVALID_ARGUMENT;
+    return Stop(std::move(error));
+  }
   Set(&limit_, options_.timeout, [this] {
     Stop(last_failure_.value_or(
         ClientError(google::rpc::DEADLINE_EXCEEDED, "no coordinator has answered in time")));
@@ -89,7 +96,10 @@ void MemberCore::Start() {
 
 void MemberCore::Leave() {
   if (stopped_ || std::exchange(leaving_, true)) return;
-  if (!has_joined()) return Stop(std::nullopt);
+  const auto is_owned = [](const auto& entry) { return entry.second.grant.has_value(); };
+  const bool hands_over =
+      loop().Now() < lease_end_.load() && std::any_of(places_.begin(), places_.end(), is_owned);
+  if (!joined_ && !hands_over) return Stop(std::nullopt);
   Set(&limit_, options_.timeout, [this] { Stop(std::nullopt); });
   if (joined_) SendLeave();
 }
@@ -212,7 +222,8 @@ void MemberCore::OnAlive(uint64_t number) {
   LoseAllIfLeaseIsOver();
   lease_end_ = beat->second + timeout_ / 10 * 9;
   beats_.erase(beats_.begin(), std::next(beat));
-  Set(&lease_, lease_end_.load() - loop().Now(), [this] { LoseAllIfLeaseIsOver(); });
+  Set(&lease_, lease_end_.load() - loop().Now(),
+      [this] { leaving_ ? Stop(std::nullopt) : LoseAllIfLeaseIsOver(); });
   flow_->ExpectWithin(Patience());
   if (!had_lease) AdvanceAll();
 }
@@ -333,7 +344,7 @@ void MemberCore::Stop(std::optional<Error> error) {
   for (const auto& timer : {limit_, beat_, lease_, sweep_, flush_}) loop().CancelTimer(timer);
   for (const auto& [partition, place] : places_) Lose(partition);
   if (tables_.has_value()) tables_->Stop();
-  flow_->Stop();
+  if (flow_ != nullptr) flow_->Stop();
   // The caller may be a step of a flow, which goes on using this object.
   loop().Post([self = shared_from_this()] { self->EndIfIdle(); });
 }

@@ -135,7 +135,9 @@ void ShardTables::OnMessage(v1::TailManyResponse& message) {
 
 void ShardTables::OnResponse(uint32_t partition, v1::TailResponse response) {
   Followed& table = tables_.at(partition);
-  if (response.has_progress()) table.caught_up = response.progress().caught_up();
+  if (response.has_progress()) {
+    table.caught_up = response.progress().caught_up() && !response.progress().has_stalled();
+  }
   std::optional<TailEvent> event = table.cursor.Accept(std::move(response));
   if (!event.has_value()) return;
   const Result<bool> handled = table.fold.Handle(*event);
