@@ -24,7 +24,9 @@ The command gets no input, and these variables:
   QUORUM_LEAD_TOPIC, QUORUM_LEAD_PARTITION, QUORUM_LEAD_MEMBER
   QUORUM_LEAD_TOKEN, QUORUM_LEAD_EPOCH   the pair (epoch, token) rises with each new owner
   QUORUM_LEAD_PRODUCER_ID, QUORUM_LEAD_PRODUCER_EPOCH
-                                         for appends that the log refuses once the partition is lost
+                                         the stamp for Append of the API, which the log refuses once
+                                         the partition is lost. Do not use append --producer with
+                                         the name of the group: that ends the ownership
 
 The command gets SIGTERM if its partition is to move or quorumctl is told to stop, and SIGKILL after
 --kill-after. It gets SIGKILL at once if its partition is lost or quorumctl is killed. None of its

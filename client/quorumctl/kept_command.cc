@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "client/quorumctl/standard_files.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
@@ -155,11 +156,11 @@ std::vector<char*> PointersTo(std::vector<std::string>* texts) {
 
 std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added) {
   std::vector<std::string> all = added;
-  for (char** own = environ; *own != nullptr; ++own) {
-    const auto replaces = [own](const std::string& variable) {
-      return absl::StartsWith(*own, variable.substr(0, variable.find('=') + 1));
+  for (const std::string& own : InheritedVariables()) {
+    const auto replaces = [&own](const std::string& variable) {
+      return absl::StartsWith(own, variable.substr(0, variable.find('=') + 1));
     };
-    if (std::none_of(added.begin(), added.end(), replaces)) all.emplace_back(*own);
+    if (std::none_of(added.begin(), added.end(), replaces)) all.push_back(own);
   }
   return all;
 }
@@ -183,8 +184,9 @@ KeptCommand::KeptCommand(std::vector<std::string> words, std::vector<std::string
   pthread_sigmask(SIG_SETMASK, &all, &before);
   // Unlike fork, this runs none of gRPC's handlers, which would disturb the connections.
   keeper_ = _Fork();
-  if (keeper_ == 0)
+  if (keeper_ == 0) {
     BecomeKeeper(word_pointers.data(), variable_pointers.data(), sockets[1], kill_at);
+  }
   if (keeper_ < 0) start_error_ = errno;
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
   close(sockets[1]);

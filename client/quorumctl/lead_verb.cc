@@ -94,7 +94,11 @@ void LeadRun::Own(Shard& shard) {
     ++running_;
     if (!first_start_.has_value()) first_start_ = clock_.Now();
   }
-  const KeptCommand::End end = RunCommand(shard);
+  KeptCommand::End end = RunCommand(shard);
+  // The keeper may have reached its deadline just before it heard that the lease was renewed.
+  while (end.stopped && !stopping_ && shard.state() == Shard::State::kOwned) {
+    end = RunCommand(shard);
+  }
   {
     MutexLock lock(&mutex_);
     --running_;
@@ -150,8 +154,9 @@ std::optional<ExitCode> LeadRun::Verdict() {
     }
     idle_since_ = idle_since_.value_or(now);
     if (succeeded_.empty() && (has_stopped_ || !has_succeeded_)) {
-      if (now - *idle_since_ < command_.give_up_after.value_or(Duration::max()))
+      if (now - *idle_since_ < command_.give_up_after.value_or(Duration::max())) {
         return std::nullopt;
+      }
       // Cron would send any output as a mail.
       if (session_.streams.err_is_terminal) session_.Warn("other members own all partitions");
       return has_stopped_ ? ExitCode::kUnknown : ExitCode::kRefused;

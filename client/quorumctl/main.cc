@@ -37,8 +37,7 @@ bool IsTyped() {
 int main(int argc, char** argv) {
   quorum::client::quorumctl::PrepareStandardFiles();
   quorum::client::quorumctl::EndOnSignalsAsFirstProcess();
-  // gRPC's own log lines only repeat errors that quorumctl explains better.
-  setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
+  quorum::client::quorumctl::SilenceGrpc();
   std::ios::sync_with_stdio(false);
   quorum::text::CheckedOutput output(STDOUT_FILENO);
   std::ostream out(&output);

@@ -4,12 +4,19 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <cstdlib>
 #include <string>
 
 #include "absl/status/status.h"
 #include "client/quorumctl/messages.h"
 
 namespace quorum::client::quorumctl {
+namespace {
+
+// putenv keeps the pointer, so the address tells this variable from one of the user.
+char silent_grpc[] = "GRPC_VERBOSITY=NONE";
+
+}  // namespace
 
 void PrepareStandardFiles() {
   for (const int file : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
@@ -19,6 +26,18 @@ void PrepareStandardFiles() {
   }
   // At the limit of `ulimit -f`, the signal would end the process without a message.
   std::signal(SIGXFSZ, SIG_IGN);
+}
+
+void SilenceGrpc() {
+  if (std::getenv("GRPC_VERBOSITY") == nullptr) putenv(silent_grpc);
+}
+
+std::vector<std::string> InheritedVariables() {
+  std::vector<std::string> variables;
+  for (char** one = environ; *one != nullptr; ++one) {
+    if (*one != silent_grpc) variables.emplace_back(*one);
+  }
+  return variables;
 }
 
 int FinishOutput(int code, text::CheckedOutput* output, const Streams& streams) {
