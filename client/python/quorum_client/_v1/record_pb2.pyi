@@ -74,18 +74,20 @@ class Header(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[bytes] = ...) -> None: ...
 
 class ControlRecord(_message.Message):
-    __slots__ = ("leader_change", "voters", "log_point", "producer_binding", "recovery")
+    __slots__ = ("leader_change", "voters", "log_point", "producer_binding", "recovery", "grant")
     LEADER_CHANGE_FIELD_NUMBER: _ClassVar[int]
     VOTERS_FIELD_NUMBER: _ClassVar[int]
     LOG_POINT_FIELD_NUMBER: _ClassVar[int]
     PRODUCER_BINDING_FIELD_NUMBER: _ClassVar[int]
     RECOVERY_FIELD_NUMBER: _ClassVar[int]
+    GRANT_FIELD_NUMBER: _ClassVar[int]
     leader_change: LeaderChange
     voters: VotersRecord
     log_point: LogPoint
     producer_binding: ProducerBinding
     recovery: RecoveryRecord
-    def __init__(self, leader_change: _Optional[_Union[LeaderChange, _Mapping]] = ..., voters: _Optional[_Union[VotersRecord, _Mapping]] = ..., log_point: _Optional[_Union[LogPoint, _Mapping]] = ..., producer_binding: _Optional[_Union[ProducerBinding, _Mapping]] = ..., recovery: _Optional[_Union[RecoveryRecord, _Mapping]] = ...) -> None: ...
+    grant: ProducerBinding
+    def __init__(self, leader_change: _Optional[_Union[LeaderChange, _Mapping]] = ..., voters: _Optional[_Union[VotersRecord, _Mapping]] = ..., log_point: _Optional[_Union[LogPoint, _Mapping]] = ..., producer_binding: _Optional[_Union[ProducerBinding, _Mapping]] = ..., recovery: _Optional[_Union[RecoveryRecord, _Mapping]] = ..., grant: _Optional[_Union[ProducerBinding, _Mapping]] = ...) -> None: ...
 
 class LeaderChange(_message.Message):
     __slots__ = ("leader", "voters", "granting_voters")
@@ -114,14 +116,16 @@ class Voter(_message.Message):
     def __init__(self, key: _Optional[_Union[_common_pb2.ReplicaKey, _Mapping]] = ..., endpoint: _Optional[str] = ...) -> None: ...
 
 class ProducerBinding(_message.Message):
-    __slots__ = ("name", "producer_id", "producer_epoch")
+    __slots__ = ("name", "producer_id", "producer_epoch", "instance")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PRODUCER_ID_FIELD_NUMBER: _ClassVar[int]
     PRODUCER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    INSTANCE_FIELD_NUMBER: _ClassVar[int]
     name: str
     producer_id: int
     producer_epoch: int
-    def __init__(self, name: _Optional[str] = ..., producer_id: _Optional[int] = ..., producer_epoch: _Optional[int] = ...) -> None: ...
+    instance: int
+    def __init__(self, name: _Optional[str] = ..., producer_id: _Optional[int] = ..., producer_epoch: _Optional[int] = ..., instance: _Optional[int] = ...) -> None: ...
 
 class RecoveryRecord(_message.Message):
     __slots__ = ("old_voters", "lost", "plan_digest")
