@@ -599,7 +599,8 @@ type CreateTopicRequest struct {
 	// decimal. By default the log is kept whole. This field and the next two need format level 1. A
 	// node whose program is older ignores them; the topic in its answer then has no `config`.
 	// With `compact` and format level 2, `max.compaction.lag.ms` is the time within which a deleted
-	// or overwritten value leaves the disks; -1 means no deadline.
+	// or overwritten value leaves the disks; -1 means no deadline. With format level 2,
+	// `lead.timeout.ms`, `lead.grace.ms` and `lead.standbys` apply to the groups of Lead.
 	Config map[string]string `protobuf:"bytes,8,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For a restore: at most one origin per partition. A partition with an origin refuses appends
 	// with RESTORING until its records are uploaded. A partition without one begins empty.

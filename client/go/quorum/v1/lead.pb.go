@@ -1015,7 +1015,7 @@ func (x *LeadRequest_Ready) GetPartitions() []uint32 {
 
 // The member has stopped working on these partitions. Send it after a `revoke`, and after an
 // append has failed with PRODUCER_FENCED or UNKNOWN_PRODUCER. It has no answer. The coordinator
-// grants the partitions anew, perhaps to the same member.
+// grants the partitions again, perhaps to the same member.
 type LeadRequest_Release struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The grants that end.

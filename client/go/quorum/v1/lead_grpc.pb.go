@@ -36,7 +36,7 @@ const (
 // is one copy, with one open Lead stream. For a plain election, use a topic of one partition.
 //
 // An owner gets a named producer that fences all earlier owners of its partition. So the log
-// refuses the appends of a replaced owner, whatever that owner believes.
+// refuses the appends of a replaced owner, also if that owner does not know it yet.
 //
 // A failed call carries a google.rpc.ErrorInfo with the domain "quorum.v1" and a reason of
 // ErrorReason (error.proto). A node of an older release answers UNIMPLEMENTED.
@@ -145,7 +145,7 @@ type LeadService_WatchOwnersClient = grpc.ServerStreamingClient[WatchOwnersRespo
 // is one copy, with one open Lead stream. For a plain election, use a topic of one partition.
 //
 // An owner gets a named producer that fences all earlier owners of its partition. So the log
-// refuses the appends of a replaced owner, whatever that owner believes.
+// refuses the appends of a replaced owner, also if that owner does not know it yet.
 //
 // A failed call carries a google.rpc.ErrorInfo with the domain "quorum.v1" and a reason of
 // ErrorReason (error.proto). A node of an older release answers UNIMPLEMENTED.

@@ -10,8 +10,10 @@
 package quorumv1
 
 import (
+	status "google.golang.org/genproto/googleapis/rpc/status"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -23,6 +25,198 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
+
+// The id and the epoch to which a producer's name is bound.
+type BoundProducer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At least 2^62.
+	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	// At least 0.
+	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BoundProducer) Reset() {
+	*x = BoundProducer{}
+	mi := &file_quorum_v1_node_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BoundProducer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BoundProducer) ProtoMessage() {}
+
+func (x *BoundProducer) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BoundProducer.ProtoReflect.Descriptor instead.
+func (*BoundProducer) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *BoundProducer) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *BoundProducer) GetProducerEpoch() int32 {
+	if x != nil {
+		return x.ProducerEpoch
+	}
+	return 0
+}
+
+// Wishes and questions about one name.
+type ExchangeBindingsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the sender's cluster.
+	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The sender.
+	ForwardedBy *int32 `protobuf:"varint,2,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
+	// Has no effect, because the call is never forwarded.
+	NoForward bool `protobuf:"varint,3,opt,name=no_forward,json=noForward,proto3" json:"no_forward,omitempty"`
+	// How long the node may wait for commits and for read rounds.
+	Timeout *durationpb.Duration `protobuf:"bytes,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// The name of the producer. 1 to 255 bytes.
+	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	// At least one.
+	Topics        []*ExchangeBindingsRequest_Topic `protobuf:"bytes,6,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeBindingsRequest) Reset() {
+	*x = ExchangeBindingsRequest{}
+	mi := &file_quorum_v1_node_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeBindingsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeBindingsRequest) ProtoMessage() {}
+
+func (x *ExchangeBindingsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeBindingsRequest.ProtoReflect.Descriptor instead.
+func (*ExchangeBindingsRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ExchangeBindingsRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *ExchangeBindingsRequest) GetForwardedBy() int32 {
+	if x != nil && x.ForwardedBy != nil {
+		return *x.ForwardedBy
+	}
+	return 0
+}
+
+func (x *ExchangeBindingsRequest) GetNoForward() bool {
+	if x != nil {
+		return x.NoForward
+	}
+	return false
+}
+
+func (x *ExchangeBindingsRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *ExchangeBindingsRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExchangeBindingsRequest) GetTopics() []*ExchangeBindingsRequest_Topic {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+// One answer for each entry, in the order of the request.
+type ExchangeBindingsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topics.
+	Topics        []*ExchangeBindingsResponse_Topic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeBindingsResponse) Reset() {
+	*x = ExchangeBindingsResponse{}
+	mi := &file_quorum_v1_node_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeBindingsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeBindingsResponse) ProtoMessage() {}
+
+func (x *ExchangeBindingsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeBindingsResponse.ProtoReflect.Descriptor instead.
+func (*ExchangeBindingsResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ExchangeBindingsResponse) GetTopics() []*ExchangeBindingsResponse_Topic {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
 
 // Asks one node.
 type DescribeVoterMarginRequest struct {
@@ -40,7 +234,7 @@ type DescribeVoterMarginRequest struct {
 
 func (x *DescribeVoterMarginRequest) Reset() {
 	*x = DescribeVoterMarginRequest{}
-	mi := &file_quorum_v1_node_proto_msgTypes[0]
+	mi := &file_quorum_v1_node_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -52,7 +246,7 @@ func (x *DescribeVoterMarginRequest) String() string {
 func (*DescribeVoterMarginRequest) ProtoMessage() {}
 
 func (x *DescribeVoterMarginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[0]
+	mi := &file_quorum_v1_node_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -65,7 +259,7 @@ func (x *DescribeVoterMarginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVoterMarginRequest.ProtoReflect.Descriptor instead.
 func (*DescribeVoterMarginRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{0}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DescribeVoterMarginRequest) GetClusterId() string {
@@ -113,7 +307,7 @@ type DescribeVoterMarginResponse struct {
 
 func (x *DescribeVoterMarginResponse) Reset() {
 	*x = DescribeVoterMarginResponse{}
-	mi := &file_quorum_v1_node_proto_msgTypes[1]
+	mi := &file_quorum_v1_node_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -125,7 +319,7 @@ func (x *DescribeVoterMarginResponse) String() string {
 func (*DescribeVoterMarginResponse) ProtoMessage() {}
 
 func (x *DescribeVoterMarginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[1]
+	mi := &file_quorum_v1_node_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -138,7 +332,7 @@ func (x *DescribeVoterMarginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVoterMarginResponse.ProtoReflect.Descriptor instead.
 func (*DescribeVoterMarginResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{1}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DescribeVoterMarginResponse) GetNodeId() int32 {
@@ -211,7 +405,7 @@ type ReportPlansRequest struct {
 
 func (x *ReportPlansRequest) Reset() {
 	*x = ReportPlansRequest{}
-	mi := &file_quorum_v1_node_proto_msgTypes[2]
+	mi := &file_quorum_v1_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +417,7 @@ func (x *ReportPlansRequest) String() string {
 func (*ReportPlansRequest) ProtoMessage() {}
 
 func (x *ReportPlansRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[2]
+	mi := &file_quorum_v1_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +430,7 @@ func (x *ReportPlansRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlansRequest.ProtoReflect.Descriptor instead.
 func (*ReportPlansRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{2}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReportPlansRequest) GetClusterId() string {
@@ -361,7 +555,7 @@ type ReportPlansResponse struct {
 
 func (x *ReportPlansResponse) Reset() {
 	*x = ReportPlansResponse{}
-	mi := &file_quorum_v1_node_proto_msgTypes[3]
+	mi := &file_quorum_v1_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +567,7 @@ func (x *ReportPlansResponse) String() string {
 func (*ReportPlansResponse) ProtoMessage() {}
 
 func (x *ReportPlansResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[3]
+	mi := &file_quorum_v1_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +580,329 @@ func (x *ReportPlansResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlansResponse.ProtoReflect.Descriptor instead.
 func (*ReportPlansResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{3}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{6}
+}
+
+// The entries for one topic.
+type ExchangeBindingsRequest_Topic struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the topic.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The id that the topic must have.
+	TopicId uint64 `protobuf:"varint,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// The entries.
+	Partitions    []*ExchangeBindingsRequest_Partition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeBindingsRequest_Topic) Reset() {
+	*x = ExchangeBindingsRequest_Topic{}
+	mi := &file_quorum_v1_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeBindingsRequest_Topic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeBindingsRequest_Topic) ProtoMessage() {}
+
+func (x *ExchangeBindingsRequest_Topic) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeBindingsRequest_Topic.ProtoReflect.Descriptor instead.
+func (*ExchangeBindingsRequest_Topic) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{1, 0}
+}
+
+func (x *ExchangeBindingsRequest_Topic) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *ExchangeBindingsRequest_Topic) GetTopicId() uint64 {
+	if x != nil {
+		return x.TopicId
+	}
+	return 0
+}
+
+func (x *ExchangeBindingsRequest_Topic) GetPartitions() []*ExchangeBindingsRequest_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+// The entry for one partition.
+type ExchangeBindingsRequest_Partition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The index.
+	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Present: bind the name for the member with this instance. Absent: only say who is bound.
+	Instance *uint64 `protobuf:"varint,2,opt,name=instance,proto3,oneof" json:"instance,omitempty"`
+	// With `instance`: bind only if the name is bound to this producer. Absent: only if the name is
+	// not bound.
+	Replaces      *BoundProducer `protobuf:"bytes,3,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeBindingsRequest_Partition) Reset() {
+	*x = ExchangeBindingsRequest_Partition{}
+	mi := &file_quorum_v1_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeBindingsRequest_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeBindingsRequest_Partition) ProtoMessage() {}
+
+func (x *ExchangeBindingsRequest_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeBindingsRequest_Partition.ProtoReflect.Descriptor instead.
+func (*ExchangeBindingsRequest_Partition) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{1, 1}
+}
+
+func (x *ExchangeBindingsRequest_Partition) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *ExchangeBindingsRequest_Partition) GetInstance() uint64 {
+	if x != nil && x.Instance != nil {
+		return *x.Instance
+	}
+	return 0
+}
+
+func (x *ExchangeBindingsRequest_Partition) GetReplaces() *BoundProducer {
+	if x != nil {
+		return x.Replaces
+	}
+	return nil
+}
+
+// The answers for one topic.
+type ExchangeBindingsResponse_Topic struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The partitions.
+	Partitions    []*ExchangeBindingsResponse_Partition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeBindingsResponse_Topic) Reset() {
+	*x = ExchangeBindingsResponse_Topic{}
+	mi := &file_quorum_v1_node_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeBindingsResponse_Topic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeBindingsResponse_Topic) ProtoMessage() {}
+
+func (x *ExchangeBindingsResponse_Topic) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeBindingsResponse_Topic.ProtoReflect.Descriptor instead.
+func (*ExchangeBindingsResponse_Topic) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{2, 0}
+}
+
+func (x *ExchangeBindingsResponse_Topic) GetPartitions() []*ExchangeBindingsResponse_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+// The answer of one partition. All that it says is committed.
+type ExchangeBindingsResponse_Partition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Present if the entry has failed, as an append fails. The other fields are then absent.
+	Error *status.Status `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	// The producer that has the name. Absent if the name is not bound.
+	Holder *BoundProducer `protobuf:"bytes,2,opt,name=holder,proto3" json:"holder,omitempty"`
+	// Absent if InitProducer has bound the name, or if the grant is older than a recovery.
+	Grant *ExchangeBindingsResponse_Grant `protobuf:"bytes,3,opt,name=grant,proto3" json:"grant,omitempty"`
+	// Present if this entry has made the grant: the offset after the last record of a client below
+	// the token.
+	DataEnd *int64 `protobuf:"varint,4,opt,name=data_end,json=dataEnd,proto3,oneof" json:"data_end,omitempty"`
+	// The epoch of the leader that answers.
+	LeaderEpoch   int64 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeBindingsResponse_Partition) Reset() {
+	*x = ExchangeBindingsResponse_Partition{}
+	mi := &file_quorum_v1_node_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeBindingsResponse_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeBindingsResponse_Partition) ProtoMessage() {}
+
+func (x *ExchangeBindingsResponse_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeBindingsResponse_Partition.ProtoReflect.Descriptor instead.
+func (*ExchangeBindingsResponse_Partition) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{2, 1}
+}
+
+func (x *ExchangeBindingsResponse_Partition) GetError() *status.Status {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *ExchangeBindingsResponse_Partition) GetHolder() *BoundProducer {
+	if x != nil {
+		return x.Holder
+	}
+	return nil
+}
+
+func (x *ExchangeBindingsResponse_Partition) GetGrant() *ExchangeBindingsResponse_Grant {
+	if x != nil {
+		return x.Grant
+	}
+	return nil
+}
+
+func (x *ExchangeBindingsResponse_Partition) GetDataEnd() int64 {
+	if x != nil && x.DataEnd != nil {
+		return *x.DataEnd
+	}
+	return 0
+}
+
+func (x *ExchangeBindingsResponse_Partition) GetLeaderEpoch() int64 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+// A binding of Lead.
+type ExchangeBindingsResponse_Grant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its offset.
+	Token int64 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	// Its leader epoch.
+	LeaderEpoch int64 `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	// The instance of its member.
+	Instance      uint64 `protobuf:"varint,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeBindingsResponse_Grant) Reset() {
+	*x = ExchangeBindingsResponse_Grant{}
+	mi := &file_quorum_v1_node_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeBindingsResponse_Grant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeBindingsResponse_Grant) ProtoMessage() {}
+
+func (x *ExchangeBindingsResponse_Grant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeBindingsResponse_Grant.ProtoReflect.Descriptor instead.
+func (*ExchangeBindingsResponse_Grant) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{2, 2}
+}
+
+func (x *ExchangeBindingsResponse_Grant) GetToken() int64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *ExchangeBindingsResponse_Grant) GetLeaderEpoch() int64 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *ExchangeBindingsResponse_Grant) GetInstance() uint64 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
 }
 
 // The outcome of the last call to one node.
@@ -402,7 +918,7 @@ type DescribeVoterMarginResponse_Reach struct {
 
 func (x *DescribeVoterMarginResponse_Reach) Reset() {
 	*x = DescribeVoterMarginResponse_Reach{}
-	mi := &file_quorum_v1_node_proto_msgTypes[4]
+	mi := &file_quorum_v1_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -414,7 +930,7 @@ func (x *DescribeVoterMarginResponse_Reach) String() string {
 func (*DescribeVoterMarginResponse_Reach) ProtoMessage() {}
 
 func (x *DescribeVoterMarginResponse_Reach) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[4]
+	mi := &file_quorum_v1_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -427,7 +943,7 @@ func (x *DescribeVoterMarginResponse_Reach) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use DescribeVoterMarginResponse_Reach.ProtoReflect.Descriptor instead.
 func (*DescribeVoterMarginResponse_Reach) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{1, 0}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *DescribeVoterMarginResponse_Reach) GetNodeId() int32 {
@@ -465,7 +981,7 @@ type DescribeVoterMarginResponse_Node struct {
 
 func (x *DescribeVoterMarginResponse_Node) Reset() {
 	*x = DescribeVoterMarginResponse_Node{}
-	mi := &file_quorum_v1_node_proto_msgTypes[5]
+	mi := &file_quorum_v1_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +993,7 @@ func (x *DescribeVoterMarginResponse_Node) String() string {
 func (*DescribeVoterMarginResponse_Node) ProtoMessage() {}
 
 func (x *DescribeVoterMarginResponse_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[5]
+	mi := &file_quorum_v1_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +1006,7 @@ func (x *DescribeVoterMarginResponse_Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVoterMarginResponse_Node.ProtoReflect.Descriptor instead.
 func (*DescribeVoterMarginResponse_Node) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{1, 1}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{4, 1}
 }
 
 func (x *DescribeVoterMarginResponse_Node) GetNodeId() int32 {
@@ -537,7 +1053,7 @@ type ReportPlansRequest_Alive struct {
 
 func (x *ReportPlansRequest_Alive) Reset() {
 	*x = ReportPlansRequest_Alive{}
-	mi := &file_quorum_v1_node_proto_msgTypes[6]
+	mi := &file_quorum_v1_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +1065,7 @@ func (x *ReportPlansRequest_Alive) String() string {
 func (*ReportPlansRequest_Alive) ProtoMessage() {}
 
 func (x *ReportPlansRequest_Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[6]
+	mi := &file_quorum_v1_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +1078,7 @@ func (x *ReportPlansRequest_Alive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlansRequest_Alive.ProtoReflect.Descriptor instead.
 func (*ReportPlansRequest_Alive) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{2, 0}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{5, 0}
 }
 
 // A list of plans.
@@ -576,7 +1092,7 @@ type ReportPlansRequest_Plans struct {
 
 func (x *ReportPlansRequest_Plans) Reset() {
 	*x = ReportPlansRequest_Plans{}
-	mi := &file_quorum_v1_node_proto_msgTypes[7]
+	mi := &file_quorum_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +1104,7 @@ func (x *ReportPlansRequest_Plans) String() string {
 func (*ReportPlansRequest_Plans) ProtoMessage() {}
 
 func (x *ReportPlansRequest_Plans) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[7]
+	mi := &file_quorum_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +1117,7 @@ func (x *ReportPlansRequest_Plans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlansRequest_Plans.ProtoReflect.Descriptor instead.
 func (*ReportPlansRequest_Plans) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{2, 1}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{5, 1}
 }
 
 func (x *ReportPlansRequest_Plans) GetPlans() []*ReportPlansRequest_Plan {
@@ -626,7 +1142,7 @@ type ReportPlansRequest_Plan struct {
 
 func (x *ReportPlansRequest_Plan) Reset() {
 	*x = ReportPlansRequest_Plan{}
-	mi := &file_quorum_v1_node_proto_msgTypes[8]
+	mi := &file_quorum_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -638,7 +1154,7 @@ func (x *ReportPlansRequest_Plan) String() string {
 func (*ReportPlansRequest_Plan) ProtoMessage() {}
 
 func (x *ReportPlansRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[8]
+	mi := &file_quorum_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -651,7 +1167,7 @@ func (x *ReportPlansRequest_Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlansRequest_Plan.ProtoReflect.Descriptor instead.
 func (*ReportPlansRequest_Plan) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_node_proto_rawDescGZIP(), []int{2, 2}
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{5, 2}
 }
 
 func (x *ReportPlansRequest_Plan) GetTopicId() uint64 {
@@ -679,7 +1195,49 @@ var File_quorum_v1_node_proto protoreflect.FileDescriptor
 
 const file_quorum_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x14quorum/v1/node.proto\x12\tquorum.v1\x1a\x16quorum/v1/common.proto\"u\n" +
+	"\x14quorum/v1/node.proto\x12\tquorum.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17google/rpc/status.proto\x1a\x16quorum/v1/common.proto\"W\n" +
+	"\rBoundProducer\x12\x1f\n" +
+	"\vproducer_id\x18\x01 \x01(\x03R\n" +
+	"producerId\x12%\n" +
+	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\"\xb4\x04\n" +
+	"\x17ExchangeBindingsRequest\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12&\n" +
+	"\fforwarded_by\x18\x02 \x01(\x05H\x00R\vforwardedBy\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"no_forward\x18\x03 \x01(\bR\tnoForward\x123\n" +
+	"\atimeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\x12@\n" +
+	"\x06topics\x18\x06 \x03(\v2(.quorum.v1.ExchangeBindingsRequest.TopicR\x06topics\x1a\x86\x01\n" +
+	"\x05Topic\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
+	"\btopic_id\x18\x02 \x01(\x04R\atopicId\x12L\n" +
+	"\n" +
+	"partitions\x18\x03 \x03(\v2,.quorum.v1.ExchangeBindingsRequest.PartitionR\n" +
+	"partitions\x1a\x8d\x01\n" +
+	"\tPartition\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1f\n" +
+	"\binstance\x18\x02 \x01(\x04H\x00R\binstance\x88\x01\x01\x124\n" +
+	"\breplaces\x18\x03 \x01(\v2\x18.quorum.v1.BoundProducerR\breplacesB\v\n" +
+	"\t_instanceB\x0f\n" +
+	"\r_forwarded_by\"\x8e\x04\n" +
+	"\x18ExchangeBindingsResponse\x12A\n" +
+	"\x06topics\x18\x01 \x03(\v2).quorum.v1.ExchangeBindingsResponse.TopicR\x06topics\x1aV\n" +
+	"\x05Topic\x12M\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2-.quorum.v1.ExchangeBindingsResponse.PartitionR\n" +
+	"partitions\x1a\xf8\x01\n" +
+	"\tPartition\x12(\n" +
+	"\x05error\x18\x01 \x01(\v2\x12.google.rpc.StatusR\x05error\x120\n" +
+	"\x06holder\x18\x02 \x01(\v2\x18.quorum.v1.BoundProducerR\x06holder\x12?\n" +
+	"\x05grant\x18\x03 \x01(\v2).quorum.v1.ExchangeBindingsResponse.GrantR\x05grant\x12\x1e\n" +
+	"\bdata_end\x18\x04 \x01(\x03H\x00R\adataEnd\x88\x01\x01\x12!\n" +
+	"\fleader_epoch\x18\x05 \x01(\x03R\vleaderEpochB\v\n" +
+	"\t_data_end\x1a\\\n" +
+	"\x05Grant\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\x03R\x05token\x12!\n" +
+	"\fleader_epoch\x18\x02 \x01(\x03R\vleaderEpoch\x12\x1a\n" +
+	"\binstance\x18\x03 \x01(\x04R\binstance\"u\n" +
 	"\x1aDescribeVoterMarginRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1f\n" +
@@ -724,8 +1282,9 @@ const file_quorum_v1_node_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x12!\n" +
 	"\fplan_version\x18\x03 \x01(\x03R\vplanVersionB\t\n" +
 	"\asubject\"\x15\n" +
-	"\x13ReportPlansResponse2\xc1\x01\n" +
-	"\vNodeService\x12d\n" +
+	"\x13ReportPlansResponse2\x9e\x02\n" +
+	"\vNodeService\x12[\n" +
+	"\x10ExchangeBindings\x12\".quorum.v1.ExchangeBindingsRequest\x1a#.quorum.v1.ExchangeBindingsResponse\x12d\n" +
 	"\x13DescribeVoterMargin\x12%.quorum.v1.DescribeVoterMarginRequest\x1a&.quorum.v1.DescribeVoterMarginResponse\x12L\n" +
 	"\vReportPlans\x12\x1d.quorum.v1.ReportPlansRequest\x1a\x1e.quorum.v1.ReportPlansResponseB{\n" +
 	"\fio.quorum.v1B\tNodeProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
@@ -743,39 +1302,60 @@ func file_quorum_v1_node_proto_rawDescGZIP() []byte {
 	return file_quorum_v1_node_proto_rawDescData
 }
 
-var file_quorum_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_quorum_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_quorum_v1_node_proto_goTypes = []any{
-	(*DescribeVoterMarginRequest)(nil),        // 0: quorum.v1.DescribeVoterMarginRequest
-	(*DescribeVoterMarginResponse)(nil),       // 1: quorum.v1.DescribeVoterMarginResponse
-	(*ReportPlansRequest)(nil),                // 2: quorum.v1.ReportPlansRequest
-	(*ReportPlansResponse)(nil),               // 3: quorum.v1.ReportPlansResponse
-	(*DescribeVoterMarginResponse_Reach)(nil), // 4: quorum.v1.DescribeVoterMarginResponse.Reach
-	(*DescribeVoterMarginResponse_Node)(nil),  // 5: quorum.v1.DescribeVoterMarginResponse.Node
-	(*ReportPlansRequest_Alive)(nil),          // 6: quorum.v1.ReportPlansRequest.Alive
-	(*ReportPlansRequest_Plans)(nil),          // 7: quorum.v1.ReportPlansRequest.Plans
-	(*ReportPlansRequest_Plan)(nil),           // 8: quorum.v1.ReportPlansRequest.Plan
-	(Soundness)(0),                            // 9: quorum.v1.Soundness
+	(*BoundProducer)(nil),                      // 0: quorum.v1.BoundProducer
+	(*ExchangeBindingsRequest)(nil),            // 1: quorum.v1.ExchangeBindingsRequest
+	(*ExchangeBindingsResponse)(nil),           // 2: quorum.v1.ExchangeBindingsResponse
+	(*DescribeVoterMarginRequest)(nil),         // 3: quorum.v1.DescribeVoterMarginRequest
+	(*DescribeVoterMarginResponse)(nil),        // 4: quorum.v1.DescribeVoterMarginResponse
+	(*ReportPlansRequest)(nil),                 // 5: quorum.v1.ReportPlansRequest
+	(*ReportPlansResponse)(nil),                // 6: quorum.v1.ReportPlansResponse
+	(*ExchangeBindingsRequest_Topic)(nil),      // 7: quorum.v1.ExchangeBindingsRequest.Topic
+	(*ExchangeBindingsRequest_Partition)(nil),  // 8: quorum.v1.ExchangeBindingsRequest.Partition
+	(*ExchangeBindingsResponse_Topic)(nil),     // 9: quorum.v1.ExchangeBindingsResponse.Topic
+	(*ExchangeBindingsResponse_Partition)(nil), // 10: quorum.v1.ExchangeBindingsResponse.Partition
+	(*ExchangeBindingsResponse_Grant)(nil),     // 11: quorum.v1.ExchangeBindingsResponse.Grant
+	(*DescribeVoterMarginResponse_Reach)(nil),  // 12: quorum.v1.DescribeVoterMarginResponse.Reach
+	(*DescribeVoterMarginResponse_Node)(nil),   // 13: quorum.v1.DescribeVoterMarginResponse.Node
+	(*ReportPlansRequest_Alive)(nil),           // 14: quorum.v1.ReportPlansRequest.Alive
+	(*ReportPlansRequest_Plans)(nil),           // 15: quorum.v1.ReportPlansRequest.Plans
+	(*ReportPlansRequest_Plan)(nil),            // 16: quorum.v1.ReportPlansRequest.Plan
+	(*durationpb.Duration)(nil),                // 17: google.protobuf.Duration
+	(*status.Status)(nil),                      // 18: google.rpc.Status
+	(Soundness)(0),                             // 19: quorum.v1.Soundness
 }
 var file_quorum_v1_node_proto_depIdxs = []int32{
-	5,  // 0: quorum.v1.DescribeVoterMarginResponse.nodes:type_name -> quorum.v1.DescribeVoterMarginResponse.Node
-	4,  // 1: quorum.v1.DescribeVoterMarginResponse.reaches:type_name -> quorum.v1.DescribeVoterMarginResponse.Reach
-	8,  // 2: quorum.v1.ReportPlansRequest.finished:type_name -> quorum.v1.ReportPlansRequest.Plan
-	8,  // 3: quorum.v1.ReportPlansRequest.wanted_lead:type_name -> quorum.v1.ReportPlansRequest.Plan
-	6,  // 4: quorum.v1.ReportPlansRequest.alive:type_name -> quorum.v1.ReportPlansRequest.Alive
-	7,  // 5: quorum.v1.ReportPlansRequest.plans_finished:type_name -> quorum.v1.ReportPlansRequest.Plans
-	8,  // 6: quorum.v1.ReportPlansRequest.stranded:type_name -> quorum.v1.ReportPlansRequest.Plan
-	8,  // 7: quorum.v1.ReportPlansRequest.lead:type_name -> quorum.v1.ReportPlansRequest.Plan
-	9,  // 8: quorum.v1.DescribeVoterMarginResponse.Node.weakness:type_name -> quorum.v1.Soundness
-	8,  // 9: quorum.v1.ReportPlansRequest.Plans.plans:type_name -> quorum.v1.ReportPlansRequest.Plan
-	0,  // 10: quorum.v1.NodeService.DescribeVoterMargin:input_type -> quorum.v1.DescribeVoterMarginRequest
-	2,  // 11: quorum.v1.NodeService.ReportPlans:input_type -> quorum.v1.ReportPlansRequest
-	1,  // 12: quorum.v1.NodeService.DescribeVoterMargin:output_type -> quorum.v1.DescribeVoterMarginResponse
-	3,  // 13: quorum.v1.NodeService.ReportPlans:output_type -> quorum.v1.ReportPlansResponse
-	12, // [12:14] is the sub-list for method output_type
-	10, // [10:12] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	17, // 0: quorum.v1.ExchangeBindingsRequest.timeout:type_name -> google.protobuf.Duration
+	7,  // 1: quorum.v1.ExchangeBindingsRequest.topics:type_name -> quorum.v1.ExchangeBindingsRequest.Topic
+	9,  // 2: quorum.v1.ExchangeBindingsResponse.topics:type_name -> quorum.v1.ExchangeBindingsResponse.Topic
+	13, // 3: quorum.v1.DescribeVoterMarginResponse.nodes:type_name -> quorum.v1.DescribeVoterMarginResponse.Node
+	12, // 4: quorum.v1.DescribeVoterMarginResponse.reaches:type_name -> quorum.v1.DescribeVoterMarginResponse.Reach
+	16, // 5: quorum.v1.ReportPlansRequest.finished:type_name -> quorum.v1.ReportPlansRequest.Plan
+	16, // 6: quorum.v1.ReportPlansRequest.wanted_lead:type_name -> quorum.v1.ReportPlansRequest.Plan
+	14, // 7: quorum.v1.ReportPlansRequest.alive:type_name -> quorum.v1.ReportPlansRequest.Alive
+	15, // 8: quorum.v1.ReportPlansRequest.plans_finished:type_name -> quorum.v1.ReportPlansRequest.Plans
+	16, // 9: quorum.v1.ReportPlansRequest.stranded:type_name -> quorum.v1.ReportPlansRequest.Plan
+	16, // 10: quorum.v1.ReportPlansRequest.lead:type_name -> quorum.v1.ReportPlansRequest.Plan
+	8,  // 11: quorum.v1.ExchangeBindingsRequest.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsRequest.Partition
+	0,  // 12: quorum.v1.ExchangeBindingsRequest.Partition.replaces:type_name -> quorum.v1.BoundProducer
+	10, // 13: quorum.v1.ExchangeBindingsResponse.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsResponse.Partition
+	18, // 14: quorum.v1.ExchangeBindingsResponse.Partition.error:type_name -> google.rpc.Status
+	0,  // 15: quorum.v1.ExchangeBindingsResponse.Partition.holder:type_name -> quorum.v1.BoundProducer
+	11, // 16: quorum.v1.ExchangeBindingsResponse.Partition.grant:type_name -> quorum.v1.ExchangeBindingsResponse.Grant
+	19, // 17: quorum.v1.DescribeVoterMarginResponse.Node.weakness:type_name -> quorum.v1.Soundness
+	16, // 18: quorum.v1.ReportPlansRequest.Plans.plans:type_name -> quorum.v1.ReportPlansRequest.Plan
+	1,  // 19: quorum.v1.NodeService.ExchangeBindings:input_type -> quorum.v1.ExchangeBindingsRequest
+	3,  // 20: quorum.v1.NodeService.DescribeVoterMargin:input_type -> quorum.v1.DescribeVoterMarginRequest
+	5,  // 21: quorum.v1.NodeService.ReportPlans:input_type -> quorum.v1.ReportPlansRequest
+	2,  // 22: quorum.v1.NodeService.ExchangeBindings:output_type -> quorum.v1.ExchangeBindingsResponse
+	4,  // 23: quorum.v1.NodeService.DescribeVoterMargin:output_type -> quorum.v1.DescribeVoterMarginResponse
+	6,  // 24: quorum.v1.NodeService.ReportPlans:output_type -> quorum.v1.ReportPlansResponse
+	22, // [22:25] is the sub-list for method output_type
+	19, // [19:22] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_node_proto_init() }
@@ -785,20 +1365,23 @@ func file_quorum_v1_node_proto_init() {
 	}
 	file_quorum_v1_common_proto_init()
 	file_quorum_v1_node_proto_msgTypes[1].OneofWrappers = []any{}
-	file_quorum_v1_node_proto_msgTypes[2].OneofWrappers = []any{
+	file_quorum_v1_node_proto_msgTypes[4].OneofWrappers = []any{}
+	file_quorum_v1_node_proto_msgTypes[5].OneofWrappers = []any{
 		(*ReportPlansRequest_Alive_)(nil),
 		(*ReportPlansRequest_PlansFinished)(nil),
 		(*ReportPlansRequest_Stranded)(nil),
 		(*ReportPlansRequest_Lead)(nil),
 	}
-	file_quorum_v1_node_proto_msgTypes[4].OneofWrappers = []any{}
+	file_quorum_v1_node_proto_msgTypes[8].OneofWrappers = []any{}
+	file_quorum_v1_node_proto_msgTypes[10].OneofWrappers = []any{}
+	file_quorum_v1_node_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_node_proto_rawDesc), len(file_quorum_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,6 +22,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
+	NodeService_ExchangeBindings_FullMethodName    = "/quorum.v1.NodeService/ExchangeBindings"
 	NodeService_DescribeVoterMargin_FullMethodName = "/quorum.v1.NodeService/DescribeVoterMargin"
 	NodeService_ReportPlans_FullMethodName         = "/quorum.v1.NodeService/ReportPlans"
 )
@@ -30,8 +31,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// The node answers from counts that it made a moment ago, so a call never waits.
+// Only ExchangeBindings waits. The other calls answer from what the node knows already.
 type NodeServiceClient interface {
+	// Makes the grants of Lead in partitions that the node leads, and says who is bound there. The
+	// coordinator of a group calls it. The call is never forwarded.
+	ExchangeBindings(ctx context.Context, in *ExchangeBindingsRequest, opts ...grpc.CallOption) (*ExchangeBindingsResponse, error)
 	// Returns how close the partitions that the node leads are to losing their majority. About once
 	// a second, a node asks those with which it shares a partition, and some others in turn. From the
 	// answers it decides whether it may stop, and, after its own start, whether the next node may.
@@ -47,6 +51,16 @@ type nodeServiceClient struct {
 
 func NewNodeServiceClient(cc grpc.ClientConnInterface) NodeServiceClient {
 	return &nodeServiceClient{cc}
+}
+
+func (c *nodeServiceClient) ExchangeBindings(ctx context.Context, in *ExchangeBindingsRequest, opts ...grpc.CallOption) (*ExchangeBindingsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExchangeBindingsResponse)
+	err := c.cc.Invoke(ctx, NodeService_ExchangeBindings_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
 }
 
 func (c *nodeServiceClient) DescribeVoterMargin(ctx context.Context, in *DescribeVoterMarginRequest, opts ...grpc.CallOption) (*DescribeVoterMarginResponse, error) {
@@ -73,8 +87,11 @@ func (c *nodeServiceClient) ReportPlans(ctx context.Context, in *ReportPlansRequ
 // All implementations must embed UnimplementedNodeServiceServer
 // for forward compatibility.
 //
-// The node answers from counts that it made a moment ago, so a call never waits.
+// Only ExchangeBindings waits. The other calls answer from what the node knows already.
 type NodeServiceServer interface {
+	// Makes the grants of Lead in partitions that the node leads, and says who is bound there. The
+	// coordinator of a group calls it. The call is never forwarded.
+	ExchangeBindings(context.Context, *ExchangeBindingsRequest) (*ExchangeBindingsResponse, error)
 	// Returns how close the partitions that the node leads are to losing their majority. About once
 	// a second, a node asks those with which it shares a partition, and some others in turn. From the
 	// answers it decides whether it may stop, and, after its own start, whether the next node may.
@@ -92,6 +109,9 @@ type NodeServiceServer interface {
 // pointer dereference when methods are called.
 type UnimplementedNodeServiceServer struct{}
 
+func (UnimplementedNodeServiceServer) ExchangeBindings(context.Context, *ExchangeBindingsRequest) (*ExchangeBindingsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExchangeBindings not implemented")
+}
 func (UnimplementedNodeServiceServer) DescribeVoterMargin(context.Context, *DescribeVoterMarginRequest) (*DescribeVoterMarginResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeVoterMargin not implemented")
 }
@@ -117,6 +137,24 @@ func RegisterNodeServiceServer(s grpc.ServiceRegistrar, srv NodeServiceServer) {
 		t.testEmbeddedByValue()
 	}
 	s.RegisterService(&NodeService_ServiceDesc, srv)
+}
+
+func _NodeService_ExchangeBindings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExchangeBindingsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeServiceServer).ExchangeBindings(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeService_ExchangeBindings_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeServiceServer).ExchangeBindings(ctx, req.(*ExchangeBindingsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
 }
 
 func _NodeService_DescribeVoterMargin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
@@ -162,6 +200,10 @@ var NodeService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "quorum.v1.NodeService",
 	HandlerType: (*NodeServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ExchangeBindings",
+			Handler:    _NodeService_ExchangeBindings_Handler,
+		},
 		{
 			MethodName: "DescribeVoterMargin",
 			Handler:    _NodeService_DescribeVoterMargin_Handler,

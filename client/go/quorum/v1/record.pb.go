@@ -404,6 +404,7 @@ type ControlRecord struct {
 	//	*ControlRecord_LogPoint
 	//	*ControlRecord_ProducerBinding
 	//	*ControlRecord_Recovery
+	//	*ControlRecord_Grant
 	Record        isControlRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -491,6 +492,15 @@ func (x *ControlRecord) GetRecovery() *RecoveryRecord {
 	return nil
 }
 
+func (x *ControlRecord) GetGrant() *ProducerBinding {
+	if x != nil {
+		if x, ok := x.Record.(*ControlRecord_Grant); ok {
+			return x.Grant
+		}
+	}
+	return nil
+}
+
 type isControlRecord_Record interface {
 	isControlRecord_Record()
 }
@@ -520,6 +530,11 @@ type ControlRecord_Recovery struct {
 	Recovery *RecoveryRecord `protobuf:"bytes,7,opt,name=recovery,proto3,oneof"`
 }
 
+type ControlRecord_Grant struct {
+	// A binding by which Lead gives the partition to a member. Written only from format level 2 on.
+	Grant *ProducerBinding `protobuf:"bytes,8,opt,name=grant,proto3,oneof"`
+}
+
 func (*ControlRecord_LeaderChange) isControlRecord_Record() {}
 
 func (*ControlRecord_Voters) isControlRecord_Record() {}
@@ -529,6 +544,8 @@ func (*ControlRecord_LogPoint) isControlRecord_Record() {}
 func (*ControlRecord_ProducerBinding) isControlRecord_Record() {}
 
 func (*ControlRecord_Recovery) isControlRecord_Record() {}
+
+func (*ControlRecord_Grant) isControlRecord_Record() {}
 
 // The first record of each epoch (KIP-595). When it is committed, everything before it is committed
 // too.
@@ -719,6 +736,8 @@ type ProducerBinding struct {
 	ProducerId *int64 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
 	// The epoch: 0 when the id is bound for the first time, and one more each time after that.
 	ProducerEpoch *int32 `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
+	// The instance of the member. Required in a `grant`, and ignored in a `producer_binding`.
+	Instance      *uint64 `protobuf:"varint,4,opt,name=instance,proto3,oneof" json:"instance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -770,6 +789,13 @@ func (x *ProducerBinding) GetProducerId() int64 {
 func (x *ProducerBinding) GetProducerEpoch() int32 {
 	if x != nil && x.ProducerEpoch != nil {
 		return *x.ProducerEpoch
+	}
+	return 0
+}
+
+func (x *ProducerBinding) GetInstance() uint64 {
+	if x != nil && x.Instance != nil {
+		return *x.Instance
 	}
 	return 0
 }
@@ -1200,13 +1226,14 @@ const file_quorum_v1_record_proto_rawDesc = "" +
 	"\x06Header\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\fH\x00R\x05value\x88\x01\x01B\b\n" +
-	"\x06_value\"\xce\x02\n" +
+	"\x06_value\"\x82\x03\n" +
 	"\rControlRecord\x12>\n" +
 	"\rleader_change\x18\x01 \x01(\v2\x17.quorum.v1.LeaderChangeH\x00R\fleaderChange\x121\n" +
 	"\x06voters\x18\x02 \x01(\v2\x17.quorum.v1.VotersRecordH\x00R\x06voters\x122\n" +
 	"\tlog_point\x18\x05 \x01(\v2\x13.quorum.v1.LogPointH\x00R\blogPoint\x12G\n" +
 	"\x10producer_binding\x18\x06 \x01(\v2\x1a.quorum.v1.ProducerBindingH\x00R\x0fproducerBinding\x127\n" +
-	"\brecovery\x18\a \x01(\v2\x19.quorum.v1.RecoveryRecordH\x00R\brecoveryB\b\n" +
+	"\brecovery\x18\a \x01(\v2\x19.quorum.v1.RecoveryRecordH\x00R\brecovery\x122\n" +
+	"\x05grant\x18\b \x01(\v2\x1a.quorum.v1.ProducerBindingH\x00R\x05grantB\b\n" +
 	"\x06recordJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05\"\xac\x01\n" +
 	"\fLeaderChange\x12-\n" +
 	"\x06leader\x18\x01 \x01(\v2\x15.quorum.v1.ReplicaKeyR\x06leader\x12-\n" +
@@ -1218,14 +1245,16 @@ const file_quorum_v1_record_proto_rawDesc = "" +
 	"\r_plan_version\"L\n" +
 	"\x05Voter\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.quorum.v1.ReplicaKeyR\x03key\x12\x1a\n" +
-	"\bendpoint\x18\x02 \x01(\tR\bendpoint\"\x9a\x01\n" +
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\"\xc8\x01\n" +
 	"\x0fProducerBinding\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12$\n" +
 	"\vproducer_id\x18\x02 \x01(\x03H\x00R\n" +
 	"producerId\x88\x01\x01\x12*\n" +
-	"\x0eproducer_epoch\x18\x03 \x01(\x05H\x01R\rproducerEpoch\x88\x01\x01B\x0e\n" +
+	"\x0eproducer_epoch\x18\x03 \x01(\x05H\x01R\rproducerEpoch\x88\x01\x01\x12\x1f\n" +
+	"\binstance\x18\x04 \x01(\x04H\x02R\binstance\x88\x01\x01B\x0e\n" +
 	"\f_producer_idB\x11\n" +
-	"\x0f_producer_epoch\"\x92\x01\n" +
+	"\x0f_producer_epochB\v\n" +
+	"\t_instance\"\x92\x01\n" +
 	"\x0eRecoveryRecord\x124\n" +
 	"\n" +
 	"old_voters\x18\x01 \x03(\v2\x15.quorum.v1.ReplicaKeyR\toldVoters\x12)\n" +
@@ -1304,24 +1333,25 @@ var file_quorum_v1_record_proto_depIdxs = []int32{
 	11, // 5: quorum.v1.ControlRecord.log_point:type_name -> quorum.v1.LogPoint
 	8,  // 6: quorum.v1.ControlRecord.producer_binding:type_name -> quorum.v1.ProducerBinding
 	9,  // 7: quorum.v1.ControlRecord.recovery:type_name -> quorum.v1.RecoveryRecord
-	15, // 8: quorum.v1.LeaderChange.leader:type_name -> quorum.v1.ReplicaKey
-	15, // 9: quorum.v1.LeaderChange.voters:type_name -> quorum.v1.ReplicaKey
-	15, // 10: quorum.v1.LeaderChange.granting_voters:type_name -> quorum.v1.ReplicaKey
-	7,  // 11: quorum.v1.VotersRecord.voters:type_name -> quorum.v1.Voter
-	15, // 12: quorum.v1.Voter.key:type_name -> quorum.v1.ReplicaKey
-	15, // 13: quorum.v1.RecoveryRecord.old_voters:type_name -> quorum.v1.ReplicaKey
-	15, // 14: quorum.v1.RecoveryRecord.lost:type_name -> quorum.v1.ReplicaKey
-	0,  // 15: quorum.v1.ImageId.kind:type_name -> quorum.v1.ImageKind
-	13, // 16: quorum.v1.LogPoint.offer:type_name -> quorum.v1.LogPoint.Offer
-	14, // 17: quorum.v1.LogPoint.adopt:type_name -> quorum.v1.LogPoint.Adoption
-	1,  // 18: quorum.v1.RecordImage.batches:type_name -> quorum.v1.RecordBatch
-	10, // 19: quorum.v1.LogPoint.Offer.image:type_name -> quorum.v1.ImageId
-	10, // 20: quorum.v1.LogPoint.Adoption.image:type_name -> quorum.v1.ImageId
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	8,  // 8: quorum.v1.ControlRecord.grant:type_name -> quorum.v1.ProducerBinding
+	15, // 9: quorum.v1.LeaderChange.leader:type_name -> quorum.v1.ReplicaKey
+	15, // 10: quorum.v1.LeaderChange.voters:type_name -> quorum.v1.ReplicaKey
+	15, // 11: quorum.v1.LeaderChange.granting_voters:type_name -> quorum.v1.ReplicaKey
+	7,  // 12: quorum.v1.VotersRecord.voters:type_name -> quorum.v1.Voter
+	15, // 13: quorum.v1.Voter.key:type_name -> quorum.v1.ReplicaKey
+	15, // 14: quorum.v1.RecoveryRecord.old_voters:type_name -> quorum.v1.ReplicaKey
+	15, // 15: quorum.v1.RecoveryRecord.lost:type_name -> quorum.v1.ReplicaKey
+	0,  // 16: quorum.v1.ImageId.kind:type_name -> quorum.v1.ImageKind
+	13, // 17: quorum.v1.LogPoint.offer:type_name -> quorum.v1.LogPoint.Offer
+	14, // 18: quorum.v1.LogPoint.adopt:type_name -> quorum.v1.LogPoint.Adoption
+	1,  // 19: quorum.v1.RecordImage.batches:type_name -> quorum.v1.RecordBatch
+	10, // 20: quorum.v1.LogPoint.Offer.image:type_name -> quorum.v1.ImageId
+	10, // 21: quorum.v1.LogPoint.Adoption.image:type_name -> quorum.v1.ImageId
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_record_proto_init() }
@@ -1339,6 +1369,7 @@ func file_quorum_v1_record_proto_init() {
 		(*ControlRecord_LogPoint)(nil),
 		(*ControlRecord_ProducerBinding)(nil),
 		(*ControlRecord_Recovery)(nil),
+		(*ControlRecord_Grant)(nil),
 	}
 	file_quorum_v1_record_proto_msgTypes[5].OneofWrappers = []any{}
 	file_quorum_v1_record_proto_msgTypes[7].OneofWrappers = []any{}

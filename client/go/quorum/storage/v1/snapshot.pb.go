@@ -273,7 +273,9 @@ type PointProducer struct {
 	// The time of the log at `last_offset`.
 	LastTimestampMs int64 `protobuf:"varint,6,opt,name=last_timestamp_ms,json=lastTimestampMs,proto3" json:"last_timestamp_ms,omitempty"`
 	// The last batches, oldest first. At most 5.
-	Batches       []*PointBatch `protobuf:"bytes,7,rep,name=batches,proto3" json:"batches,omitempty"`
+	Batches []*PointBatch `protobuf:"bytes,7,rep,name=batches,proto3" json:"batches,omitempty"`
+	// Present if the newest binding of the name is a grant; never below format level 2.
+	Grant         *StoredGrant `protobuf:"bytes,8,opt,name=grant,proto3" json:"grant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,6 +359,77 @@ func (x *PointProducer) GetBatches() []*PointBatch {
 	return nil
 }
 
+func (x *PointProducer) GetGrant() *StoredGrant {
+	if x != nil {
+		return x.Grant
+	}
+	return nil
+}
+
+// A binding by which Lead has given the partition to a member.
+type StoredGrant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The offset of the binding.
+	Token int64 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	// The leader epoch of the binding. Range [1, 2^62).
+	LeaderEpoch int64 `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	// The instance of the member.
+	Instance      uint64 `protobuf:"varint,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredGrant) Reset() {
+	*x = StoredGrant{}
+	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredGrant) ProtoMessage() {}
+
+func (x *StoredGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredGrant.ProtoReflect.Descriptor instead.
+func (*StoredGrant) Descriptor() ([]byte, []int) {
+	return file_quorum_storage_v1_snapshot_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *StoredGrant) GetToken() int64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *StoredGrant) GetLeaderEpoch() int64 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *StoredGrant) GetInstance() uint64 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
+}
+
 // A batch that is remembered, so that its repetition is recognised.
 type PointBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -374,7 +447,7 @@ type PointBatch struct {
 
 func (x *PointBatch) Reset() {
 	*x = PointBatch{}
-	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[3]
+	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -386,7 +459,7 @@ func (x *PointBatch) String() string {
 func (*PointBatch) ProtoMessage() {}
 
 func (x *PointBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[3]
+	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -399,7 +472,7 @@ func (x *PointBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointBatch.ProtoReflect.Descriptor instead.
 func (*PointBatch) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_snapshot_proto_rawDescGZIP(), []int{3}
+	return file_quorum_storage_v1_snapshot_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PointBatch) GetEpoch() int32 {
@@ -443,7 +516,7 @@ type PointEpoch struct {
 
 func (x *PointEpoch) Reset() {
 	*x = PointEpoch{}
-	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[4]
+	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -455,7 +528,7 @@ func (x *PointEpoch) String() string {
 func (*PointEpoch) ProtoMessage() {}
 
 func (x *PointEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[4]
+	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -468,7 +541,7 @@ func (x *PointEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointEpoch.ProtoReflect.Descriptor instead.
 func (*PointEpoch) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_snapshot_proto_rawDescGZIP(), []int{4}
+	return file_quorum_storage_v1_snapshot_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PointEpoch) GetEpoch() int64 {
@@ -506,7 +579,7 @@ type ImageManifest struct {
 
 func (x *ImageManifest) Reset() {
 	*x = ImageManifest{}
-	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[5]
+	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +591,7 @@ func (x *ImageManifest) String() string {
 func (*ImageManifest) ProtoMessage() {}
 
 func (x *ImageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[5]
+	mi := &file_quorum_storage_v1_snapshot_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +604,7 @@ func (x *ImageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageManifest.ProtoReflect.Descriptor instead.
 func (*ImageManifest) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_snapshot_proto_rawDescGZIP(), []int{5}
+	return file_quorum_storage_v1_snapshot_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ImageManifest) GetHeld() bool {
@@ -599,7 +672,7 @@ const file_quorum_storage_v1_snapshot_proto_rawDesc = "" +
 	"candidatesB\t\n" +
 	"\a_digestB\n" +
 	"\n" +
-	"\b_time_ms\"\xf4\x01\n" +
+	"\b_time_ms\"\xaa\x02\n" +
 	"\rPointProducer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x05R\x05epoch\x12#\n" +
@@ -608,7 +681,12 @@ const file_quorum_storage_v1_snapshot_proto_rawDesc = "" +
 	"\vlast_offset\x18\x05 \x01(\x03R\n" +
 	"lastOffset\x12*\n" +
 	"\x11last_timestamp_ms\x18\x06 \x01(\x03R\x0flastTimestampMs\x127\n" +
-	"\abatches\x18\a \x03(\v2\x1d.quorum.storage.v1.PointBatchR\abatches\"\x8b\x01\n" +
+	"\abatches\x18\a \x03(\v2\x1d.quorum.storage.v1.PointBatchR\abatches\x124\n" +
+	"\x05grant\x18\b \x01(\v2\x1e.quorum.storage.v1.StoredGrantR\x05grant\"b\n" +
+	"\vStoredGrant\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\x03R\x05token\x12!\n" +
+	"\fleader_epoch\x18\x02 \x01(\x03R\vleaderEpoch\x12\x1a\n" +
+	"\binstance\x18\x03 \x01(\x04R\binstance\"\x8b\x01\n" +
 	"\n" +
 	"PointBatch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x12#\n" +
@@ -641,33 +719,35 @@ func file_quorum_storage_v1_snapshot_proto_rawDescGZIP() []byte {
 	return file_quorum_storage_v1_snapshot_proto_rawDescData
 }
 
-var file_quorum_storage_v1_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_quorum_storage_v1_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_quorum_storage_v1_snapshot_proto_goTypes = []any{
 	(*SnapshotHead)(nil),         // 0: quorum.storage.v1.SnapshotHead
 	(*PointState)(nil),           // 1: quorum.storage.v1.PointState
 	(*PointProducer)(nil),        // 2: quorum.storage.v1.PointProducer
-	(*PointBatch)(nil),           // 3: quorum.storage.v1.PointBatch
-	(*PointEpoch)(nil),           // 4: quorum.storage.v1.PointEpoch
-	(*ImageManifest)(nil),        // 5: quorum.storage.v1.ImageManifest
-	(*v1.ImageId)(nil),           // 6: quorum.v1.ImageId
-	(*v1.VotersRecord)(nil),      // 7: quorum.v1.VotersRecord
-	(*v1.LogPoint_Offer)(nil),    // 8: quorum.v1.LogPoint.Offer
-	(*v1.LogPoint_Adoption)(nil), // 9: quorum.v1.LogPoint.Adoption
+	(*StoredGrant)(nil),          // 3: quorum.storage.v1.StoredGrant
+	(*PointBatch)(nil),           // 4: quorum.storage.v1.PointBatch
+	(*PointEpoch)(nil),           // 5: quorum.storage.v1.PointEpoch
+	(*ImageManifest)(nil),        // 6: quorum.storage.v1.ImageManifest
+	(*v1.ImageId)(nil),           // 7: quorum.v1.ImageId
+	(*v1.VotersRecord)(nil),      // 8: quorum.v1.VotersRecord
+	(*v1.LogPoint_Offer)(nil),    // 9: quorum.v1.LogPoint.Offer
+	(*v1.LogPoint_Adoption)(nil), // 10: quorum.v1.LogPoint.Adoption
 }
 var file_quorum_storage_v1_snapshot_proto_depIdxs = []int32{
-	1, // 0: quorum.storage.v1.SnapshotHead.state:type_name -> quorum.storage.v1.PointState
-	6, // 1: quorum.storage.v1.SnapshotHead.image:type_name -> quorum.v1.ImageId
-	7, // 2: quorum.storage.v1.PointState.voters:type_name -> quorum.v1.VotersRecord
-	2, // 3: quorum.storage.v1.PointState.producers:type_name -> quorum.storage.v1.PointProducer
-	4, // 4: quorum.storage.v1.PointState.batch_epochs:type_name -> quorum.storage.v1.PointEpoch
-	8, // 5: quorum.storage.v1.PointState.offer:type_name -> quorum.v1.LogPoint.Offer
-	9, // 6: quorum.storage.v1.PointState.adopted:type_name -> quorum.v1.LogPoint.Adoption
-	3, // 7: quorum.storage.v1.PointProducer.batches:type_name -> quorum.storage.v1.PointBatch
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	1,  // 0: quorum.storage.v1.SnapshotHead.state:type_name -> quorum.storage.v1.PointState
+	7,  // 1: quorum.storage.v1.SnapshotHead.image:type_name -> quorum.v1.ImageId
+	8,  // 2: quorum.storage.v1.PointState.voters:type_name -> quorum.v1.VotersRecord
+	2,  // 3: quorum.storage.v1.PointState.producers:type_name -> quorum.storage.v1.PointProducer
+	5,  // 4: quorum.storage.v1.PointState.batch_epochs:type_name -> quorum.storage.v1.PointEpoch
+	9,  // 5: quorum.storage.v1.PointState.offer:type_name -> quorum.v1.LogPoint.Offer
+	10, // 6: quorum.storage.v1.PointState.adopted:type_name -> quorum.v1.LogPoint.Adoption
+	4,  // 7: quorum.storage.v1.PointProducer.batches:type_name -> quorum.storage.v1.PointBatch
+	3,  // 8: quorum.storage.v1.PointProducer.grant:type_name -> quorum.storage.v1.StoredGrant
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_quorum_storage_v1_snapshot_proto_init() }
@@ -682,7 +762,7 @@ func file_quorum_storage_v1_snapshot_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_storage_v1_snapshot_proto_rawDesc), len(file_quorum_storage_v1_snapshot_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

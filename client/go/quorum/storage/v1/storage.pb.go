@@ -1181,7 +1181,10 @@ type ProducerState struct {
 	// The time of the log at `last_offset`, in milliseconds since 1970 UTC.
 	LastTimestampMs *int64 `protobuf:"varint,5,opt,name=last_timestamp_ms,json=lastTimestampMs,proto3,oneof" json:"last_timestamp_ms,omitempty"`
 	// Its last batches, the oldest first; at most 5.
-	Batches       []*ProducerBatch `protobuf:"bytes,6,rep,name=batches,proto3" json:"batches,omitempty"`
+	Batches []*ProducerBatch `protobuf:"bytes,6,rep,name=batches,proto3" json:"batches,omitempty"`
+	// A `StoredGrant` of snapshot.proto, if the newest binding of the name is a grant. Absent below
+	// format level 2.
+	Grant         []byte `protobuf:"bytes,7,opt,name=grant,proto3,oneof" json:"grant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1254,6 +1257,13 @@ func (x *ProducerState) GetLastTimestampMs() int64 {
 func (x *ProducerState) GetBatches() []*ProducerBatch {
 	if x != nil {
 		return x.Batches
+	}
+	return nil
+}
+
+func (x *ProducerState) GetGrant() []byte {
+	if x != nil {
+		return x.Grant
 	}
 	return nil
 }
@@ -2274,7 +2284,7 @@ func (x *TopicRecord) GetReplacesTopicId() uint64 {
 	return 0
 }
 
-// How the partitions of a topic forget old records.
+// How the partitions of a topic forget old records, and how groups share them.
 type TopicSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// `cleanup.policy`.
@@ -2288,8 +2298,10 @@ type TopicSettings struct {
 	// `max.compaction.lag.ms`, from 1 to 100 years. Absent means no deadline, as always below format
 	// level 2.
 	CompactionLagMs *int64 `protobuf:"varint,5,opt,name=compaction_lag_ms,json=compactionLagMs,proto3,oneof" json:"compaction_lag_ms,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Absent while all its settings have their defaults, as always below format level 2.
+	Lead          *TopicSettings_Lead `protobuf:"bytes,6,opt,name=lead,proto3" json:"lead,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicSettings) Reset() {
@@ -2355,6 +2367,13 @@ func (x *TopicSettings) GetCompactionLagMs() int64 {
 		return *x.CompactionLagMs
 	}
 	return 0
+}
+
+func (x *TopicSettings) GetLead() *TopicSettings_Lead {
+	if x != nil {
+		return x.Lead
+	}
+	return nil
 }
 
 // A partition that exists. This record names the replicas that the partition should have. The
@@ -3113,6 +3132,70 @@ func (x *DirectoryRecord_Retirement) GetSuccessorDirectoryId() []byte {
 	return nil
 }
 
+// The settings of the groups that share the partitions.
+type TopicSettings_Lead struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// `lead.timeout.ms`, from 500 to one hour.
+	TimeoutMs uint32 `protobuf:"varint,1,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// `lead.grace.ms`, at most `timeout_ms`.
+	GraceMs uint32 `protobuf:"varint,2,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
+	// `lead.standbys`, 0 or 1.
+	Standbys      uint32 `protobuf:"varint,3,opt,name=standbys,proto3" json:"standbys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicSettings_Lead) Reset() {
+	*x = TopicSettings_Lead{}
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicSettings_Lead) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicSettings_Lead) ProtoMessage() {}
+
+func (x *TopicSettings_Lead) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicSettings_Lead.ProtoReflect.Descriptor instead.
+func (*TopicSettings_Lead) Descriptor() ([]byte, []int) {
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{26, 0}
+}
+
+func (x *TopicSettings_Lead) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *TopicSettings_Lead) GetGraceMs() uint32 {
+	if x != nil {
+		return x.GraceMs
+	}
+	return 0
+}
+
+func (x *TopicSettings_Lead) GetStandbys() uint32 {
+	if x != nil {
+		return x.Standbys
+	}
+	return 0
+}
+
 var File_quorum_storage_v1_storage_proto protoreflect.FileDescriptor
 
 const file_quorum_storage_v1_storage_proto_rawDesc = "" +
@@ -3215,7 +3298,7 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\r_timestamp_msB\t\n" +
 	"\a_digestB\f\n" +
 	"\n" +
-	"_log_bytes\"\xbd\x02\n" +
+	"_log_bytes\"\xe2\x02\n" +
 	"\rProducerState\x12\x19\n" +
 	"\x05epoch\x18\x01 \x01(\x05H\x00R\x05epoch\x88\x01\x01\x12(\n" +
 	"\rnext_sequence\x18\x02 \x01(\x03H\x01R\fnextSequence\x88\x01\x01\x12\x12\n" +
@@ -3223,11 +3306,13 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\vlast_offset\x18\x04 \x01(\x03H\x02R\n" +
 	"lastOffset\x88\x01\x01\x12/\n" +
 	"\x11last_timestamp_ms\x18\x05 \x01(\x03H\x03R\x0flastTimestampMs\x88\x01\x01\x12:\n" +
-	"\abatches\x18\x06 \x03(\v2 .quorum.storage.v1.ProducerBatchR\abatchesB\b\n" +
+	"\abatches\x18\x06 \x03(\v2 .quorum.storage.v1.ProducerBatchR\abatches\x12\x19\n" +
+	"\x05grant\x18\a \x01(\fH\x04R\x05grant\x88\x01\x01B\b\n" +
 	"\x06_epochB\x10\n" +
 	"\x0e_next_sequenceB\x0e\n" +
 	"\f_last_offsetB\x14\n" +
-	"\x12_last_timestamp_ms\"\xdf\x01\n" +
+	"\x12_last_timestamp_msB\b\n" +
+	"\x06_grant\"\xdf\x01\n" +
 	"\rProducerBatch\x12\x19\n" +
 	"\x05epoch\x18\x01 \x01(\x05H\x00R\x05epoch\x88\x01\x01\x12(\n" +
 	"\rbase_sequence\x18\x02 \x01(\x03H\x01R\fbaseSequence\x88\x01\x01\x12&\n" +
@@ -3303,13 +3388,19 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\rreplica_count\x18\x04 \x01(\rR\freplicaCount\x12<\n" +
 	"\bsettings\x18\x05 \x01(\v2 .quorum.storage.v1.TopicSettingsR\bsettings\x12/\n" +
 	"\x11replaces_topic_id\x18\x06 \x01(\x04H\x00R\x0freplacesTopicId\x88\x01\x01B\x14\n" +
-	"\x12_replaces_topic_id\"\x95\x03\n" +
+	"\x12_replaces_topic_id\"\xae\x04\n" +
 	"\rTopicSettings\x12?\n" +
 	"\x06policy\x18\x01 \x01(\x0e2'.quorum.storage.v1.TopicSettings.PolicyR\x06policy\x12&\n" +
 	"\fretention_ms\x18\x02 \x01(\x03H\x00R\vretentionMs\x88\x01\x01\x12,\n" +
 	"\x0fretention_bytes\x18\x03 \x01(\x04H\x01R\x0eretentionBytes\x88\x01\x01\x12#\n" +
 	"\rsegment_bytes\x18\x04 \x01(\x04R\fsegmentBytes\x12/\n" +
-	"\x11compaction_lag_ms\x18\x05 \x01(\x03H\x02R\x0fcompactionLagMs\x88\x01\x01\"\\\n" +
+	"\x11compaction_lag_ms\x18\x05 \x01(\x03H\x02R\x0fcompactionLagMs\x88\x01\x01\x129\n" +
+	"\x04lead\x18\x06 \x01(\v2%.quorum.storage.v1.TopicSettings.LeadR\x04lead\x1a\\\n" +
+	"\x04Lead\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12\x19\n" +
+	"\bgrace_ms\x18\x02 \x01(\rR\agraceMs\x12\x1a\n" +
+	"\bstandbys\x18\x03 \x01(\rR\bstandbys\"\\\n" +
 	"\x06Policy\x12\x16\n" +
 	"\x12POLICY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rPOLICY_DELETE\x10\x01\x12\x12\n" +
@@ -3394,7 +3485,7 @@ func file_quorum_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_quorum_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_quorum_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_quorum_storage_v1_storage_proto_goTypes = []any{
 	(TopicSettings_Policy)(0),          // 0: quorum.storage.v1.TopicSettings.Policy
 	(PartitionRecord_Move)(0),          // 1: quorum.storage.v1.PartitionRecord.Move
@@ -3437,8 +3528,9 @@ var file_quorum_storage_v1_storage_proto_goTypes = []any{
 	(*KnownPeers_Address)(nil),         // 38: quorum.storage.v1.KnownPeers.Address
 	(*Recoveries_Partition)(nil),       // 39: quorum.storage.v1.Recoveries.Partition
 	(*DirectoryRecord_Retirement)(nil), // 40: quorum.storage.v1.DirectoryRecord.Retirement
-	(*v1.ReplicaKey)(nil),              // 41: quorum.v1.ReplicaKey
-	(*v1.Endpoint)(nil),                // 42: quorum.v1.Endpoint
+	(*TopicSettings_Lead)(nil),         // 41: quorum.storage.v1.TopicSettings.Lead
+	(*v1.ReplicaKey)(nil),              // 42: quorum.v1.ReplicaKey
+	(*v1.Endpoint)(nil),                // 43: quorum.v1.Endpoint
 }
 var file_quorum_storage_v1_storage_proto_depIdxs = []int32{
 	5,  // 0: quorum.storage.v1.StartChain.starts:type_name -> quorum.storage.v1.StoredStart
@@ -3446,11 +3538,11 @@ var file_quorum_storage_v1_storage_proto_depIdxs = []int32{
 	5,  // 2: quorum.storage.v1.DirectoryStarts.newer:type_name -> quorum.storage.v1.StoredStart
 	5,  // 3: quorum.storage.v1.DirectoryStarts.newer_follows:type_name -> quorum.storage.v1.StoredStart
 	5,  // 4: quorum.storage.v1.DirectoryStarts.refused:type_name -> quorum.storage.v1.StoredStart
-	41, // 5: quorum.storage.v1.KnownPeers.founders:type_name -> quorum.v1.ReplicaKey
+	42, // 5: quorum.storage.v1.KnownPeers.founders:type_name -> quorum.v1.ReplicaKey
 	38, // 6: quorum.storage.v1.KnownPeers.addresses:type_name -> quorum.storage.v1.KnownPeers.Address
 	9,  // 7: quorum.storage.v1.QuorumState.leader:type_name -> quorum.storage.v1.StoredReplicaKey
 	9,  // 8: quorum.storage.v1.QuorumState.voted:type_name -> quorum.storage.v1.StoredReplicaKey
-	41, // 9: quorum.storage.v1.Recoveries.lost:type_name -> quorum.v1.ReplicaKey
+	42, // 9: quorum.storage.v1.Recoveries.lost:type_name -> quorum.v1.ReplicaKey
 	39, // 10: quorum.storage.v1.Recoveries.partitions:type_name -> quorum.storage.v1.Recoveries.Partition
 	14, // 11: quorum.storage.v1.ReplicaLife.initial_voters:type_name -> quorum.storage.v1.VoterSet
 	15, // 12: quorum.storage.v1.VoterSet.voters:type_name -> quorum.storage.v1.Voter
@@ -3476,20 +3568,21 @@ var file_quorum_storage_v1_storage_proto_depIdxs = []int32{
 	5,  // 32: quorum.storage.v1.DirectoryRecord.starts:type_name -> quorum.storage.v1.StoredStart
 	5,  // 33: quorum.storage.v1.DirectoryRecord.refused:type_name -> quorum.storage.v1.StoredStart
 	40, // 34: quorum.storage.v1.DirectoryRecord.retired:type_name -> quorum.storage.v1.DirectoryRecord.Retirement
-	42, // 35: quorum.storage.v1.BrokerRegistration.endpoints:type_name -> quorum.v1.Endpoint
+	43, // 35: quorum.storage.v1.BrokerRegistration.endpoints:type_name -> quorum.v1.Endpoint
 	29, // 36: quorum.storage.v1.TopicRecord.settings:type_name -> quorum.storage.v1.TopicSettings
 	0,  // 37: quorum.storage.v1.TopicSettings.policy:type_name -> quorum.storage.v1.TopicSettings.Policy
-	41, // 38: quorum.storage.v1.PartitionRecord.assignment:type_name -> quorum.v1.ReplicaKey
-	2,  // 39: quorum.storage.v1.PartitionRecord.state:type_name -> quorum.storage.v1.PartitionRecord.State
-	41, // 40: quorum.storage.v1.PartitionRecord.leaving:type_name -> quorum.v1.ReplicaKey
-	1,  // 41: quorum.storage.v1.PartitionRecord.move:type_name -> quorum.storage.v1.PartitionRecord.Move
-	41, // 42: quorum.storage.v1.KnownPeers.Address.key:type_name -> quorum.v1.ReplicaKey
-	41, // 43: quorum.storage.v1.Recoveries.Partition.old_voters:type_name -> quorum.v1.ReplicaKey
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	41, // 38: quorum.storage.v1.TopicSettings.lead:type_name -> quorum.storage.v1.TopicSettings.Lead
+	42, // 39: quorum.storage.v1.PartitionRecord.assignment:type_name -> quorum.v1.ReplicaKey
+	2,  // 40: quorum.storage.v1.PartitionRecord.state:type_name -> quorum.storage.v1.PartitionRecord.State
+	42, // 41: quorum.storage.v1.PartitionRecord.leaving:type_name -> quorum.v1.ReplicaKey
+	1,  // 42: quorum.storage.v1.PartitionRecord.move:type_name -> quorum.storage.v1.PartitionRecord.Move
+	42, // 43: quorum.storage.v1.KnownPeers.Address.key:type_name -> quorum.v1.ReplicaKey
+	42, // 44: quorum.storage.v1.Recoveries.Partition.old_voters:type_name -> quorum.v1.ReplicaKey
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_quorum_storage_v1_storage_proto_init() }
@@ -3534,7 +3627,7 @@ func file_quorum_storage_v1_storage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_storage_v1_storage_proto_rawDesc), len(file_quorum_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
