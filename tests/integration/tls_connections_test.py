@@ -31,6 +31,7 @@ METHODS_OF_NODES = (
     "VoterService/Vote", "VoterService/BeginQuorumEpoch", "VoterService/EndQuorumEpoch",
     "VoterService/UpdateVoter", "ObserverService/Fetch", "ObserverService/FetchSnapshot",
     "ObserverService/DiscoverBrokers", "ObserverService/RegisterBroker", "NodeService/ReportPlans",
+    "NodeService/ExchangeBindings",
 )
 REFUSED = ("UNAUTHENTICATED", "PERMISSION_DENIED")
 DROPPED = "quorum_dropped_connections_total"

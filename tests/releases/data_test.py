@@ -5,6 +5,7 @@ usage: data_test.py RELEASE QUORUMD QUORUMCTL [CLOCK_BACK_LIBRARY]
 Without the library, the producers of a recording that is older than a day have expired.
 """
 
+import dataclasses
 import json
 import pathlib
 import shlex
@@ -19,13 +20,15 @@ import generated_stubs
 import grpc
 import operations_document
 from local_cluster import wait_until
-from mixed_cluster import BOOTSTRAP, NODES, MixedCluster, Programs, json_lines
+from mixed_cluster import BOOTSTRAP, NODES, MixedCluster, Programs, address, json_lines
 from release import Release
 from stamped import OPTIONS, Stamp, answer_of, connect, reason_of
 
 RELEASE = Release(sys.argv[1])
 QUORUMD, QUORUMCTL, *CLOCK_BACK = (pathlib.Path(path).resolve() for path in sys.argv[2:])
 RECORDED = RELEASE.read("stopped")["time"]
+# The name of the first producer that stored_data.py binds.
+NAME = "first"
 
 
 def part_of(found, recorded):
@@ -119,6 +122,37 @@ class DataCase(unittest.TestCase):
         answer = answer_of(lambda request, timeout: next(lead(iter([request]), timeout)), join)
         return answer.WhichOneof("kind")
 
+    def bind(self, nodes, stamp):
+        """Asks the leader for a grant in place of `stamp`. Returns its answer, or its error."""
+        from quorum.v1 import node_pb2, node_pb2_grpc
+
+        topic = json.loads(self.programs.insist(f"quorumctl topic describe {stamp.topic} -o json"))
+        request = node_pb2.ExchangeBindingsRequest(name=NAME, topics=[{
+            "topic": stamp.topic, "topic_id": int(topic["topicId"]),
+            "partitions": [{"partition": stamp.partition, "instance": 7, "replaces": {
+                "producer_id": stamp.producer_id, "producer_epoch": stamp.producer_epoch}}]}])
+
+        def answers():
+            for node in nodes:
+                with grpc.insecure_channel(address(node)) as channel:
+                    call = node_pb2_grpc.NodeServiceStub(channel).ExchangeBindings
+                    answer = answer_of(call, request).topics[0].partitions[0]
+                if answer.HasField("holder") or "format level" in answer.error.message:
+                    return [answer]
+            return []
+
+        return wait_until("an answer of the leader", answers)[0]
+
+    def check_grant_replaces(self, nodes, fenced, owner):
+        answer = self.bind(nodes, fenced)
+        self.assertEqual((answer.holder.producer_epoch, answer.HasField("grant")),
+                         (owner.producer_epoch, False))
+        # A grant of unknown outcome is asked for again, so the answer may be that of a question.
+        self.assertEqual(self.bind(nodes, owner).grant.instance, 7)
+        with self.assertRaises(grpc.RpcError) as caught:
+            owner.next().append(connect(), b"fenced")
+        self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
+
     def start(self, nodes):
         if nodes == NODES:
             self.cluster.start(self.programs)
@@ -137,6 +171,9 @@ class DataCase(unittest.TestCase):
             with self.assertRaises(grpc.RpcError) as caught:
                 self.join_group()
             self.assertEqual(reason_of(caught.exception), "FORMAT_LEVEL_TOO_LOW")
+            fenced = Stamp(**note["fenced"][0])
+            owner = dataclasses.replace(fenced, producer_epoch=fenced.producer_epoch + 1)
+            self.assertIn("needs format level 2", self.bind(nodes, owner).error.message)
             lost = "".join(f" --without={node}" for node in NODES if node not in nodes)
             self.programs.insist(f"quorumctl cluster upgrade{lost}")
             self.cluster.kill(nodes)
@@ -144,10 +181,13 @@ class DataCase(unittest.TestCase):
             self.check_answers(note)
             self.check_producers(note)
             self.check_work_goes_on(note)
+            self.check_grant_replaces(nodes, fenced, owner)
             self.assertEqual(self.join_group(), "joined")
             self.cluster.stop(nodes)
         for node in nodes:
             self.programs.output(f"quorumd verify --data-dir=node{node}")
+        logs = [self.programs.output(command) for command in note["dumps"] if " log " in command]
+        self.assertRegex("".join(logs), rf"kind=control grant={NAME} producer_id=.* instance=7")
 
 
 class DirectoriesTest(DataCase):

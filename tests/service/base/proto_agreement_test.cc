@@ -80,9 +80,11 @@ ControlRecord RandomControlRecord(Prng* prng) {
                           DigestOf(std::to_string(prng->Next()))};
   }
   if (prng->Chance(250'000)) {
-    return ProducerBinding{std::string(prng->Below(kProducerNameMax) + 1, 'n'),
-                           kNamedProducerIds + prng->Between(0, int64_t{1} << prng->Below(61)),
-                           static_cast<int32_t>(prng->Between(0, INT32_MAX))};
+    return ProducerBinding{
+        std::string(prng->Below(kProducerNameMax) + 1, 'n'),
+        kNamedProducerIds + prng->Between(0, int64_t{1} << prng->Below(61)),
+        static_cast<int32_t>(prng->Between(0, INT32_MAX)),
+        prng->Chance(500'000) ? std::optional(prng->Next() >> prng->Below(64)) : std::nullopt};
   }
   if (prng->Chance(500'000)) {
     return LeaderChange{RandomKey(prng, static_cast<int32_t>(prng->Between(1, 200))),
@@ -122,7 +124,10 @@ v1::ControlRecord ToProto(const ControlRecord& record) {
                           }
                         },
                         [&proto](const ProducerBinding& binding) {
-                          v1::ProducerBinding* out = proto.mutable_producer_binding();
+                          v1::ProducerBinding* out = binding.instance.has_value()
+                                                         ? proto.mutable_grant()
+                                                         : proto.mutable_producer_binding();
+                          if (binding.instance.has_value()) out->set_instance(*binding.instance);
                           out->set_name(binding.name);
                           out->set_producer_id(binding.producer_id);
                           out->set_producer_epoch(binding.producer_epoch);

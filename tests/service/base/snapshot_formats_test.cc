@@ -117,6 +117,7 @@ PointState FullState() {
   state.voters.emplace(Offset(2), VoterSet({Voter{key, "a:1"}}));
   state.producers = {ProducerState{5, 1, 7, "", Offset(80), 10, {{1, 4, 3, Offset(80)}}},
                      ProducerState{kNamedProducerIds, 0, 0, "n", Offset(3), 0, {}}};
+  state.producers[1].grant = Grant{Offset(3), Epoch(2), UINT64_MAX};
   state.batch_epochs = {{Epoch(8), Offset(80)}};
   state.offer = ImageOffer{Upload(), 0};
   state.adopted.start = Offset(20);
@@ -135,7 +136,8 @@ TEST(SnapshotHead, Encode_FullState_AgreesWithTheSchema) {
       voters { voters { key { node_id: 1 directory_id: '0123456789abcdef' } endpoint: 'a:1' } }
       producers { id: 5 epoch: 1 next_sequence: 7 last_offset: 80 last_timestamp_ms: 10
                   batches { epoch: 1 base_sequence: 4 record_count: 3 base_offset: 80 } }
-      producers { id: 0x4000000000000000 name: 'n' last_offset: 3 }
+      producers { id: 0x4000000000000000 name: 'n' last_offset: 3
+                  grant { token: 3 leader_epoch: 2 instance: 0xffffffffffffffff } }
       batch_epochs { epoch: 8 offset: 80 } candidates: [20, 60]
       adopted { start_offset: 20 image { kind: IMAGE_KIND_EMPTY } })";
   const std::string bytes = BytesOf<storage::v1::SnapshotHead>("state {" + state + " offer {" +
@@ -183,6 +185,10 @@ TEST(SnapshotHead, Decode_StateThatNoLogCanHave_IsDataLoss) {
       [](PointState& state) {
         state.producers[0].batches.resize(6, {1, 4, 3, Offset(80)});
       },
+      [](PointState& state) { state.producers[0].grant = state.producers[1].grant; },
+      [](PointState& state) { state.producers[1].grant->token = Offset(4); },
+      [](PointState& state) { state.producers[1].grant->leader_epoch = Epoch(0); },
+      [](PointState& state) { state.producers[1].grant->leader_epoch = Epoch(10); },
       [](PointState& state) { state.batch_epochs.clear(); },
       [](PointState& state) { state.batch_epochs.emplace_back(Epoch(8), Offset(81)); },
       [](PointState& state) { state.offer->image.end = Offset(101); },

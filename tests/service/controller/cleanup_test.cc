@@ -233,6 +233,37 @@ TEST_F(UpgradeTest, CompactionLag_NeedsLevelTwo) {
   EXPECT_EQ(CatalogOf(observer()).FindTopic("table")->policy.compaction_lag_ms, 9000);
 }
 
+TEST_F(UpgradeTest, LeadSettings_NeedLevelTwo) {
+  Renew({1, 2, 3, 4});
+  ASSERT_EQ(Upgrade({1, {}}).format_level, 1u);
+  const topics::TopicConfig config = {
+      {"lead.timeout.ms", "20000"}, {"lead.grace.ms", "20000"}, {"lead.standbys", "1"}};
+  Spread(Creation("jobs"));
+  EXPECT_EQ(Create(Creation("new", config)).error, Error::kLevelTooLow);
+  EXPECT_EQ(Alter("jobs", config).error, Error::kLevelTooLow);
+  ASSERT_EQ(Upgrade().format_level, kFormatLevelMax);
+  EXPECT_EQ(Alter("jobs", config).error, Error::kNone);
+  EXPECT_EQ(Alter("jobs", {{"cleanup.policy", "delete"}}).error, Error::kNone);
+  Restart(4);
+  const CleanupPolicy policy = CatalogOf(observer()).FindTopic("jobs")->policy;
+  EXPECT_EQ(policy.lead, (LeadSettings{20'000, 20'000, 1}));
+  EXPECT_EQ(topics::ParseTopicConfig(topics::FormatTopicConfig(policy)).value(), policy);
+}
+
+TEST_F(CleanupTest, LeadSettings_OutOfRangeOrAtOdds_AreRefused) {
+  Spread(Creation("jobs", {{"lead.timeout.ms", "20000"}, {"lead.grace.ms", "15000"}}));
+  const topics::TopicConfig wrong[] = {{{"lead.timeout.ms", "499"}, {"lead.grace.ms", "0"}},
+                                       {{"lead.timeout.ms", "3600001"}},
+                                       {{"lead.timeout.ms", ""}},
+                                       {{"lead.grace.ms", "20001"}},
+                                       {{"lead.grace.ms", "-1"}},
+                                       {{"lead.standbys", "2"}},
+                                       {{"lead.standbys", "yes"}}};
+  for (const topics::TopicConfig& config : wrong) EXPECT_EQ(Alter("jobs", config).field, "config");
+  EXPECT_EQ(Alter("jobs", {{"lead.timeout.ms", ""}, {"lead.grace.ms", ""}}).topic->policy,
+            CleanupPolicy());
+}
+
 TEST_F(CleanupTest, BadSettings_AreRefused) {
   EXPECT_EQ(Create(Creation("a", {{"cleanup.policy", "x"}})).field, "config");
   Spread(Creation("table", {{"cleanup.policy", "compact"}}));

@@ -47,10 +47,13 @@ class Log {
     states.Note(header);
     return header.base_offset;
   }
-  ProducerBinding Bind(const std::string& name, int64_t time_ms = 0) {
+  ProducerBinding Bind(const std::string& name, int64_t time_ms = 0,
+                       std::optional<uint64_t> instance = std::nullopt) {
     BatchHeader header = Header(1, time_ms);
     header.control = true;
-    const ProducerBinding binding = states.NextBinding(name, header.base_offset, generation);
+    header.leader_epoch = epoch;
+    ProducerBinding binding = states.NextBinding(name, header.base_offset, generation);
+    binding.instance = instance;
     header.bindings.emplace_back(header.base_offset, binding);
     states.Note(header);
     return binding;
@@ -65,6 +68,7 @@ class Log {
 
   ProducerStates states;
   int64_t generation = 0;
+  Epoch epoch{1};
 
  private:
   BatchHeader Header(uint32_t records, int64_t time_ms) const {
@@ -466,6 +470,70 @@ TEST(ProducerStates, APartlyCommittedBatch_StaysInTheOverlay) {
   EXPECT_EQ(log.states.committed(), Offset(0));
   log.states.Commit(Offset(4));
   EXPECT_EQ(log.states.committed(), Offset(4));
+}
+
+TEST(ProducerStates, AGrant_OutlivesTheExpiryAndTakesNoRoomFromOthers) {
+  Log log(ProducerLimits{2, std::chrono::milliseconds(100)});
+  const ProducerBinding owner = log.Bind("lead", 0, 7);
+  for (int64_t id = 1; id <= 3; ++id) log.Add(Stamp(id, 0, 0));
+  EXPECT_EQ(log.states.size(), 3u);
+  log.AddControl(1'000);
+  EXPECT_EQ(log.states.size(), 1u);
+  log.Add(Stamp(owner.producer_id, 0, 0));
+  EXPECT_EQ(log.states.HolderOf("lead", log.epoch),
+            (NameHolder{{owner.producer_id, 0}, Grant{Offset(0), Epoch(1), 7}}));
+}
+
+TEST(ProducerStates, APlainBinding_EndsTheGrantUnlessItIsTruncated) {
+  Log log(ProducerLimits{2, std::chrono::milliseconds(100)});
+  const ProducerBinding owner = log.Bind("lead", 0, 7);
+  log.Bind("lead");
+  EXPECT_EQ(log.states.HolderOf("lead", log.epoch),
+            (NameHolder{{owner.producer_id, 1}, std::nullopt}));
+  log.AddControl(1'000);
+  EXPECT_EQ(log.states.HolderOf("lead", log.epoch), std::nullopt);
+  log.states.TruncateTo(Offset(1));
+  log.AddControl(1'000);
+  EXPECT_EQ(log.states.HolderOf("lead", log.epoch).value().grant, (Grant{Offset(0), Epoch(1), 7}));
+}
+
+TEST(ProducerStates, OfTooManyGrants_TheLowestTokenIsForgotten) {
+  Log log;
+  for (size_t i = 0; i < kGrantsMax; ++i) log.Bind(std::to_string(i), 0, 7);
+  log.Bind("0", 0, 8);
+  log.Add(Stamp(kNamedProducerIds + 1, 0, 0));
+  EXPECT_EQ(log.states.size(), kGrantsMax);
+  log.states.Commit(log.states.end());
+  log.Bind("new", 0, 7);
+  EXPECT_EQ(log.states.size(), kGrantsMax);
+  EXPECT_TRUE(log.states.HolderOf("0", log.epoch).has_value());
+  EXPECT_EQ(log.states.HolderOf("1", log.epoch), std::nullopt);
+  EXPECT_EQ(log.states.HolderRestsOn("1"), log.states.end());
+  EXPECT_EQ(log.KindOf(Stamp(kNamedProducerIds + 1, 0, 1)), Kind::kUnknownProducer);
+  const Offset token = log.states.end();
+  log.Bind("1", 0, 7);
+  EXPECT_EQ(log.states.HolderOf("1", log.epoch).value().grant.value().token, token);
+}
+
+TEST(ProducerStates, TheHolder_RestsOnItsBindingAndNotOnItsBatches) {
+  Log log;
+  const ProducerBinding owner = log.Bind("lead", 0, 7);
+  log.Add(Stamp(owner.producer_id, 0, 0));
+  log.Bind("other", 0, 7);
+  EXPECT_EQ(log.states.HolderRestsOn("lead"), Offset(1));
+  EXPECT_EQ(log.states.HolderRestsOn("none"), Offset(0));
+}
+
+TEST(ProducerStates, AGrantFromBeforeARecovery_ProvesNoClaimAndCanBeReplaced) {
+  Log log;
+  const ProducerBinding owner = log.Bind("lead", 0, 7);
+  EXPECT_TRUE(log.states.HolderOf("lead", Epoch(50)).value().grant.has_value());
+  log.epoch = Epoch(kEpochsPerGeneration + 1);
+  log.generation = 1;
+  EXPECT_EQ(log.states.HolderOf("lead", log.epoch),
+            (NameHolder{{owner.producer_id, 0}, std::nullopt}));
+  log.Bind("lead", 0, 7);
+  EXPECT_EQ(log.states.HolderOf("lead", log.epoch).value().grant, (Grant{Offset(1), log.epoch, 7}));
 }
 
 }  // namespace

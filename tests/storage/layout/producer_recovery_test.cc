@@ -120,6 +120,22 @@ TEST_F(ProducerRecoveryTest, OnlyWhatLiesAboveTheStoredStateIsRead) {
   EXPECT_EQ(replica.batches_above[0].base_offset, Offset(4));
 }
 
+TEST_F(ProducerRecoveryTest, AGrantComesBackFromTheStoredStateAndFromTheLog) {
+  Append(std::nullopt, 3);
+  ProducerState owner = Producer(kNamedProducerIds + 1, 2);
+  owner.name = "lead";
+  owner.grant = Grant{Offset(1), Epoch(1), UINT64_MAX};
+  Store(3, {owner});
+  const ProducerBinding next{"lead", owner.id, 1, 0};
+  Bind(next);
+  const RecoveredReplica& replica = Recover();
+  ASSERT_EQ(replica.damage, std::nullopt);
+  EXPECT_THAT(replica.producers.producers, ElementsAre(owner));
+  ASSERT_THAT(replica.batches_above, SizeIs(1));
+  EXPECT_EQ(replica.batches_above[0].bindings.at(0).second, next);
+  EXPECT_EQ(replica.batches_above[0].leader_epoch, Epoch(1));
+}
+
 TEST_F(ProducerRecoveryTest, ALaterWriteReplacesAndRemoves) {
   Append(std::nullopt, 9);
   Store(0, {});

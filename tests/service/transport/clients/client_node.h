@@ -19,6 +19,7 @@
 #include "service/transport/common/outstanding_calls.h"
 #include "service/transport/common/peer_channels.h"
 #include "service/transport/listener/grpc_server.h"
+#include "service/transport/log/bindings.h"
 #include "service/transport/log/log_service.h"
 #include "service/transport/routing/client_parts.h"
 #include "tests/service/transport/common/fakes.h"
@@ -63,6 +64,7 @@ class ClientNode {
  private:
   LogService log_service_{parts};
   AdminService admin_service_{parts};
+  BindingService binding_service_{parts};
   std::unique_ptr<GrpcServer> server_;
   std::shared_ptr<grpc::Channel> channel_;
   std::unique_ptr<v1::LogService::Stub> log_stub_;

@@ -1,0 +1,162 @@
+// ExchangeBindings takes each wish and question to the leader of its partition, in one call for
+// each node, and tells an unknown outcome from a refusal.
+
+#include "service/transport/log/bindings.h"
+
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <future>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "service/base/control_record.h"
+#include "service/base/mutex.h"
+#include "service/transport/common/call_error.h"
+#include "tests/service/transport/clients/client_node.h"
+
+namespace quorum::transport {
+namespace {
+
+class BindingsTest : public testing::Test {
+ protected:
+  using Told = BindingReport::Outcome;
+  using Answers = std::map<uint32_t, BindingAnswer>;
+  using Script =
+      std::function<shard::BindingResult(uint32_t partition, const std::optional<GrantWish>&)>;
+
+  BindingsTest() {
+    one_.Knows(two_);
+    two_.Knows(one_);
+    Play(&one_, [](uint32_t, const auto&) { return Elsewhere(2); });
+  }
+
+  static void Play(ClientNode* node, Script script) {
+    node->shards.on_call = [script = std::move(script)](shard::ShardCall call) {
+      if (const auto* bind = std::get_if<shard::BindIfCall>(&call)) {
+        EXPECT_EQ(bind->name, "lead");
+        return bind->done(script(bind->partition.index, bind->wish));
+      }
+      const auto& ask = std::get<shard::WhoIsBoundCall>(call);
+      ask.done(script(ask.partition.index, std::nullopt));
+    };
+  }
+  static shard::BindingResult Elsewhere(int32_t leader) {
+    shard::BindingResult result;
+    result.error = raft::RaftError::kNotLeaderOrFollower;
+    result.hint = {KeyOf(leader), Epoch(3)};
+    return result;
+  }
+  static shard::BindingResult Reported(const BindingReport& report) {
+    shard::BindingResult result;
+    result.report = report;
+    result.hint = {KeyOf(2), Epoch(3)};
+    return result;
+  }
+
+  // Calls node 1. `on_part` sees the number of answers so far.
+  Answers Exchange(
+      std::vector<BindingsCall::Entry> entries, TopicId id = Orders(0).topic,
+      const std::function<void(size_t)>& on_part = [](size_t) {}) {
+    struct Gathered {
+      Mutex mutex;
+      Answers answers;
+      std::promise<Answers> all;
+    };
+    const auto gathered = std::make_shared<Gathered>();
+    std::future<Answers> all = gathered->all.get_future();
+    const size_t count = entries.size();
+    const MonoTime deadline = one_.clock.Now() + std::chrono::seconds(30);
+    ExchangeBindings(one_.parts, BindingsCall{"orders", id, "lead", std::move(entries), deadline},
+                     [gathered, count, on_part](const std::vector<BindingAnswer>& part) {
+                       MutexLock lock(&gathered->mutex);
+                       for (const BindingAnswer& answer : part) {
+                         EXPECT_TRUE(gathered->answers.emplace(answer.partition, answer).second);
+                       }
+                       on_part(gathered->answers.size());
+                       if (gathered->answers.size() == count) {
+                         gathered->all.set_value(gathered->answers);
+                       }
+                     });
+    return all.get();
+  }
+
+  const NameHolder granted_{{kNamedProducerIds + 5, 4}, Grant{Offset(9), Epoch(3), UINT64_MAX}};
+  const NameHolder plain_{{kNamedProducerIds, 0}, std::nullopt};
+  ClientNode one_{1};
+  ClientNode two_{2};
+};
+
+TEST_F(BindingsTest, WishesAndQuestionsReachTheLeaderAndComeBackWhole) {
+  Play(&two_, [&](uint32_t partition, const std::optional<GrantWish>& wish) {
+    EXPECT_EQ(wish.has_value(), partition < 2);
+    if (partition == 2) return Reported({Told::kFound, std::nullopt, Offset(0)});
+    EXPECT_EQ(wish->instance, partition == 0 ? UINT64_MAX : 0);
+    if (!wish->replaces.has_value()) return Reported({Told::kFound, plain_, Offset(0)});
+    EXPECT_EQ(wish->replaces, (BoundProducer{kNamedProducerIds + 5, 3}));
+    return Reported({Told::kBound, granted_, Offset(0)});
+  });
+  const Answers answers =
+      Exchange({{0, GrantWish{BoundProducer{kNamedProducerIds + 5, 3}, UINT64_MAX}},
+                {1, GrantWish{}},
+                {2, std::nullopt}});
+  EXPECT_EQ(answers.at(0).report.outcome, Told::kBound);
+  EXPECT_EQ(answers.at(0).report.holder, granted_);
+  EXPECT_EQ(answers.at(1).report.outcome, Told::kFound);
+  EXPECT_EQ(answers.at(1).report.holder, plain_);
+  EXPECT_EQ(answers.at(2).report.outcome, Told::kFound);
+  EXPECT_EQ(answers.at(2).report.holder, std::nullopt);
+}
+
+TEST_F(BindingsTest, AWishOfUnknownOutcomeIsNotRepeated) {
+  std::atomic<int> attempts{0};
+  Play(&two_, [&](uint32_t, const auto&) {
+    ++attempts;
+    return Reported({Told::kUnknown, std::nullopt, Offset(0)});
+  });
+  const BindingAnswer answer = Exchange({{0, GrantWish{}}}).at(0);
+  EXPECT_EQ(answer.report.outcome, Told::kUnknown);
+  EXPECT_FALSE(IsRefused(answer.error));
+  EXPECT_EQ(attempts.load(), 1);
+}
+
+TEST_F(BindingsTest, APartitionWithoutALeaderDoesNotDelayTheOthers) {
+  std::atomic<bool> elected{false};
+  Play(&two_, [&](uint32_t partition, const auto&) {
+    if (partition == 1 && !elected.load()) return Elsewhere(1);
+    return Reported({Told::kBound, granted_, Offset(8)});
+  });
+  const Answers answers = Exchange({{0, GrantWish{}}, {1, GrantWish{}}}, Orders(0).topic,
+                                   [&](size_t) { elected = true; });
+  EXPECT_EQ(answers.at(1).report.outcome, Told::kBound);
+  EXPECT_EQ(answers.at(1).report.data_end, Offset(8));
+}
+
+TEST_F(BindingsTest, RefusalsNameTheirReason) {
+  Play(&two_, [](uint32_t, const auto&) {
+    shard::BindingResult result;
+    result.error = raft::RaftError::kUnsupportedVersion;
+    return result;
+  });
+  const auto expect = [](const BindingAnswer& answer, v1::ErrorReason reason) {
+    EXPECT_EQ(answer.report.outcome, Told::kRefused);
+    EXPECT_TRUE(HasReason(answer.error, reason)) << answer.error.message();
+  };
+  const Answers answers = Exchange({{0, GrantWish{}}, {3, GrantWish{}}});
+  expect(answers.at(0), v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW);
+  expect(answers.at(3), v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION);
+  expect(Exchange({{0, GrantWish{}}}, TopicId(Orders(0).topic.value() - 1)).at(0),
+         v1::ERROR_REASON_TOPIC_REPLACED);
+  one_.calls.CancelAndWait();
+  expect(Exchange({{0, GrantWish{}}}).at(0), v1::ERROR_REASON_SHUTTING_DOWN);
+}
+
+}  // namespace
+}  // namespace quorum::transport
