@@ -32,6 +32,9 @@ using AskedBinding = v1::ExchangeBindingsRequest::Partition;
 using ToldBinding = v1::ExchangeBindingsResponse::Partition;
 using BindingForwarder = EntryForwarder<v1::ExchangeBindingsRequest, v1::ExchangeBindingsResponse>;
 
+// A node that takes longer probably hangs, and its partitions have other leaders by then.
+constexpr Duration kBindingHopMax = std::chrono::seconds(10);
+
 CallError LevelBelowLead() {
   return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
                    absl::StrCat("Lead needs format level ", LevelOf(Feature::kLead),
@@ -311,9 +314,9 @@ void ExchangeBindings(ClientParts& parts, BindingsCall call,
   options.cancelled = [&parts] { return parts.shutting_down.load(); };
   v1::ExchangeBindingsRequest common;
   common.set_name(call.name);
-  const auto target = std::make_shared<const BindingTarget>(
-      BindingTarget{std::move(call.topic), call.topic_id, std::move(call.name),
-                    std::make_shared<BindingForwarder>(parts, options, std::move(common))});
+  const auto target = std::make_shared<const BindingTarget>(BindingTarget{
+      std::move(call.topic), call.topic_id, std::move(call.name),
+      std::make_shared<BindingForwarder>(parts, options, std::move(common), kBindingHopMax)});
   const RoutedBinding::Done done = [gatherer](BindingAnswer answer, Epoch /*leader_epoch*/) {
     gatherer->Add(std::move(answer));
   };
