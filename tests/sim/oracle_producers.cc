@@ -172,10 +172,17 @@ void ProducerOracle::TakeBinding(PartitionId partition, Model& model, Offset off
   const int64_t generation = GenerationOf(epoch);
   const int64_t first =
       generation <= 10 ? generation * 100'000'000 : 1'000'000'000 + (generation - 10) * 200'000;
+  const auto is_new_id = [&] {
+    if (!binding.instance.has_value()) {
+      return binding.producer_id == kNamedProducerIds + offset.value();
+    }
+    return std::none_of(model.bindings.begin(), model.bindings.end(), [&](const auto& earlier) {
+      return std::get<1>(earlier) == binding.producer_id;
+    });
+  };
   const bool next =
       named == model.producers.end()
-          ? binding.producer_id == kNamedProducerIds + offset.value() &&
-                binding.producer_epoch == first
+          ? is_new_id() && binding.producer_epoch == first
           : binding.producer_id == named->first &&
                 binding.producer_epoch == std::max<int64_t>(named->second.epoch + 1, first);
   if (!next) {

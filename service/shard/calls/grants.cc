@@ -2,6 +2,7 @@
 // The question who is bound is answered like the refusal of an append: when the records that the
 // answer rests on are committed, and a read round has proved the leadership.
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -12,6 +13,7 @@
 #include "service/base/generation.h"
 #include "service/base/grant.h"
 #include "service/base/plant.h"
+#include "service/base/prng.h"
 #include "service/shard/calls/appends.h"
 
 namespace quorum::shard {
@@ -43,6 +45,14 @@ bool IsExpected(const GrantWish& wish, const std::optional<NameHolder>& holder) 
   return holder.has_value() ? wish.replaces == holder->producer : !wish.replaces.has_value();
 }
 
+// A topic that replaces another one repeats its offsets, and an owner in the old topic may still
+// write. So the id depends on the topic too (docs/adr/0042-ids-of-grants-depend-on-the-topic.md).
+int64_t IdOfFirstGrant(TopicId topic, Offset offset) {
+  constexpr uint64_t kIds = kNamedProducerIds / 2;
+  const uint64_t place = Prng(topic.value()).Next() + static_cast<uint64_t>(offset.value());
+  return kNamedProducerIds + static_cast<int64_t>(kIds + place % kIds);
+}
+
 }  // namespace
 
 void Appends::OnCall(BindIfCall call, Steps& steps) {
@@ -64,13 +74,16 @@ void Appends::OnCall(BindIfCall call, Steps& steps) {
     context_.seams.observer.OnAppendJudged(AppendRefusal::kStorageFull);
     return call.done(Unbound(raft::RaftError::kNone, AppendRefusal::kStorageFull));
   }
-  ProducerBinding binding =
-      producers.NextBinding(call.name, hosted->replica.log().end(), GenerationOf(epoch));
+  const Offset offset = hosted->replica.log().end();
+  ProducerBinding binding = producers.NextBinding(call.name, offset, GenerationOf(epoch));
+  if (binding.producer_id == kNamedProducerIds + offset.value()) {
+    binding.producer_id = IdOfFirstGrant(call.partition.topic, offset);
+  }
   binding.instance = call.wish.instance;
   if (Planted(Plant::kGrantLeavesBeforeCommit)) {
     AppendResult early;
     early.outcome = AppendResult::Outcome::kCommitted;
-    early.base_offset = hosted->replica.log().end();
+    early.base_offset = offset;
     early.epoch = epoch;
     std::exchange(call.done,
                   [](const BindingResult&) {})(Granted(binding, producers.data_end(), early));

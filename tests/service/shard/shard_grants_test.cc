@@ -47,17 +47,33 @@ class ShardGrantsTest : public ShardProducersTest {
 TEST_F(ShardGrantsTest, AGrantIsToldAfterItsCommitWithItsPlaceInTheLog) {
   (void)Add(Stamp(1, 0, 0), 3);
   const auto first = BindIf(std::nullopt, 7);
-  const auto second = BindIf(BoundProducer{kNamedProducerIds + 5, 0}, UINT64_MAX);
   shard_.Sync();
   EXPECT_FALSE(first->has_value());
   Commit();
   EXPECT_EQ(first->value().report.outcome, Told::kBound);
-  EXPECT_EQ(first->value().report.holder,
-            (NameHolder{{kNamedProducerIds + 5, 0}, Grant{Offset(5), Epoch(1), 7}}));
+  const int64_t id = first->value().report.holder.value().producer.id;
+  const auto second = BindIf(BoundProducer{id, 0}, UINT64_MAX);
+  Commit();
+  EXPECT_EQ(first->value().report.holder, (NameHolder{{id, 0}, Grant{Offset(5), Epoch(1), 7}}));
   EXPECT_EQ(second->value().report.holder,
-            (NameHolder{{kNamedProducerIds + 5, 1}, Grant{Offset(6), Epoch(1), UINT64_MAX}}));
+            (NameHolder{{id, 1}, Grant{Offset(6), Epoch(1), UINT64_MAX}}));
   EXPECT_EQ(second->value().report.data_end, Offset(5));
-  ExpectRefused(Add(Stamp(kNamedProducerIds + 5, 0, 0)), AppendRefusal::kProducerFenced);
+  ExpectRefused(Add(Stamp(id, 0, 0)), AppendRefusal::kProducerFenced);
+}
+
+TEST_F(ShardGrantsTest, TheOwnerAtTheSameOffsetOfAnotherTopicIsRefused) {
+  const PartitionId former = Id(11);
+  shard_.Lead(former, VotersOf(3));
+  const auto bound = Send(BindIfCall{former, "lead", GrantWish{std::nullopt, 6}, kNever, nullptr});
+  CommitAll(shard_, former);
+  const NameHolder stale = bound->value().report.holder.value();
+  const NameHolder owner = First();
+  ASSERT_EQ(stale.grant.value().token, owner.grant.value().token);
+  ExpectRefused(Add(Stamp(stale.producer.id, stale.producer.epoch, 0)),
+                AppendRefusal::kUnknownProducer);
+  const auto written = Add(Stamp(owner.producer.id, owner.producer.epoch, 0));
+  Commit();
+  ExpectCommitted(written, 3, /*duplicate=*/false);
 }
 
 TEST_F(ShardGrantsTest, AWishThatNamesAnotherProducerWritesNothingAndLearnsTheHolder) {
