@@ -89,7 +89,7 @@ void Definitions::DefineLead() {
       ->check(is_time)
       ->capture_default_str();
   lead->add_option("--give-up-after", words_.give_up_after,
-                   "End after this time without a partition; default: wait")
+                   "End if others own all partitions for this time; default: wait")
       ->check(is_time);
   lead->add_option("--hold", words_.hold,
                    "After a success, keep the partitions until this time after the start")

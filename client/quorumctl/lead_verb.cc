@@ -144,6 +144,8 @@ KeptCommand::End LeadRun::RunCommand(Shard& shard) {
 
 std::optional<ExitCode> LeadRun::Verdict() {
   const MonoTime now = clock_.Now();
+  ExitCode code = ExitCode::kDone;
+  MonoTime due;
   std::set<uint32_t> succeeded;
   {
     MutexLock lock(&mutex_);
@@ -154,21 +156,25 @@ std::optional<ExitCode> LeadRun::Verdict() {
     }
     idle_since_ = idle_since_.value_or(now);
     if (succeeded_.empty() && (has_stopped_ || !has_succeeded_)) {
-      if (now - *idle_since_ < command_.give_up_after.value_or(Duration::max())) {
-        return std::nullopt;
-      }
-      // Cron would send any output as a mail.
-      if (session_.streams.err_is_terminal) session_.Warn("other members own all partitions");
-      return has_stopped_ ? ExitCode::kUnknown : ExitCode::kRefused;
+      if (!command_.give_up_after.has_value()) return std::nullopt;
+      code = has_stopped_ ? ExitCode::kUnknown : ExitCode::kRefused;
+      due = *idle_since_ + *command_.give_up_after;
+    } else {
+      due = std::max(*idle_since_, *first_start_ + command_.hold);
     }
-    if (now < *first_start_ + command_.hold) return std::nullopt;
     succeeded = succeeded_;
   }
-  if (now - *idle_since_ < session_.timeout && ExpectsMore(succeeded)) return std::nullopt;
-  return ExitCode::kDone;
+  if (now < due || (now < due + session_.timeout && ExpectsMore(succeeded))) return std::nullopt;
+  // Cron would send any output as a mail.
+  if (code != ExitCode::kDone && session_.streams.err_is_terminal) {
+    MutexLock lock(&mutex_);
+    session_.Warn("this copy has got no partition in time");
+  }
+  return code;
 }
 
-// The grants of a topic come in several messages, and a short command may end between them.
+// The grants of a topic come in several messages, and a short command may end between them. A
+// new coordinator grants nothing for a while, and then all copies of a cron job would give up.
 bool LeadRun::ExpectsMore(const std::set<uint32_t>& succeeded) {
   const auto owners =
       session_.admin.DescribeOwners(command_.topic, command_.name, {std::chrono::seconds(1), {}});
