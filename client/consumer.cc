@@ -4,6 +4,7 @@
 #include "client/consumer_queue.h"
 #include "client/quorum_client.h"
 #include "client/tail_flow.h"
+#include "client/tail_mux.h"
 #include "client/waiter.h"
 #include "service/base/check.h"
 
@@ -27,8 +28,9 @@ std::optional<Offset> LatestOffset(const Result<v1::ListOffsetsResponse>& result
 
 // Asks the partition's leader for its high watermark, until the leader answers or the tail is over.
 // Runs on the loop's thread.
+template <typename Tail>
 void AskReplayEnd(ClientCore& core, const CallSettings& settings,
-                  const std::shared_ptr<TailFlow>& flow) {
+                  const std::shared_ptr<Tail>& flow) {
   using Ask = UnaryCall<v1::ListOffsetsRequest, v1::ListOffsetsResponse>;
   if (core.closing || flow->over()) return;
   v1::ListOffsetsRequest request;
@@ -52,14 +54,19 @@ void AskReplayEnd(ClientCore& core, const CallSettings& settings,
 }  // namespace
 
 struct Consumer::Reading {
+  // One of these two is null.
   std::shared_ptr<TailFlow> flow;
+  std::shared_ptr<MuxedTail> tail;
   ConsumerQueue::LanePointer lane;
 };
 
 Consumer::Consumer(const QuorumClient& client, ConsumerOptions options)
     : core_(client.core()),
       queue_(std::make_shared<ConsumerQueue>(options.buffer_bytes_max)),
-      options_(std::move(options)) {}
+      options_(std::move(options)),
+      mux_(options_.one_stream
+               ? std::make_shared<TailMux>(*core_, CallOptions{options_.timeout, options_.on_retry})
+               : nullptr) {}
 
 Consumer::~Consumer() {
   CHECK(!core_->loop.OnLoopThread()) << "a consumer cannot be destroyed in a callback";
@@ -67,6 +74,7 @@ Consumer::~Consumer() {
     MutexLock lock(&mutex_);
     for (const auto& [partition, reading] : readings_) End(*reading);
   }
+  if (mux_ != nullptr) core_->loop.Post([mux = mux_] { mux->Stop(); });
   // Tasks that were posted earlier run before this one. So after it nothing calls `on_retry`, which
   // may use objects that the caller destroys next.
   Waiter<bool> ended;
@@ -81,13 +89,22 @@ void Consumer::Add(const TailSpec& spec) {
   options.timeout = options_.timeout;
   CallSettings ask{CallKind::kRead, spec.partition, options};
   options.on_retry = options_.on_retry;
-  reading->flow =
-      std::make_shared<TailFlow>(*core_, spec, std::move(options), queue_, reading->lane);
-  const bool posted = core_->loop.Post(
-      [&core = *core_, flow = reading->flow, ask = std::move(ask), tell = spec.tell_replayed] {
-        flow->Start();
-        if (tell) AskReplayEnd(core, ask, flow);
-      });
+  if (mux_ == nullptr) {
+    reading->flow =
+        std::make_shared<TailFlow>(*core_, spec, std::move(options), queue_, reading->lane);
+  } else {
+    reading->tail = std::make_shared<MuxedTail>(
+        spec, [queue = queue_, lane = reading->lane](TailEvent event, size_t bytes,
+                                                     std::function<void()> on_room) {
+          return queue->Push(lane, std::move(event), bytes, std::move(on_room));
+        });
+  }
+  const bool posted = core_->loop.Post([&core = *core_, mux = mux_, begun = *reading,
+                                        ask = std::move(ask), tell = spec.tell_replayed] {
+    mux == nullptr ? begun.flow->Start() : mux->Add(begun.tail);
+    if (!tell) return;
+    mux == nullptr ? AskReplayEnd(core, ask, begun.flow) : AskReplayEnd(core, ask, begun.tail);
+  });
   CHECK(posted) << "a consumer of a client that was destroyed";
   MutexLock lock(&mutex_);
   std::unique_ptr<Reading>& here = readings_[spec.partition];
@@ -111,7 +128,9 @@ std::optional<ConsumerEvent> Consumer::Next(Duration time_max) {
 void Consumer::End(const Reading& reading) {
   queue_->Close(reading.lane);
   // If the client no longer exists, Post does nothing. The client's end has cancelled the flow.
-  core_->loop.Post([flow = reading.flow] { flow->Cancel(); });
+  core_->loop.Post([mux = mux_, reading] {
+    mux == nullptr ? reading.flow->Cancel() : mux->Remove(reading.tail);
+  });
 }
 
 }  // namespace quorum::client

@@ -72,7 +72,7 @@ namespace quorum::client {
 
 class ConsumerQueue;
 class QuorumClient;
-class TailFlow;
+class TailMux;
 struct ClientCore;
 
 struct ConsumerOptions {
@@ -85,6 +85,11 @@ struct ConsumerOptions {
 
   // Called on the client's thread before a stream is tried again; must not block. May be empty.
   std::function<void(const RetryNotice&)> on_retry = nullptr;
+
+  // True: all partitions share one TailMany, which suits thousands of them. TailProgress then comes
+  // only with news, and a partition that has used up its share pauses all until Next has taken its
+  // events. With a node of an older release, all partitions fail with UNIMPLEMENTED.
+  bool one_stream = false;
 };
 
 class Consumer {
@@ -114,6 +119,8 @@ class Consumer {
   const std::shared_ptr<ClientCore> core_;
   const std::shared_ptr<ConsumerQueue> queue_;
   const ConsumerOptions options_;
+  // Null without ConsumerOptions::one_stream.
+  const std::shared_ptr<TailMux> mux_;
   Mutex mutex_;
   std::map<PartitionName, std::unique_ptr<Reading>> readings_ ABSL_GUARDED_BY(mutex_);
 };

@@ -1,6 +1,6 @@
-// DuplexFlow: a CallFlow whose attempts are streams in both directions, and which has no deadline.
-// If a stream breaks or falls silent, the flow opens another one, at another node if possible. Its
-// owner begins each stream in `on_open`.
+// DuplexFlow: a CallFlow whose attempts are streams in both directions. If a stream breaks or falls
+// silent, the flow opens another one, at another node if possible. Its owner begins each stream in
+// `on_open`. The timeout of the flow limits only the time between two streams that work.
 //
 // A stream that the flow has left stays open until Settle, because its end would tell a coordinator
 // that the member has gone. Nothing of it reaches the owner any more.
@@ -22,7 +22,6 @@
 
 #include "client/call_flow.h"
 #include "client/calls.h"
-#include "client/deadline.h"
 
 namespace quorum::client {
 
@@ -42,9 +41,9 @@ class DuplexFlow final : public CallFlow {
     std::function<void(const Error* error)> on_finish;
   };
 
-  DuplexFlow(ClientCore& core, std::optional<PartitionName> partition,
-             std::function<void(const RetryNotice&)> on_retry, Steps steps)
-      : CallFlow(core, {CallKind::kRead, std::move(partition), {kTimeMax, std::move(on_retry)}}),
+  DuplexFlow(ClientCore& core, std::optional<PartitionName> partition, CallOptions options,
+             Steps steps)
+      : CallFlow(core, {CallKind::kRead, std::move(partition), std::move(options)}),
         steps_(std::move(steps)) {}
 
   // Does nothing between two streams.
@@ -58,13 +57,20 @@ class DuplexFlow final : public CallFlow {
   void ExpectWithin(Duration time) {
     core().loop.CancelTimer(watch_);
     watch_ = core().loop.RunAfter(time, [self = SharedAs<DuplexFlow>()] {
+      if (self->paused_) return;
       self->Leave(ClientError(google::rpc::UNAVAILABLE, "the node has not answered in time"));
     });
   }
 
-  // The stream works: closes the earlier ones, and lets the next failure count as the first.
+  // A paused flow reads no message, and leaves no stream for its silence.
+  void SetPaused(bool paused) {
+    paused_ = paused;
+    Read();
+  }
+
+  // The stream works: closes the earlier ones, and lets its end count as the first failure.
   void Settle() {
-    Progressed();
+    stream_->settled = true;
     CloseLeft(0);
   }
 
@@ -89,6 +95,7 @@ class DuplexFlow final : public CallFlow {
     stream_->call->StartCall(Then(stream_, [this](bool ok) {
       stream_->started = ok;
       if (ok && !stream_->unsent.empty()) WriteNext(stream_);
+      stream_->may_read = ok;
       ok ? Read() : AwaitStatus();
     }));
     steps_.on_open();
@@ -110,6 +117,8 @@ class DuplexFlow final : public CallFlow {
     // Lies in memory that belongs to `context`.
     Call call;
     bool started = false;
+    bool may_read = false;
+    bool settled = false;
     // The first one is being written. Bounded by the time that ExpectWithin allows.
     std::deque<Request> unsent;
     Response message;
@@ -137,11 +146,13 @@ class DuplexFlow final : public CallFlow {
   }
 
   void Read() {
+    if (paused_ || stream_ == nullptr || !std::exchange(stream_->may_read, false)) return;
     stream_->call->Read(&stream_->message, Then(stream_, [this](bool ok) {
       if (!ok) return AwaitStatus();
       Response message = std::move(stream_->message);
-      Read();
+      stream_->may_read = true;
       steps_.on_message(message);
+      Read();
     }));
   }
 
@@ -180,6 +191,7 @@ class DuplexFlow final : public CallFlow {
 
   void EndAttempt(Error error) {
     core().loop.CancelTimer(watch_);
+    if (stream_->settled) Progressed();
     stream_.reset();
     AttemptFailed(std::move(error));
   }
@@ -193,6 +205,7 @@ class DuplexFlow final : public CallFlow {
   StreamPointer stream_;
   std::deque<StreamPointer> left_;
   EventLoop::TimerId watch_;
+  bool paused_ = false;
   bool stopped_ = false;
 };
 

@@ -90,7 +90,8 @@ void MemberCore::Start() {
     last_failure_ = notice.error;
     if (options_.on_retry) options_.on_retry(notice);
   };
-  flow_ = std::make_shared<Flow>(client_, PartitionName{topic_, 0}, on_retry, std::move(steps));
+  flow_ = std::make_shared<Flow>(client_, PartitionName{topic_, 0}, CallOptions{kTimeMax, on_retry},
+                                 std::move(steps));
   flow_->Start();
 }
 

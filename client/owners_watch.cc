@@ -7,6 +7,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "client/client_core.h"
+#include "client/deadline.h"
 #include "client/duplex_flow.h"
 #include "client/quorum_client.h"
 #include "client/waiter.h"
@@ -39,8 +40,8 @@ struct OwnersWatch::Core {
       Give(std::move(*message.mutable_owners()));
     };
     steps.on_finish = [this](const Error* error) { Give(*error); };
-    flow = std::make_shared<Flow>(client, PartitionName{request.topic(), 0}, std::move(on_retry),
-                                  std::move(steps));
+    flow = std::make_shared<Flow>(client, PartitionName{request.topic(), 0},
+                                  CallOptions{kTimeMax, std::move(on_retry)}, std::move(steps));
     flow->Start();
   }
 

@@ -1,0 +1,193 @@
+#include "client/tail_mux.h"
+
+#include <chrono>
+
+#include "client/retry_policy.h"
+
+namespace quorum::client {
+namespace {
+
+constexpr int64_t kMuxHeartbeatSeconds = 2;
+constexpr Duration kMuxSilenceMax = std::chrono::seconds(3 * kMuxHeartbeatSeconds);
+constexpr Duration kAddAgainPause = std::chrono::milliseconds(200);
+// A partition without a leader is stalled at every node, and must not keep the others from reading.
+constexpr Duration kStayMin = std::chrono::seconds(2);
+// A node refuses a request with more than 20,000 entries.
+constexpr int kMuxRequestEntriesMax = 1000;
+
+}  // namespace
+
+void MuxedTail::NoteReplayEnd(Offset end) {
+  cursor.NoteReplayEnd(end);
+  const std::optional<TailReplayed> replayed = ended ? std::nullopt : cursor.TakeReplayed();
+  if (replayed.has_value()) Give(*replayed);
+}
+
+void TailMux::Add(const TailPointer& tail) {
+  tails_.insert(tail);
+  due_.insert(tail);
+  flow_ == nullptr ? OpenStream() : FlushAfter(Duration(0));
+}
+
+void TailMux::Remove(const TailPointer& tail) {
+  if (std::exchange(tail->ended, true)) return;
+  TakeOffStream(tail.get());
+  NoteRoom(tail);
+  due_.erase(tail);
+  tails_.erase(tail);
+}
+
+void TailMux::AwaitOffset(const TailPointer& tail, Offset min_offset) {
+  if (tail->ended) return;
+  tail->min_offset = min_offset;
+  TakeOffStream(tail.get());
+  Add(tail);
+}
+
+void TailMux::Stop() {
+  for (const TailPointer& tail : std::set<TailPointer>(tails_)) Remove(tail);
+  if (flush_.has_value()) core_.loop.CancelTimer(*std::exchange(flush_, std::nullopt));
+  if (flow_ != nullptr) std::exchange(flow_, nullptr)->Stop();
+}
+
+void TailMux::TakeOffStream(MuxedTail* tail) {
+  if (tail->id == 0) return;
+  unsent_.add_remove(tail->id);
+  by_id_.erase(std::exchange(tail->id, 0));
+  FlushAfter(Duration(0));
+}
+
+void TailMux::FlushAfter(Duration delay) {
+  if (flush_.has_value() && flush_->first <= core_.loop.Now() + delay) return;
+  if (flush_.has_value()) core_.loop.CancelTimer(*flush_);
+  flush_ = core_.loop.RunAfter(delay, [this] {
+    flush_.reset();
+    if (flow_ != nullptr) Flush();
+  });
+}
+
+void TailMux::Flush() {
+  v1::TailManyRequest request;
+  const auto write_if_full = [&] {
+    if (request.add_size() + request.remove_size() < kMuxRequestEntriesMax) return;
+    flow_->Write(std::exchange(request, {}));
+  };
+  const v1::TailManyRequest removals = std::exchange(unsent_, {});
+  for (const uint64_t id : removals.remove()) {
+    request.add_remove(id);
+    write_if_full();
+  }
+  for (const TailPointer& tail : std::exchange(due_, {})) {
+    tail->id = ++last_id_;
+    by_id_[tail->id] = tail;
+    v1::TailManyRequest::Add* add = request.add_add();
+    add->set_id(tail->id);
+    *add->mutable_tail() = tail->cursor.NextRequest();
+    add->mutable_tail()->clear_progress_interval();
+    if (tail->min_offset) add->mutable_tail()->set_min_offset(tail->min_offset->value());
+    write_if_full();
+  }
+  request.mutable_progress_interval()->set_seconds(kMuxHeartbeatSeconds);
+  flow_->Write(std::move(request));
+}
+
+void TailMux::OpenStream() {
+  Flow::Steps steps;
+  steps.prepare = [](NodeStubs& node, grpc::ClientContext* context, grpc::CompletionQueue* queue) {
+    return node.log->PrepareAsyncTailMany(context, queue);
+  };
+  steps.on_open = [this] { OnOpen(); };
+  steps.on_message = [this](v1::TailManyResponse& message) { OnMessage(message); };
+  steps.on_finish = [this](const Error* error) {
+    flow_.reset();
+    for (const TailPointer& tail : std::set<TailPointer>(tails_)) Conclude(tail, error);
+  };
+  const auto flow = std::make_shared<Flow>(core_, std::nullopt, options_, std::move(steps));
+  flow_ = flow;
+  flow->Start();
+}
+
+void TailMux::OnOpen() {
+  opened_ = core_.loop.Now();
+  unsent_.Clear();
+  by_id_.clear();
+  due_ = tails_;
+  Flush();
+  flow_->ExpectWithin(kMuxSilenceMax);
+}
+
+void TailMux::OnMessage(v1::TailManyResponse& message) {
+  flow_->Settle();
+  flow_->ExpectWithin(kMuxSilenceMax);
+  for (v1::TailManyResponse::Entry& entry : *message.mutable_entries()) {
+    const auto found = by_id_.find(entry.id());
+    if (found == by_id_.end()) continue;
+    const TailPointer tail = found->second;
+    if (entry.has_response()) {
+      OnResponse(tail, std::move(*entry.mutable_response()));
+    } else if (entry.has_end()) {
+      by_id_.erase(std::exchange(tail->id, 0));
+      OnTailEnd(tail, entry.end());
+    }
+  }
+}
+
+void TailMux::OnResponse(const TailPointer& tail, v1::TailResponse response) {
+  tail->failing_since.reset();
+  const size_t bytes = response.SpaceUsedLong();
+  const auto on_room = [self = shared_from_this(), weak = std::weak_ptr(tail)] {
+    self->core_.loop.Post([self, weak] { self->NoteRoom(weak.lock()); });
+  };
+  std::optional<TailEvent> event = tail->cursor.Accept(std::move(response));
+  const bool room = !event.has_value() || tail->Give(std::move(*event), bytes, on_room);
+  if (tail->ended) return;
+  if (const std::optional<TailReplayed> replayed = tail->cursor.TakeReplayed()) {
+    tail->Give(*replayed);
+  }
+  if (tail->cursor.done()) {
+    const std::optional<Error>& failure = tail->cursor.failure();
+    return Conclude(tail, failure.has_value() ? &*failure : nullptr);
+  }
+  if (room) return;
+  full_.insert(tail);
+  flow_->SetPaused(true);
+}
+
+void TailMux::NoteRoom(const TailPointer& tail) {
+  if (full_.erase(tail) == 0 || !full_.empty() || flow_ == nullptr) return;
+  flow_->SetPaused(false);
+  flow_->ExpectWithin(kMuxSilenceMax);
+}
+
+void TailMux::OnTailEnd(const TailPointer& tail, const google::rpc::Status& status) {
+  if (status.code() == google::rpc::OK) {
+    tail->cursor.StreamEnded();
+    if (tail->cursor.done()) return Conclude(tail, nullptr);
+  } else {
+    const Error error = ErrorFromStatus(status);
+    const MonoTime now = core_.loop.Now();
+    // A tail outlasts any time without a leader.
+    if (IsStall(error) || !tail->failing_since.has_value()) tail->failing_since = now;
+    const bool mends = error.reason == v1::ERROR_REASON_RECORDS_LOST
+                           ? tail->cursor.StepBack()
+                           : RetryPolicy::MayRepeat(CallKind::kRead, error);
+    if (!mends || now - *tail->failing_since >= options_.timeout) return Conclude(tail, &error);
+    if (IsStall(error) && now - opened_ >= kStayMin) flow_->Leave(error);
+    if (tail->ended) return;
+  }
+  due_.insert(tail);
+  FlushAfter(kAddAgainPause);
+}
+
+void TailMux::Conclude(const TailPointer& tail, const Error* error) {
+  if (tail->ended) return;
+  Remove(tail);
+  const TailCursor& cursor = tail->cursor;
+  if (error == nullptr) {
+    tail->Give(TailEnd{cursor.next_offset(), cursor.topic_id(), cursor.last_epoch()});
+  } else {
+    tail->Give(TailFailure{*error, cursor.next_offset(), cursor.topic_id(), cursor.last_epoch()});
+  }
+}
+
+}  // namespace quorum::client
