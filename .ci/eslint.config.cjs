@@ -3,4 +3,10 @@
 const js = require('@eslint/js');
 const globals = require('globals');
 
-module.exports = [js.configs.recommended, { languageOptions: { globals: globals.node } }];
+const PAGE = ['client/quorumctl/console/page/*.js'];
+
+module.exports = [
+  js.configs.recommended,
+  { ignores: PAGE, languageOptions: { globals: globals.node } },
+  { files: PAGE, languageOptions: { globals: globals.browser } },
+];

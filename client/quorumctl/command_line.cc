@@ -67,6 +67,7 @@ absl::Status TakeConnection(const WordsRead& read, CommandLine* line) {
     line->credentials = connection->credentials;
     line->direct = connection->direct;
   }
+  if (auto* console = std::get_if<Console>(&line->command)) console->options = read.options;
   ContextVerb* const context = std::get_if<ContextVerb>(&line->command);
   if (context == nullptr || context->action != ContextVerb::Action::kSet) return absl::OkStatus();
   context->connection = *connection;

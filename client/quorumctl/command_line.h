@@ -306,13 +306,15 @@ struct Suggest {
   Suggestions suggestions;
 };
 
-using Command = std::variant<
-    TopicCreate, TopicDelete, TopicList, TopicDescribe, Append, Tail, Offsets, QuorumDescribe,
-    ClusterDescribe, Elect, ElectAll, Status, TopicAlter, TopicTrim, ClusterUpgrade, ReplicaRefill,
-    ReadRange, ShowTable, SnapshotUpload, SnapshotDownload, Backup, Verify, Restore, RecoverPlan,
-    QuorumAlter, ChangeVoter, NodeDrain, NodeRemove, NodePrepareStop, ClusterResize, TopicApply,
-    BackupInto, Completion, Suggest, CertsIssue, CertsCheck, AccessChange, AccessList, AccessWhoami,
-    AccessApply, TokenNew, TokenCreate, ContextVerb, Doctor, Bench, LeadCommand, ShowOwners>;
+using Command =
+    std::variant<TopicCreate, TopicDelete, TopicList, TopicDescribe, Append, Tail, Offsets,
+                 QuorumDescribe, ClusterDescribe, Elect, ElectAll, Status, TopicAlter, TopicTrim,
+                 ClusterUpgrade, ReplicaRefill, ReadRange, ShowTable, SnapshotUpload,
+                 SnapshotDownload, Backup, Verify, Restore, RecoverPlan, QuorumAlter, ChangeVoter,
+                 NodeDrain, NodeRemove, NodePrepareStop, ClusterResize, TopicApply, BackupInto,
+                 Completion, Suggest, CertsIssue, CertsCheck, AccessChange, AccessList,
+                 AccessWhoami, AccessApply, TokenNew, TokenCreate, ContextVerb, Doctor, Bench,
+                 LeadCommand, ShowOwners, Console>;
 
 // The output format.
 enum class Format { kTable, kJson, kJsonText, kRaw };

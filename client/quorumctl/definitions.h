@@ -62,6 +62,7 @@ struct Words {
   uint32_t keep = 0;
   uint32_t calls = 0;
   uint32_t writers = 0;
+  uint32_t port = 0;
   int32_t days = 365;
   int64_t max_records = 0;
   int64_t last = 0;

@@ -1,4 +1,4 @@
-// The verbs that examine a cluster: doctor and bench.
+// The verbs that examine a cluster: doctor, console and bench.
 
 #include <cstddef>
 #include <cstdint>
@@ -24,6 +24,19 @@ It checks the nodes, versions, clocks, sync times, room, links in both direction
 and certificates. It changes nothing, and needs the role observe. A bundle also has the flags,
 metrics and last warnings of each node. It names hosts, paths and topics, but holds no record, key
 or token. The exit code is 10 after a warning or worse, and else 11 if a check was not possible.
+)";
+
+constexpr char kConsoleHelp[] = R"(Show the cluster in a browser, live.
+
+Examples:
+  quorumctl console
+  quorumctl console --port=7100
+
+The command prints the address of a page, and serves it on 127.0.0.1 until Ctrl-C. The page only
+reads, with your credentials. Its address holds a secret that is new at each start. Keep it to
+yourself, because it lets other users of this machine read what you may read.
+
+With grants, the console needs the role observe, and read for the records of a topic.
 )";
 
 constexpr char kBenchHelp[] = R"(Measure the rate and the latency of appends.
@@ -82,6 +95,13 @@ void Definitions::DefineDiagnosis() {
       [](const Words& words, const CLI::App&) -> MadeCommand { return Doctor{Given(words.path)}; })
       ->add_option("--bundle", words_.path, "Also write this JSON file, for a bug report")
       ->check(Checks(Given<std::string>, "a name"));
+
+  AddVerb(&app_, "console", kConsoleHelp,
+          [](const Words& words, const CLI::App&) -> MadeCommand {
+            return Console{static_cast<uint16_t>(words.port)};
+          })
+      ->add_option("--port", words_.port, "The port on 127.0.0.1; default: a free one")
+      ->check(InRange(1, 65535));
 
   CLI::App* bench = AddVerb(&app_, "bench", kBenchHelp, MakeBench);
   bench->add_option("--duration", words_.duration, "How long to append; default 10s")

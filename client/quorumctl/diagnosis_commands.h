@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -17,6 +18,13 @@ namespace quorum::client::quorumctl {
 struct Doctor {
   // The file for a bug report.
   std::optional<std::string> bundle;
+};
+
+struct Console {
+  // 0: any free port.
+  uint16_t port = 0;
+  // The options that the user has typed, with their values.
+  std::map<std::string, std::string> options = {};
 };
 
 struct Bench {

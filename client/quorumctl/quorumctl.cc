@@ -46,7 +46,7 @@ Need NeedOf(const Command& command) {
                  NodePrepareStop, ClusterResize, ClusterUpgrade, ReplicaRefill>;
     if constexpr (kIsOneOf<C, LeadCommand, ShowOwners>) return NeedOfGroup(c);
     if (operates) return Need{v1::ACCESS_ROLE_OPERATE};
-    return kIsOneOf<C, Status, Doctor> ? Need{v1::ACCESS_ROLE_OBSERVE} : Need{};
+    return kIsOneOf<C, Console, Status, Doctor> ? Need{v1::ACCESS_ROLE_OBSERVE} : Need{};
   };
   return std::visit(Overloaded{of_append, of_others,
                                [](const Tail& c) {

@@ -25,19 +25,19 @@ int RankOf(v1::AccessRole role) {
   return role == v1::ACCESS_ROLE_READ || role == v1::ACCESS_ROLE_OBSERVE ? 0 : role;
 }
 
-std::string ShellWord(const std::string& word) {
-  const bool plain = std::all_of(word.begin(), word.end(), [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.:/@%+=,", c);
-  });
-  return plain ? word : absl::StrCat("'", absl::StrReplaceAll(word, {{"'", "'\\''"}}), "'");
-}
-
 std::string DetailOf(const Error& error, const std::string& key) {
   const auto found = error.metadata.find(key);
   return found == error.metadata.end() ? "" : found->second;
 }
 
 }  // namespace
+
+std::string ShellWord(const std::string& word) {
+  const bool plain = std::all_of(word.begin(), word.end(), [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.:/@%+=,", c);
+  });
+  return plain ? word : absl::StrCat("'", absl::StrReplaceAll(word, {{"'", "'\\''"}}), "'");
+}
 
 std::vector<std::string> RoleNames() {
   std::vector<std::string> names;

@@ -22,6 +22,9 @@ std::optional<v1::AccessRole> ParseRole(const std::string& text);
 // Empty if a cluster would take the grant, whose role must be valid.
 std::string FindGrantFault(const v1::AccessGrant& grant);
 
+// The word, quoted if a shell needs that.
+std::string ShellWord(const std::string& word);
+
 // The arguments of `access grant`, quoted for a shell: "cn:shop write 'orders-*'".
 std::string GrantWords(const v1::AccessGrant& grant);
 

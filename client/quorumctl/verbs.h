@@ -29,6 +29,7 @@ ExitCode RunVerb(const ElectAll& command, Session& session);
 ExitCode RunVerb(const Status& command, Session& session);
 ExitCode RunVerb(const Doctor& command, Session& session);
 ExitCode RunVerb(const Bench& command, Session& session);
+ExitCode RunVerb(const Console& command, Session& session);
 ExitCode RunVerb(const TopicAlter& command, Session& session);
 ExitCode RunVerb(const TopicTrim& command, Session& session);
 ExitCode RunVerb(const ClusterUpgrade& command, Session& session);

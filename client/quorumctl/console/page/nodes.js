@@ -1,0 +1,80 @@
+// One card for each node.
+
+import { badge, fact, fill, make, nodeDot, part } from './dom.js';
+import { UNKNOWN, bytes, duration, whole } from './format.js';
+import { percentile } from './history.js';
+import { toneOf } from './problems.js';
+
+/** @import { ClusterNode, Disk, Report, State } from './api.js' */
+
+/** @type {(node: ClusterNode, report?: Report) => Element} */
+function stateOf(node, report) {
+  if (node.drained) return badge('plain', 'drained');
+  if (node.live === false) return badge('bad', report ? 'cut off' : 'silent');
+  if (!report) return badge('warn', 'no report');
+  if (report.notReadyReasons.length > 0) return badge('warn', 'not ready');
+  return node.draining ? badge('info', 'draining') : badge('good', 'ready');
+}
+
+/** @param {Disk} [disk] */
+function diskOf(disk) {
+  const size = Number(disk?.sizeBytes);
+  const free = Number(disk?.freeBytes);
+  const known = size > 0 && free >= 0;
+  const [tone, words] = { ROOM_NONE: ['bad', 'Disk full'], ROOM_LOW: ['warn', 'Disk low'] }[
+    disk?.room ?? ''] ?? ['', 'Disk'];
+  return make(`div.disk.${tone}`, {},
+    make('p', {}, make('span', {}, words),
+      make('span', {}, known ? `${bytes(free)} free of ${bytes(size)}` : UNKNOWN)),
+    make('div.bar', {}, known && make('div', { style: `width: ${100 - (100 * free) / size}%` })));
+}
+
+/** @param {Report} report */
+function linksOf({ peers }) {
+  const cut = peers.filter((peer) => peer.reached === false).map((peer) => peer.nodeId);
+  if (cut.length === 0) return fact('Reaches', peers.length > 0 ? 'all nodes' : UNKNOWN);
+  return fact('Does not reach', make('span.marked.bad', {}, `node ${cut.join(', ')}`));
+}
+
+/** @param {Report} report */
+function certificateOf({ certificates, time }) {
+  const end = Math.min(...certificates.map((certificate) => Date.parse(certificate.expireTime)));
+  const left = (end - Date.parse(time)) / 1000;
+  return left > 0 ? `${duration(left)} left` : 'ended';
+}
+
+/** @param {Report} report */
+function factsOf(report) {
+  const syncs = report.disk?.recentSyncTimes;
+  const sync = syncs && percentile(syncs.boundSeconds, syncs.counts.map(Number), 0.5);
+  return [
+    fact('Median sync', sync === undefined ? UNKNOWN : duration(sync)),
+    linksOf(report),
+    fact('Certificate', report.certificates.length > 0 ? certificateOf(report) : 'no TLS'),
+  ];
+}
+
+/** @type {(node: ClusterNode, state: State) => Element} */
+function cardOf(node, state) {
+  const { report, error } = state.nodes.find((other) => other.nodeId === node.nodeId) ?? {};
+  const worst = state.findings.find(({ nodeIds }) => nodeIds.includes(node.nodeId));
+  const rack = node.rack && `rack ${node.rack}`;
+  const { address } = node.endpoints.find(({ listener }) => listener !== 'peer') ?? {};
+  return make(`article.card.${worst ? toneOf(worst) : ''}`, { 'data-node': node.nodeId },
+    make('div.heading', {},
+      make('h2', {}, nodeDot(node.nodeId), `Node ${node.nodeId}`),
+      node.nodeId === state.cluster.controllerId && badge('plain', 'controller'),
+      stateOf(node, report)),
+    make('p.hint', {}, [rack, address, node.softwareVersion].filter(Boolean).join(' · ')),
+    report
+      ? [diskOf(report.disk), make('dl', {},
+        fact('Leads', `${whole(report.leadingReplicaCount)} of ${whole(node.replicaCount)}`),
+        factsOf(report))]
+      : make('p.empty', {}, error),
+    report?.notReadyReasons.map((reason) => make('p.hint', {}, reason)));
+}
+
+/** @param {State} state */
+export function showNodes(state) {
+  fill(part('#nodes'), state.cluster.nodes.map((node) => cardOf(node, state)));
+}

@@ -1,0 +1,32 @@
+// The findings of the checks, each with the command that helps.
+
+import { badge, command, fill, make, part, partitionLink } from './dom.js';
+
+/** @import { Finding } from './api.js' */
+/** @import { Tone } from './dom.js' */
+
+/** @type {Record<string, Tone>} */
+const TONES = { critical: 'bad', warning: 'warn' };
+
+/** @type {(finding: Finding) => Tone} */
+export const toneOf = (finding) => TONES[finding.severity] ?? 'info';
+
+/** @param {Finding} finding */
+function rowOf(finding) {
+  const summary = finding.summary.split(/([\w.-]+:\d+)/).map(
+    (piece) => (finding.partitions.includes(piece) ? partitionLink(piece) : piece));
+  return make(`li.${toneOf(finding)}`, { 'data-check': finding.check },
+    badge(toneOf(finding), finding.severity),
+    make('div', {},
+      make('p.summary', {}, summary),
+      make('p.advice', {}, `${finding.advice}.`,
+        finding.heading && ` See “${finding.heading}” in troubleshooting.md.`)),
+    finding.command && command(finding.command));
+}
+
+/** @param {Finding[]} findings */
+export function showProblems(findings) {
+  fill(part('#problems'), findings.length > 0
+    ? make('ul.card', {}, findings.map(rowOf))
+    : make('p.card.fine', {}, badge('good', 'well'), 'The checks find no problem.'));
+}
