@@ -11,8 +11,8 @@ namespace {
 
 // How many earlier instances of a member's id are remembered.
 constexpr size_t kReplacedMax = 8;
-// Heartbeats cause at most so many rounds in one timeout.
-constexpr int kHeartbeatRoundsPerTimeout = 100;
+// Heartbeats cause at most so many rounds in one of their intervals.
+constexpr int kRoundsPerHeartbeat = 10;
 
 }  // namespace
 
@@ -162,7 +162,8 @@ void Group::On(Member* member, const Heartbeat& heartbeat) {
     member->beats = {Member::Beat{heartbeat.number, 0}};
     return AnswerHeartbeats(member);
   }
-  const uint64_t round = commons_->proofs.Soon(timeout() / kHeartbeatRoundsPerTimeout);
+  const uint64_t round =
+      commons_->proofs.Soon(commons_->settings.heartbeat_interval() / kRoundsPerHeartbeat);
   if (!member->beats.empty() && member->beats.back().round == round) member->beats.pop_back();
   member->beats.push_back(Member::Beat{heartbeat.number, round});
   // One waits for the round that is out, and one for the next. Older rounds have failed.

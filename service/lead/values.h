@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +16,9 @@ namespace quorum::lead {
 
 inline constexpr size_t kMembersMax = 1000;
 inline constexpr size_t kGroupsMax = 100;
+// A node does not take a close after a long silence for the member's own, so a live member must
+// never be silent for long.
+inline constexpr Duration kHeartbeatIntervalMax = std::chrono::milliseconds(2500);
 
 // The caller numbers the streams of members, and uses no number twice.
 using StreamId = uint64_t;
@@ -25,7 +29,7 @@ struct Settings {
   Duration grace = std::chrono::milliseconds(300);
   bool standbys = false;
 
-  Duration heartbeat_interval() const { return timeout / 10; }
+  Duration heartbeat_interval() const { return std::min(timeout / 10, kHeartbeatIntervalMax); }
   // True: a partition that was not released gets no owner while the last one may still act.
   bool leases() const { return grace >= timeout; }
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "service/base/check.h"
+#include "service/lead/values.h"
 #include "service/transport/common/wire_limits.h"
 #include "service/transport/lead/lead_requests.h"
 #include "service/transport/runtime/messages.h"
@@ -12,6 +13,7 @@ namespace quorum::transport {
 namespace {
 
 constexpr Duration kCutSilence = std::chrono::milliseconds(kServerKeepaliveTimeoutMs / 10 * 9);
+static_assert(kCutSilence > 3 * lead::kHeartbeatIntervalMax);
 
 // The memory of a queued message. Most are far smaller than their buffer's own structure.
 size_t QueuedBytesOf(const grpc::ByteBuffer& message) { return message.Length() + 512; }

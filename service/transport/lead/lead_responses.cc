@@ -1,7 +1,5 @@
 #include "service/transport/lead/lead_responses.h"
 
-#include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <variant>
 #include <vector>
@@ -9,14 +7,9 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/overloaded.h"
 #include "service/transport/common/call_deadline.h"
-#include "service/transport/common/wire_limits.h"
 
 namespace quorum::transport {
 namespace {
-
-// A close after a long silence does not count as the member's own (client_stream.cc), so a live
-// member must never be silent for so long.
-constexpr Duration kHeartbeatIntervalMax = std::chrono::milliseconds(kServerKeepaliveTimeoutMs / 4);
 
 // For v1::Holding and the entry of a grant.
 template <typename Message>
@@ -35,8 +28,7 @@ void EncodeJoined(const lead::Joined& joined, const LedTopic& topic,
                   v1::LeadResponse::Joined* message) {
   EncodeHoldings(joined.claims, message->mutable_claims());
   EncodeDuration(joined.settings.timeout, message->mutable_timeout());
-  EncodeDuration(std::min(joined.settings.heartbeat_interval(), kHeartbeatIntervalMax),
-                 message->mutable_heartbeat_interval());
+  EncodeDuration(joined.settings.heartbeat_interval(), message->mutable_heartbeat_interval());
   EncodeDuration(joined.settings.grace, message->mutable_grace());
   message->set_topic_id(topic.id.value());
   message->set_partition_count(topic.partition_count);

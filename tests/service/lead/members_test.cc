@@ -102,6 +102,14 @@ TEST(MembersTest, WithoutProofThereIsNoAliveNoJoinedAndNoEviction) {
   EXPECT_EQ(m[1]->losses, 0);
 }
 
+TEST(MembersTest, WithALongTimeoutEachHeartbeatIsAnsweredBeforeTheNext) {
+  Stage stage(1, Settings{std::chrono::hours(1)});
+  const Actor& a = *stage.StartMany(1)[0];
+  stage.Pass(seconds(30));
+  EXPECT_GE(a.sent, 10u);
+  EXPECT_GE(a.answered, a.sent - 1);
+}
+
 TEST(MembersTest, RoundsThatAreSlowerThanHeartbeatsStillAnswerThem) {
   Stage stage(1);
   const Actor& a = *stage.StartMany(1)[0];
