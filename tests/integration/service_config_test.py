@@ -26,13 +26,14 @@ generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 
 # pylint: disable=wrong-import-position
 from google.protobuf import json_format, struct_pb2
-from quorum.v1 import admin_pb2, admin_pb2_grpc, log_pb2, log_pb2_grpc
+from quorum.v1 import admin_pb2, admin_pb2_grpc, lead_pb2, lead_pb2_grpc, log_pb2, log_pb2_grpc
 from quorum.v1 import observer_pb2, observer_pb2_grpc, record_pb2
 
 TOPIC = "orders"
 ATTEMPTS = 5
 READS = {"Tail", "ListOffsets", "ListTopics", "DescribeTopic", "DescribeQuorum", "DescribeCluster"}
 READS |= {"Metadata", "Read", "DescribeAccess", "DescribeCaller", "DescribeNode"}
+READS |= {"DescribeOwners", "WatchOwners"}
 
 
 def channel_to(target):
@@ -53,6 +54,7 @@ def read_calls(channel):
     fails."""
     log = log_pb2_grpc.LogServiceStub(channel)
     admin = admin_pb2_grpc.AdminServiceStub(channel)
+    lead = lead_pb2_grpc.LeadServiceStub(channel)
     observer = observer_pb2_grpc.ObserverServiceStub(channel)
     tail = log_pb2.TailRequest(topic=TOPIC, partition=0, earliest=True, until_high_watermark=True)
     offsets = log_pb2.ListOffsetsRequest(topics=[log_pb2.ListOffsetsRequest.Topic(topic=TOPIC)])
@@ -63,6 +65,8 @@ def read_calls(channel):
         "Tail": lambda: list(log.Tail(tail)),
         "Read": lambda: log.Read(log_pb2.ReadRequest(topic=TOPIC, partition=0, earliest=True)),
         "ListOffsets": lambda: log.ListOffsets(offsets),
+        "DescribeOwners": lambda: lead.DescribeOwners(lead_pb2.DescribeOwnersRequest(topic=TOPIC)),
+        "WatchOwners": lambda: next(lead.WatchOwners(lead_pb2.WatchOwnersRequest(topic=TOPIC))),
         "ListTopics": lambda: admin.ListTopics(admin_pb2.ListTopicsRequest()),
         "DescribeTopic": lambda: admin.DescribeTopic(admin_pb2.DescribeTopicRequest(name=TOPIC)),
         "DescribeQuorum": lambda: admin.DescribeQuorum(quorum),
@@ -77,6 +81,7 @@ def read_calls(channel):
 def write_calls(channel):
     log = log_pb2_grpc.LogServiceStub(channel)
     admin = admin_pb2_grpc.AdminServiceStub(channel)
+    lead = lead_pb2_grpc.LeadServiceStub(channel)
     return {
         "Append": lambda: log.Append(append_request(b"once")),
         "AppendBatch": lambda: log.AppendBatch(log_pb2.AppendBatchRequest()),
@@ -84,6 +89,7 @@ def write_calls(channel):
         "AppendStream": lambda: list(log.AppendStream(iter([log_pb2.AppendBatchRequest()]))),
         "TailMany": lambda: list(log.TailMany(iter([log_pb2.TailManyRequest()]))),
         "UploadSnapshot": lambda: log.UploadSnapshot(iter([log_pb2.UploadSnapshotRequest()])),
+        "Lead": lambda: list(lead.Lead(iter([lead_pb2.LeadRequest()]))),
         "CreateTopic": lambda: admin.CreateTopic(admin_pb2.CreateTopicRequest()),
         "DeleteTopic": lambda: admin.DeleteTopic(admin_pb2.DeleteTopicRequest()),
         "AlterTopic": lambda: admin.AlterTopic(admin_pb2.AlterTopicRequest()),
@@ -166,6 +172,7 @@ class CountedTest(unittest.TestCase):
             for name in method["name"]
         )
         services = [log_pb2.DESCRIPTOR.services_by_name["LogService"]]
+        services += [lead_pb2.DESCRIPTOR.services_by_name["LeadService"]]
         services += [admin_pb2.DESCRIPTOR.services_by_name["AdminService"]]
         there = {(service.full_name, method.name) for service in services for method in
                  service.methods}
