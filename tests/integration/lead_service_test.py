@@ -304,11 +304,11 @@ class PlainTest(GroupCase):
         self.addCleanup(over.set)
         silent = open_stream(self.channel(self.away), "Lead", iter(over.wait, True))
         # With gRPC's own window, the client would take megabytes before it stops the node.
-        options = [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 256)]
+        options = [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 32)]
         channel = self.enterContext(
             grpc.insecure_channel(self.cluster.addresses[self.away], options))
         beats = ({"heartbeat": {"number": number}} for number, _ in enumerate(
-            iter(lambda: over.wait(0.005), True)))
+            iter(lambda: over.wait(0.05), True)))
         deaf = open_lead(channel, itertools.chain([join(self.topic, "deaf")], beats))
         self.assert_undisturbed(good)
         wait_until("the member is dropped", lambda: any(
@@ -485,23 +485,49 @@ class SecuredTest(GroupCase):
 
 
 class DevNodeTest(unittest.TestCase):
-    def test_a_member_works_and_does_not_delay_the_stop(self) -> None:
-        node = self.enterContext(subprocess.Popen(
-            [QUORUMD, "dev", "--listen-address=127.0.0.1:0"], stdout=subprocess.PIPE,
+    def start(self, *flags: str) -> None:
+        self.node = self.enterContext(subprocess.Popen(
+            [QUORUMD, "dev", "--listen-address=127.0.0.1:0", *flags], stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL, text=True, env=dict(os.environ, TMPDIR=new_folder())))
-        self.addCleanup(node.kill)
-        (address,) = re.findall(r"^ready address=(\S+)", node.stdout.readline())
-        channel = self.enterContext(grpc.insecure_channel(address))
-        must(channel, "CreateTopic", name="jobs")
-        self.assertEqual(must(channel, "Check", service="quorum.v1.LeadService").status, 1)
-        member = StubMember(lambda: grpc.insecure_channel(address), "jobs", "m", rejoin_after=0.1)
+        self.addCleanup(self.node.kill)
+        assert self.node.stdout is not None
+        (self.address,) = re.findall(r"^ready address=(\S+)", self.node.stdout.readline())
+        self.channel = self.enterContext(grpc.insecure_channel(self.address))
+        must(self.channel, "CreateTopic", name="jobs")
+
+    def owner(self) -> StubMember:
+        member = StubMember(lambda: grpc.insecure_channel(self.address), "jobs", "m")
         self.addCleanup(member.close)
         granted = wait_until("a grant", lambda: member.owned.get(0))
-        self.assertEqual(append(channel, "jobs", granted).reason, "OK")
-        member.rejoin_after = None
-        node.send_signal(signal.SIGTERM)
+        self.assertEqual(append(self.channel, "jobs", granted).reason, "OK")
+        return member
+
+    def test_a_member_works_and_does_not_delay_the_stop(self) -> None:
+        self.start()
+        self.assertEqual(must(self.channel, "Check", service="quorum.v1.LeadService").status, 1)
+        member = self.owner()
+        self.node.send_signal(signal.SIGTERM)
         self.assertEqual(wait_until("the stream ends", lambda: member.end).code, "UNAVAILABLE")
-        self.assertEqual(node.wait(WAIT_SECONDS), 0)
+        self.assertEqual(self.node.wait(WAIT_SECONDS), 0)
+
+    def test_watchers_leave_room_for_members(self) -> None:
+        self.start(f"--memory-max={64 << 20}")
+        path, request, _ = METHODS["WatchOwners"]
+        watches = []
+        for _ in range(16):
+            channel = self.enterContext(grpc.insecure_channel(
+                self.address, [("grpc.use_local_subchannel_pool", 1)]))
+            watch = channel.unary_stream(path, request.SerializeToString)
+            watches += [watch(request(topic="jobs", name="other")) for _ in range(64)]
+            for added in watches[-64:]:
+                next(added)
+        refusal = call(self.channel, "WatchOwners", topic="jobs")
+        self.assertEqual((refusal.reason, refusal.metadata["limit"]), ("THROTTLED", "1024"))
+        self.owner()
+        for added in watches[:2]:
+            added.cancel()
+        wait_until("there is room", lambda: call(
+            self.channel, "WatchOwners", topic="jobs").reason == "OK")
 
 
 if __name__ == "__main__":

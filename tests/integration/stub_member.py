@@ -41,7 +41,8 @@ class StubMember:
     """Joins through the channel that `connect` returns, and answers `standby` with `ready`.
 
     With `rejoin_after` it joins again, that many seconds after a passing error. Otherwise only
-    `start` does. `history` has a pair of the kind and the partition for each thing it was told.
+    `start` does, unless the error has come before `joined`. `history` has a pair of the kind and
+    the partition for each thing it was told.
     """
 
     def __init__(self, connect: Callable[[], grpc.Channel], topic: str, member: str,
@@ -49,7 +50,6 @@ class StubMember:
         self.connect = connect
         self.first = join(topic, member, **fields)["join"]
         self.rejoin_after = rejoin_after
-        self.releases = True
         self.beats = True
         # The grants, by partition. Each change makes a new dictionary, so other threads may read.
         self.owned: dict[int, Any] = {}
@@ -61,6 +61,7 @@ class StubMember:
         self.end: Outcome | None = None
         self._outbox: queue.Queue[dict[str, Any] | None] = queue.Queue()
         self._number = 0
+        self._closed = False
         self.start()
 
     def start(self) -> None:
@@ -77,7 +78,7 @@ class StubMember:
 
     def close(self) -> None:
         """Closes the sending side."""
-        self.rejoin_after = None
+        self._closed = True
         self._outbox.put(None)
 
     def told(self, kind: str) -> list[int]:
@@ -85,16 +86,19 @@ class StubMember:
 
     def _run(self) -> None:
         while True:
+            joins = self.joins
             self._outbox = outbox = queue.Queue()
             self.send(join={**self.first, "claims": list(map(holding_of, self.owned.values()))})
             with self.connect() as channel:
                 end = self._follow(open_lead(channel, self._messages(outbox)))
             outbox.put(None)
-            pause = self.rejoin_after
-            if pause is None or end.code not in PASSING:
-                self.end = end
-                return
-            time.sleep(pause)
+            pause = self.rejoin_after if self.joins > joins else 0.1
+            if pause is not None and end.code in PASSING:
+                time.sleep(pause)
+                if not self._closed:
+                    continue
+            self.end = end
+            return
 
     def _messages(self, outbox: "queue.Queue[dict[str, Any] | None]") -> Iterable[dict[str, Any]]:
         while True:
@@ -140,9 +144,6 @@ class StubMember:
         self.owned = {**self.owned, **{each.partition: each for each in grant.partitions}}
 
     def _on_revoke(self, revoke: Any) -> None:
-        if not self.releases:
-            self.history += [("revoke", each.partition) for each in revoke.partitions]
-            return
         self._forget("revoke", revoke.partitions)
         self.send(release={"partitions": list(revoke.partitions)})
 

@@ -44,15 +44,17 @@ LeadStats LeadService::stats() const {
   return stats;
 }
 
-std::shared_ptr<ClientStream> LeadService::Open(ServerCall& call) {
-  const bool has_room = ++streams_ <= streams_max_;
+std::shared_ptr<ClientStream> LeadService::Open(ServerCall& call, size_t limit) {
+  const bool has_room = ++streams_ <= limit;
   call.Keep(std::shared_ptr<void>(nullptr, [this](void* /*nothing*/) { --streams_; }));
   if (!has_room) {
-    call.Finish(Throttled(absl::StrCat("this node has ", streams_max_,
-                                       " streams of members and watchers, which is the limit: "
-                                       "use another node, or raise --memory-max"))
-                    .With("limit", static_cast<int64_t>(streams_max_))
-                    .ToGrpc());
+    call.Finish(
+        Throttled(absl::StrCat(
+                      "this node has ", limit,
+                      " or more streams of members and watchers, which is the limit for this call: "
+                      "use another node, or raise --memory-max"))
+            .With("limit", static_cast<int64_t>(limit))
+            .ToGrpc());
     return nullptr;
   }
   const bool ages = ages_ != nullptr && call.origin().port == Port::kClient;
@@ -64,7 +66,7 @@ std::shared_ptr<ClientStream> LeadService::Open(ServerCall& call) {
 }
 
 void LeadService::ServeLead(ServerCall& call, const RequestReader& reader) {
-  const std::shared_ptr<ClientStream> opened = Open(call);
+  const std::shared_ptr<ClientStream> opened = Open(call, streams_max_);
   if (opened == nullptr) return;
   opened->StartMember(reader, [this, &call](const std::shared_ptr<ClientStream>& stream,
                                             const v1::LeadRequest::Join& join) {
@@ -81,7 +83,8 @@ void LeadService::ServeWatchOwners(const v1::WatchOwnersRequest& request,
   if (const auto error = CheckGroup("", request.topic(), request.name())) {
     return call.Finish(error->ToGrpc());
   }
-  const std::shared_ptr<ClientStream> stream = Open(call);
+  // Watchers need fewer rights, and must not take the places to which members return.
+  const std::shared_ptr<ClientStream> stream = Open(call, streams_max_ / 2);
   if (stream == nullptr) return;
   stream->StartWatcher();
   ConnectWatcher(parts_, drivers_, request, options, stream);

@@ -41,8 +41,8 @@ class LeadService final : public ClientService {
   void ServeWatchOwners(const v1::WatchOwnersRequest& request, const CallOptions& options);
   void ServeDescribeOwners(
       const ServedCall<v1::DescribeOwnersRequest, v1::DescribeOwnersResponse>& call);
-  // Returns null, and ends the call, if the node has too many streams.
-  std::shared_ptr<ClientStream> Open(ServerCall& call);
+  // Returns null, and ends the call, if the node has `limit` streams already.
+  std::shared_ptr<ClientStream> Open(ServerCall& call, size_t limit);
 
   const ConnectionAges* const ages_;
   const size_t streams_max_;
