@@ -45,6 +45,8 @@ constexpr size_t kOpenTailBytes = 4 << 10;
 constexpr size_t kOpeningBytes = TailTurns::kWindowBytes / 256;
 // An entry without its message and its error.
 constexpr size_t kEntryHeadBytes = 300;
+// The same in memory, where the entry may keep the slot of a closed tail.
+constexpr size_t kEntryMemory = 700;
 // No topic has a longer name.
 constexpr size_t kEchoedTopicBytesMax = 255;
 // A message with a single entry may be larger.
@@ -73,6 +75,8 @@ class ManyTails final : public Reactor, public std::enable_shared_from_this<Many
     std::shared_ptr<const TailMessage> message;
     google::rpc::Status end;
     size_t bytes = 0;
+    // For the entry and its slot. A message has a charge of its own.
+    MemoryBudget::Charge charge = {};
   };
 
   std::optional<CallError> Apply(v1::TailManyRequest* request);
@@ -220,6 +224,9 @@ std::optional<CallError> ManyTails::Add(v1::TailManyRequest::Add* add) {
   }
   CallOptions options;
   if (const std::optional<CallError> refusal = Admit(request, slot.get(), &options)) {
+    // A refusal takes memory too, until the client reads it. So it must not go on without a limit.
+    const size_t share = parts_.memory.ShareOf(MemoryUse::kRecords);
+    if (parts_.memory.Held(MemoryUse::kRecords) > share + share / 4) return NoMemoryForReaders();
     End(slot, refusal->ToGrpc());
     return std::nullopt;
   }
@@ -409,6 +416,7 @@ void ManyTails::QueueEnd(const SlotPtr& slot, const grpc::Status& status) {
 void ManyTails::Queue(Entry entry) {
   turns_.GiveUp(entry.slot->number);
   turns_.Queue(entry.bytes);
+  entry.charge = parts_.memory.Hold(MemoryUse::kRecords, kEntryMemory + entry.end.ByteSizeLong());
   queue_.push_back(std::move(entry));
   WriteEntries();
   GiveTurns();
