@@ -50,6 +50,8 @@ enum class ChannelUse {
   kSnapshot,
   // Calls of clients that this node forwards.
   kForward,
+  // Relayed tails. One TailMany can use all streams of a connection, and other calls would wait.
+  kTails,
 };
 
 // A connection to one address of a node.

@@ -10,7 +10,8 @@ RoutedCall::RoutedCall(ClientParts& parts, CallOptions options, Rules rules)
     : parts_(parts),
       options_(std::move(options)),
       rules_{parts.self.self.id, options_.may_forward, rules.may_wait, rules.may_repeat,
-             rules.any_replica} {}
+             rules.any_replica},
+      channel_use_(rules.channel_use) {}
 
 void RoutedCall::Start() {
   const auto known = [this] {
@@ -56,7 +57,7 @@ void RoutedCall::Do(const CallRoute::Next& next) {
 void RoutedCall::Forward(NodeId target) {
   target_ = target;
   answers_before_ = parts_.channels.addresses().Answers(target);
-  way_ = parts_.channels.Find(target, ChannelUse::kForward);
+  way_ = parts_.channels.Find(target, channel_use_);
   const std::shared_ptr<grpc::Channel> channel = way_ == nullptr ? nullptr : way_->channel;
   // A request that is given to a broken connection fails in the same way as one that was lost after
   // it was sent, and then nobody knows whether it was executed. So nothing is sent until the

@@ -29,6 +29,7 @@
 
 #include "service/shard/api/client_calls.h"
 #include "service/transport/common/call_error.h"
+#include "service/transport/common/peer_channels.h"
 #include "service/transport/common/unary_client.h"
 #include "service/transport/entrance/methods.h"
 #include "service/transport/routing/call_options.h"
@@ -61,6 +62,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
     bool may_wait = true;
     bool may_repeat = false;
     bool any_replica = false;
+    ChannelUse channel_use = ChannelUse::kForward;
   };
 
   RoutedCall(ClientParts& parts, CallOptions options, Rules rules);
@@ -118,6 +120,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
 
   const CallOptions options_;
   const RouteRules rules_;
+  const ChannelUse channel_use_;
   FoundPartition partition_;
   std::optional<CallRoute> route_;
   // The last attempt that was forwarded: its node, its way, and the node's answers before it.

@@ -244,6 +244,17 @@ TEST_F(ReadTest, ANodeWithoutReplicaRelays) {
   EXPECT_EQ(stream.offsets, (std::vector<int64_t>{0, 1, 2, 3, 4}));
 }
 
+TEST_F(ReadTest, ARelayTakesNoStreamFromForwardedCalls) {
+  FakeLog log(Orders(0), 1);
+  ServeNothing(&one_);
+  Serve(&two_, &log);
+  v1::TailRequest request = Request();
+  request.set_max_records(1);
+  ASSERT_TRUE(Tail(&one_, request).status.ok());
+  EXPECT_EQ(one_.channels.Get(NodeId(2), ChannelUse::kForward)->GetState(/*try_to_connect=*/false),
+            GRPC_CHANNEL_IDLE);
+}
+
 TEST_F(ReadTest, ATailAsTextIsTheSameFromBothNodes) {
   FakeLog log(Orders(0), 2);
   ServeNothing(&one_);
