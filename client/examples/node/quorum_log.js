@@ -10,12 +10,12 @@ import grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 
 const path = (name) => fileURLToPath(new URL(name, import.meta.url));
-const schemas = loadSync('quorum/v1/log.proto', {
+const schemas = loadSync(['quorum/v1/log.proto', 'quorum/v1/lead.proto'], {
   includeDirs: [path('../../../proto')],
   // Ids of producers with a name are above 2^53, and a JavaScript number cannot hold them.
   longs: String,
 });
-const { LogService } = grpc.loadPackageDefinition(schemas).quorum.v1;
+const services = grpc.loadPackageDefinition(schemas).quorum.v1;
 
 /** The folder has ca.crt, and for a client with a certificate also tls.key and tls.crt. */
 function credentials(folder, tokenFile) {
@@ -40,9 +40,9 @@ function credentials(folder, tokenFile) {
  * Returns a stub for all nodes. Their addresses are numeric: "HOST:PORT,HOST:PORT".
  * QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME and QUORUM_TOKEN_FILE reach a secured cluster.
  */
-export function connect(nodes) {
+export function connect(nodes, service = 'LogService') {
   const { QUORUM_TLS_DIR, QUORUM_TLS_SERVER_NAME, QUORUM_TOKEN_FILE } = process.env;
-  return new LogService(`ipv4:${nodes}`, credentials(QUORUM_TLS_DIR, QUORUM_TOKEN_FILE), {
+  return new services[service](`ipv4:${nodes}`, credentials(QUORUM_TLS_DIR, QUORUM_TOKEN_FILE), {
     'grpc.service_config': readFileSync(path('../../service_config.json'), 'utf8'),
     // gRPC checks one name for all addresses of a channel.
     'grpc.ssl_target_name_override': QUORUM_TLS_SERVER_NAME || 'quorum',
@@ -65,7 +65,7 @@ export function reason(error) {
 }
 
 /** Waits if the same call may succeed a moment later. Throws every other error again. */
-async function pause(error) {
+export async function pause(error) {
   const lost = [grpc.status.UNAVAILABLE, grpc.status.DEADLINE_EXCEEDED].includes(error.code);
   // A message that is too large has the same code as these, and stays too large.
   const busy = ['THROTTLED', 'STORAGE_FULL'].includes(reason(error));

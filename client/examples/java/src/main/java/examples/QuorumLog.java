@@ -207,7 +207,7 @@ final class QuorumLog {
   }
 
   /** Waits if the same call may succeed a moment later. Throws every other error again. */
-  private static void pause(StatusRuntimeException error) throws InterruptedException {
+  static void pause(StatusRuntimeException error) throws InterruptedException {
     switch (error.getStatus().getCode()) {
       case UNAVAILABLE, DEADLINE_EXCEEDED -> {}
       // A message that is too large has this code too, and stays too large.
