@@ -32,8 +32,9 @@ PATIENT = {"lead.timeout.ms": "30000"}
 class Grant(NamedTuple):
     partition: int
     token: int
-    rows: int
-    n: int
+    # The members with plain stubs have no table.
+    rows: int = 0
+    n: int = 0
 
 
 class Member:
@@ -149,6 +150,11 @@ class Group:
         tokens: dict[int, int] = self.wait(f"{names} share the partitions", even)
         return tokens
 
+    def rejoined(self) -> None:
+        """Waits until the coordinator knows the owners of all partitions."""
+        self.wait("all have joined again", lambda: self.partitions == sum(
+            len(one.partitions) for one in self.described().values() if not one.disconnected))
+
     def progress(self) -> None:
         """Waits until each partition gets another count, from its newest owner."""
         for partition in range(self.partitions):
@@ -187,6 +193,10 @@ class Group:
                     n, token = map(int, record.value.split())
                     found.append((batch.base_offset + record.offset_delta, n, token))
         return found
+
+    def values(self, partition: int) -> list[bytes]:
+        batches = [batch for answer in self.read(partition) for batch in answer.records.batches]
+        return [record.value for batch in batches for record in batch.records]
 
     def read(self, partition: int) -> list[Any]:
         from quorum.v1 import log_pb2, log_pb2_grpc

@@ -7,6 +7,8 @@ usage: lead_scenarios.py QUORUMD PROGRAM [ARGUMENT...]
 import contextlib
 import functools
 import os
+import pathlib
+import re
 import signal
 import sys
 import tempfile
@@ -16,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import case_report
 import generated_stubs
-from lead_group import PATIENT, Group, Member
+from lead_group import PATIENT, SECONDS, Group, Member
 from local_cluster import LocalCluster
 
 # Members may also expire by accident with this setting, so its scenarios allow any move.
@@ -184,8 +186,7 @@ class Cases(unittest.TestCase):
 
         def recover() -> None:
             self.cluster.start()
-            group.wait("all have joined again", lambda: 3 == sum(
-                len(one.partitions) for one in group.described().values() if not one.disconnected))
+            group.rejoined()
             group.progress()
 
         for node in self.cluster.addresses:
@@ -207,6 +208,38 @@ class Cases(unittest.TestCase):
         a.leave()
         group.shared_by(b)
         b.leave()
+
+    def check_plain_stubs(self) -> None:
+        """The members of client/examples print only `own P TOKEN` and `end P TOKEN`, and put their
+        id and token into each partition that they get."""
+        page = pathlib.Path(generated_stubs.ROOT, "client/examples/README.md").read_text()
+        lines = re.findall(r"(?m)^    (.*) \$nodes orders (?:first|second)$", page)
+        group = Group(self.cluster, "lead-stubs", [line.split() for line in lines])
+        self.addCleanup(group.close)
+        group.create(4, {"lead.timeout.ms": "60000"})
+
+        def share(*members: Member) -> None:
+            group.shared_by(*members)
+            for one in members:
+                for partition, token in one.owned().items():
+                    signature = f"{one.name} {token}".encode()
+                    group.wait("the owner signs", lambda: signature in group.values(partition))
+
+        java = group.join("java")
+        share(java)
+        node = group.join("node")
+        share(java, node)
+        before = [java.lines[:], node.lines[:]]
+        self.cluster.kill(self.cluster.leader(group.topic, 0)[0])
+        self.cluster.start()
+        group.rejoined()
+        self.assertEqual([java.lines, node.lines], before)
+        heirs = [group.join("java"), group.join("node")]
+        self.assertEqual([one.process.wait(SECONDS) for one in (java, node)], [1, 1])
+        share(*heirs)
+        heirs[0].kill()
+        share(heirs[1])
+        share(heirs[1], group.join("last"))
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@ import api_examples
 import case_report
 import generated_stubs
 import go_client_cases
+import lead_scenarios
 import scripted_log
 from controller_scenario import ControllerScenario
 from local_cluster import WAIT_SECONDS, LocalCluster
@@ -172,6 +173,28 @@ class ControllerTest(unittest.TestCase):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_exhausted(self, commands(language)[1])
+
+
+class LeadTest(lead_scenarios.Cases):
+    cluster = CLUSTER
+
+    @classmethod
+    def setUpClass(cls):
+        tests, go = os.path.join(ROOT, "tests", "integration"), os.path.join(SCRATCH.name, "member")
+        run(shlex.join(["go", "build", "-o", go, f"{tests}/lead_member.go"]), f"{ROOT}/client/go")
+        python = run(".ci/dev/install_python_client_tools.sh").splitlines()[-1]
+        BUILDS["C++"].result()
+        cls.programs = {
+            "cpp": [os.path.join(ROOT, "client/examples/cpp/build/member")],
+            "go": [go],
+            "python": ["env", f"PYTHONPATH={ROOT}/client/python", python, "-B",
+                       f"{tests}/lead_member.py"],
+        }
+
+    def test_members_with_plain_stubs(self):
+        BUILDS["Java"].result()
+        BUILDS["Node.js"].result()
+        self.check_plain_stubs()
 
 
 class SecuredTest(unittest.TestCase):

@@ -44,6 +44,65 @@ class WithCluster(unittest.TestCase):
         return [record.value for record in self.client.tail(self.topic, partition, follow=False)]
 
 
+class LeadTest(WithCluster):
+    def test_the_owners_follow_a_hand_over_and_a_new_coordinator(self) -> None:
+        self.client.create_topic(self.topic, 2, config={"lead.timeout.ms": 60_000})
+        pool, stops = self.enterContext(ThreadPoolExecutor()), [threading.Event() for _ in "ab"]
+        for stop in stops:
+            self.addCleanup(stop.set)
+        seen = {}
+
+        def sign(shard: quorum.Shard) -> None:
+            shard.put(str(shard.token), "mine")
+            seen[shard.partition, shard.token] = len(shard.table)
+
+        def wait_for(*counts: int) -> quorum.Owners:
+            owners = next(o for o in watch if tuple(len(m.tokens) for m in o.members) == counts)
+            for member in owners.members:
+                until("each owner signs", lambda: member.tokens.items() <= seen.keys())
+            return owners
+
+        watch = self.client.watch_owners(self.topic)
+        self.assertEqual(next(watch), quorum.Owners((), (0, 1), 2))
+        first = pool.submit(self.client.lead, self.topic, sign, member="a", stop=stops[0])
+        wait_for(2)
+        second = pool.submit(
+            self.client.lead, self.topic, sign, member="b", address="there", stop=stops[1]
+        )
+        wait_for(1, 1)
+        CLUSTER.kill(CLUSTER.leader(self.topic, 0)[0])
+        stops[0].set()
+        first.result(WAIT)
+        owners = wait_for(2)
+        self.assertEqual([seen[held] for held in owners.of(0).tokens.items()], [2, 2])
+        self.assertEqual(self.client.owners(self.topic).of(1).address, "there")
+        stops[1].set()
+        second.result(WAIT)
+
+    def test_tail_many_reads_each_partition_and_names_one_that_fails(self) -> None:
+        self.client.create_topic(self.topic, 3)
+        producer = self.client.producer()
+        for partition in (0, 2, 2):
+            producer.append(self.topic, "old", partition=partition)
+        whole = self.client.tail_many(self.topic, follow=False)
+        self.assertEqual(sorted(partition for partition, _ in whole), [0, 2, 2])
+
+        async def main() -> list[tuple[int, bytes | None]]:
+            async with quorum.aio.connect(CLUSTER.addresses.values(), timeout=WAIT) as client:
+                starts = {0: "latest", 2: whole.position(2), 7: "earliest"}
+                async with client.tail_many(self.topic, starts) as tails:
+                    with self.assertRaisesRegex(RefusedError, "UNKNOWN_TOPIC_OR_PARTITION"):
+                        await anext(tails)
+                    await tails.add([1])
+                    CLUSTER.kill(CLUSTER.leader(self.topic, 0)[0])
+                    for partition in range(3):
+                        await client.producer().append(self.topic, "new", partition=partition)
+                    found = [await anext(tails) for _ in range(3)]
+                    return sorted((partition, record.value) for partition, record in found)
+
+        self.assertEqual(asyncio.run(main()), [(0, b"new"), (1, b"new"), (2, b"new")])
+
+
 class FailoverTest(WithCluster):
     def test_each_record_is_in_the_log_once_while_leaders_are_killed(self) -> None:
         self.client.create_topic(self.topic, 3)

@@ -7,12 +7,13 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 
 import case_report
 from quorum_client import __version__
 from quorum_client.testing import DevNode
-from support import PACKAGE, ROOT
+from support import PACKAGE, ROOT, WAIT
 
 MANUAL = (ROOT / "docs/clients.md").read_text().split("\n## Python\n")[1].split("\n## ")[0]
 PROGRAMS = re.findall(r"(?s)```python\n(.*?)```", MANUAL)
@@ -54,17 +55,33 @@ class InstallTest(unittest.TestCase):
                 self.assertTrue(pathlib.Path(place, name).exists(), f"{install}: {name}")
         shutil.rmtree(clone)
 
-        plain, with_asyncio, test = PROGRAMS
+        plain, with_asyncio, test, controller, election = PROGRAMS
         for program, wanted in [(plain, "b'order-7' b'paid'\nb'paid'\n"),
                                 (with_asyncio, "b'running'\n")]:
             (self.folder / "app.py").write_text(program.replace("127.0.0.1:7101", node.address))
             self.assertEqual(run("venv/bin/python app.py 2>&1", self.folder), wanted)
+        for program, wanted in [(controller, "owner 1 of"), (controller, "owner 2 of"),
+                                (election, "in charge")]:
+            self.check_member(program.replace("127.0.0.1:7101", node.address), wanted)
         (self.folder / "test_app.py").write_text(test)
         temporary = self.folder / "tmp"
         temporary.mkdir()
         output = run("venv/bin/python -m unittest 2>&1", self.folder, TMPDIR=str(temporary))
         self.assertIn("Ran 1 test", output)
         self.assertEqual(list(temporary.iterdir()), [])
+
+    def check_member(self, program: str, wanted: str) -> None:
+        """The program prints two such lines, and leaves after SIGTERM."""
+        words = [self.folder / "venv/bin/python", "-I", "-c", program]
+        with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as member:
+            watchdog = threading.Timer(WAIT, member.kill)
+            watchdog.start()
+            lines = [member.stdout.readline() for _ in range(2)]
+            member.terminate()
+            member.communicate()
+            watchdog.cancel()
+        self.assertEqual([line[: len(wanted)] for line in lines], [wanted] * 2)
+        self.assertEqual(member.returncode, 0)
 
     def test_the_schemas_of_the_package_are_those_of_the_clone(self) -> None:
         run(f"python3 {PACKAGE / 'generate.py'} .", self.folder)

@@ -4,6 +4,7 @@ import os
 import pathlib
 import shutil
 import tempfile
+import threading
 import unittest
 from unittest import mock
 
@@ -85,6 +86,28 @@ class TokenTest(Secure):
             self.token.write_text(token)
             with self.assertRaisesRegex(RefusedError, reason):
                 self.connect(tls_dir=self.folder, token_file=self.token)
+
+    def test_lead_needs_the_role_fence_and_its_tables_the_role_read(self) -> None:
+        from quorum.v1 import admin_pb2, admin_pb2_grpc
+
+        def allow(role: str) -> None:
+            grant = {"principal": "jwt:worker", "role": f"ACCESS_ROLE_{role}", "topic": self.topic}
+            with CLUSTER.channel(1) as channel:
+                request = admin_pb2.AlterAccessRequest(put_grants=[grant])
+                admin_pb2_grpc.AdminServiceStub(channel).AlterAccess(request, timeout=WAIT)
+
+        def work(shard: quorum.Shard) -> None:
+            shard.put("k", "v")
+            stop.set()
+
+        self.connect(tls_dir=CLUSTER.admin_dir).create_topic(self.topic)
+        self.token.write_text(CLUSTER.issuer.token("worker"))
+        allow("WRITE")
+        client, stop = self.connect(tls_dir=self.folder, token_file=self.token), threading.Event()
+        self.assertRaisesRegex(RefusedError, "ACCESS_DENIED", client.lead, self.topic, work)
+        allow("FENCE")
+        client.lead(self.topic, work, table=False, stop=stop)
+        self.assertRaisesRegex(RefusedError, "ACCESS_DENIED", client.lead, self.topic, work)
 
     def test_a_refused_token_is_read_again(self) -> None:
         self.token.write_text(CLUSTER.issuer.token("api", seconds=-3600))
