@@ -63,6 +63,10 @@ class Session:
                     return
                 raise Failure.lost("the coordinator has ended the stream")
             except Failure as failure:
+                if failure.reason == "MEMBER_EXPIRED":
+                    # The late join of a silent stream may have won, and that stream is closed now.
+                    # The member must be back within the grace, so the back-off begins again.
+                    self._attempts = Attempts(Kind.READ, self._attempts.left())
                 crowded = failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED and not failure.reason
                 if failure.reason in _PASSING or crowded:
                     failure = Failure.lost(str(failure))
