@@ -332,7 +332,7 @@ class Member:
         if error is not None and error.reason == "RECORDS_LOST":
             # The rows hold records that a recovery has given up.
             if partition in self._shards:
-                self._shards[partition].end()
+                self._shards[partition].lose()
             self._drop_replica(partition)
             self._review(partition)
         elif error is not None:

@@ -34,7 +34,7 @@ class Shard(ShardBase):
 
     def put(self, key: Data, value: Data | None, *, headers: Headers = ()) -> Committed:
         """Appends a record. The value None deletes the key. When this returns, the table has the
-        record, unless the shard has ended."""
+        record, or all later appends are refused."""
         return self.append_all([NewRecord(value, key, headers)])
 
     def append_all(self, records: Iterable[NewRecord]) -> Committed:

@@ -16,6 +16,9 @@ from ._table import Rows, TableView
 from ._v1 import lead_pb2
 from ._values import Committed, Event, NewRecord, Position, TableState
 
+# A shard is given up if its table does not show a committed append within this time.
+_TABLE_LAG_SECONDS = 30.0
+
 
 class Replica:
     """The rows of a partition that the member owns, or will own next."""
@@ -97,6 +100,7 @@ class ShardCore:
         # The user's function, from its start.
         self.work: asyncio.Task[BaseException | None] | None = None
         self.ended = threading.Event()
+        self._lost = False
         self._changed = asyncio.Event()
         self.producer = make_producer(self)
 
@@ -118,7 +122,10 @@ class ShardCore:
 
     def lose(self) -> None:
         """Also refuses the appends that were not sent yet."""
+        self._lost = True
         self.end()
+        if self.replica is not None:
+            self.replica.wake()
         text = f"this member no longer owns {self.topic}:{self.grant.partition}"
         code = grpc.StatusCode.FAILED_PRECONDITION
         self.producer.refuse(FencedError(text, code, "PRODUCER_FENCED"))
@@ -132,7 +139,7 @@ class ShardCore:
 
     async def may_begin(self) -> bool:
         """Waits for the records of earlier owners, and for a lease."""
-        await self.reach(self.grant.data_end)
+        await self._reach(self.grant.data_end, self.ended.is_set)
         while not self.ended.is_set() and not self._lease.holds():
             await self._changed.wait()
         return not self.ended.is_set()
@@ -148,14 +155,17 @@ class ShardCore:
         if not self.producer.offer(append):
             await self.producer.admit(append)
         committed = await future
-        await self.reach(committed.next_offset)
+        # A revoked shard may still append, so it must not decide again from rows without this one.
+        try:
+            async with asyncio.timeout(_TABLE_LAG_SECONDS):
+                await self._reach(committed.next_offset, lambda: self._lost)
+        except TimeoutError:
+            self.lose()
         return committed
 
-    async def reach(self, offset: int) -> None:
-        """Waits until the rows have all records below the offset, or the grant has ended."""
-        while self.replica is not None and not self.replica.has(offset):
-            if self.ended.is_set():
-                return
+    async def _reach(self, offset: int, gives_up: Callable[[], bool]) -> None:
+        """Waits until the rows have all records below the offset."""
+        while self.replica is not None and not self.replica.has(offset) and not gives_up():
             await self.replica.changed()
 
 

@@ -307,7 +307,7 @@ class Shard(ShardBase):
 
     async def put(self, key: Data, value: Data | None, *, headers: Headers = ()) -> Committed:
         """Appends a record. The value None deletes the key. When this returns, the table has the
-        record, unless the shard has ended. Appends of several tasks share batches."""
+        record, or all later appends are refused. Appends of several tasks share batches."""
         return await self._core.append([NewRecord(value, key, headers)])
 
     async def append_all(self, records: Iterable[NewRecord]) -> Committed:

@@ -72,7 +72,8 @@ def joined(talk: Talk, *claims: tuple[int, int], timeout: int = TIMEOUT) -> None
 
 class Scripted(unittest.TestCase):
     def setUp(self) -> None:
-        for name in ("_attempts.ATTEMPT", "_session.ATTEMPT", "_feeds.HEARTBEAT"):
+        for name in ("_attempts.ATTEMPT", "_session.ATTEMPT", "_feeds.HEARTBEAT",
+                     "_shard._TABLE_LAG"):
             self.enterContext(mock.patch(f"quorum_client.{name}_SECONDS", WAIT))
         self.node = ScriptedNode()
         self.addCleanup(self.node.close)
@@ -138,6 +139,45 @@ class GrantTest(Scripted):
         self.assertRaises(TimeoutError, putting.result, 0.05)
         send(many, feed.id, row(0, b"k"))
         self.assertEqual(putting.result(WAIT), b"v")
+
+    def put_after_a_revoke(self) -> tuple[Shard, Talk, Callable[[], None], Future]:
+        """Also returns a function that gives the record to the table, and the outcome of `put`."""
+        go = threading.Event()
+        self.addCleanup(go.set)
+        self.lead(lambda shard: [self.idle(shard), go.wait()], table=True)
+        grant(talk := self.admit(), 0, 9)
+        many = self.node.manys.get(timeout=WAIT)
+        (feed,) = added(many)
+        send(many, feed.id, CAUGHT_UP)
+        shard = self.shards.get(timeout=WAIT)
+        talk.say(revoke=held((0, 9)))
+        shard.wait(WAIT)
+        putting = self.pool.submit(lambda: shard.put("k", "v") and shard.table.get("k"))
+        until("the append arrives", self.node.batches)
+        self.assertRaises(TimeoutError, putting.result, 0.1)
+        return shard, talk, lambda: send(many, feed.id, row(0, b"k")), putting
+
+    def test_a_revoked_shard_still_reads_its_own_records(self) -> None:
+        _, _, deliver, putting = self.put_after_a_revoke()
+        deliver()
+        self.assertEqual(putting.result(WAIT), b"v")
+
+    def test_a_shard_whose_table_lacks_its_record_appends_no_more(self) -> None:
+        shard, talk, _, putting = self.put_after_a_revoke()
+        talk.say(lost=held((0, 9)))
+        self.assertIsNone(putting.result(WAIT))
+        self.assertRaises(FencedError, shard.put, "k", "twice")
+
+    def test_a_table_that_does_not_follow_ends_its_shard(self) -> None:
+        self.enterContext(mock.patch("quorum_client._shard._TABLE_LAG_SECONDS", 0.01))
+        self.lead(table=True)
+        grant(talk := self.admit(), 0, 9)
+        many = self.node.manys.get(timeout=WAIT)
+        send(many, added(many)[0].id, CAUGHT_UP)
+        shard = self.shards.get(timeout=WAIT)
+        shard.put("k", "v")
+        self.assertRaises(FencedError, shard.put, "k", "twice")
+        self.assertEqual(pairs(talk.hear().release.partitions), [(0, 9)])
 
     def test_rows_that_a_recovery_has_lost_are_read_again(self) -> None:
         self.lead(table=True)
