@@ -79,8 +79,13 @@ async function serve(stream) {
   }
 }
 
-for (;;) {
-  streams.push(lead.lead());
-  // `pause` throws the errors that last, such as MEMBER_REPLACED.
-  await serve(streams.at(-1)).catch(pause);
+try {
+  for (;;) {
+    streams.push(lead.lead());
+    // `pause` throws the errors that last, such as MEMBER_REPLACED.
+    await serve(streams.at(-1)).catch(pause);
+  }
+} catch (error) {
+  console.error(error.message);
+  process.exit(1);
 }
