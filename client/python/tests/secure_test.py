@@ -1,5 +1,6 @@
 """Tests TLS, certificates and tokens with a real node."""
 
+import contextlib
 import os
 import pathlib
 import shutil
@@ -106,7 +107,14 @@ class TokenTest(Secure):
         client, stop = self.connect(tls_dir=self.folder, token_file=self.token), threading.Event()
         self.assertRaisesRegex(RefusedError, "ACCESS_DENIED", client.lead, self.topic, work)
         allow("FENCE")
-        client.lead(self.topic, work, table=False, stop=stop)
+
+        def leads() -> bool:
+            # The node may learn a grant a moment after it has answered.
+            with contextlib.suppress(RefusedError):
+                client.lead(self.topic, work, table=False, stop=stop)
+            return stop.is_set()
+
+        until("the function has appended", leads)
         self.assertRaisesRegex(RefusedError, "ACCESS_DENIED", client.lead, self.topic, work)
 
     def test_a_refused_token_is_read_again(self) -> None:
