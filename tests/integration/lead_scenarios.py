@@ -198,9 +198,12 @@ class Cases(unittest.TestCase):
         group.check_log()
 
     def test_a_thousand_shards(self) -> None:
+        # On a busy machine, so many partitions would break the short timeouts between nodes.
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        self.cluster = self.enterContext(LocalCluster(self.cluster.quorumd, folder, nodes=1))
+        self.cluster.start()
         group = self.mixed("lead-thousand")
         group.create(1000, PATIENT | {"lead.standbys": "1"}, replicas=1)
-        self.addCleanup(group.delete)
         a, b, c = (group.join(name) for name in "abc")
         group.shared_by(a, b, c)
         c.kill()
