@@ -307,7 +307,9 @@ class Shard(ShardBase):
 
     async def put(self, key: Data, value: Data | None, *, headers: Headers = ()) -> Committed:
         """Appends a record. The value None deletes the key. When this returns, the table has the
-        record, or all later appends are refused. Appends of several tasks share batches."""
+        record, or all later appends are refused. Appends of several tasks share batches.
+
+        A call that is cancelled may still commit, and the table may show its record only later."""
         return await self._core.append([NewRecord(value, key, headers)])
 
     async def append_all(self, records: Iterable[NewRecord]) -> Committed:
