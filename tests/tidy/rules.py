@@ -185,7 +185,8 @@ def file_length(source):
 
 def file_size(source):
     size = len(source.text.encode("utf-8", "replace"))
-    if size > FILE_BYTES_MAX:
+    # The generator makes one file of each schema.
+    if size > FILE_BYTES_MAX and not source.path.endswith(".pb.go"):
         yield 1, f"{size} bytes; the limit is {FILE_BYTES_MAX}"
 
 

@@ -40,6 +40,7 @@ class RulesTest(unittest.TestCase):
 
     def test_file_size(self):
         self.check("file_size", "a.bin", ["x" * (256 * 1024 + 1)], ["x" * 256 * 1024])
+        self.check("file_size", "a.pb.go", [], ["x" * (256 * 1024 + 1)])
 
     def test_function_length(self):
         self.check(
