@@ -42,6 +42,7 @@ type Client struct {
 	clusterID string
 	onRetry   func(error)
 	gatherer  gatherer
+	newTopics newTopics
 
 	// Ends at Close.
 	life context.Context
@@ -72,6 +73,7 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 	c := &Client{connection: connection, onRetry: s.onRetry, lead: pb.NewLeadServiceClient(connection),
 		log: pb.NewLogServiceClient(connection), admin: pb.NewAdminServiceClient(connection)}
 	c.gatherer.client, c.gatherer.wake = c, make(chan struct{}, streamsMax)
+	c.newTopics.until = map[string]time.Time{}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	cluster, failure := c.greet(ctx, s)
 	if failure != nil {
@@ -248,7 +250,7 @@ func ask[Request, Answer any](
 			return answer, nil, false
 		}
 		failure := errorOf(status.Convert(err))
-		return nil, failure, failure.passing()
+		return nil, failure, c.passing(failure)
 	})
 }
 
@@ -262,8 +264,9 @@ type TopicOptions struct {
 	Config map[string]string
 }
 
-// CreateTopic creates a topic. It fails with [ErrTopicExists] if the name is taken. The options may
-// be nil.
+// CreateTopic creates a topic. It fails with [ErrTopicExists] if the name is taken. In both cases
+// the client can use the topic at once, although some nodes may not know it yet. The options may be
+// nil.
 func (c *Client) CreateTopic(ctx context.Context, name string, options *TopicOptions) error {
 	o := orZero(options)
 	request := &pb.CreateTopicRequest{Name: name, ClusterId: c.clusterID, Config: o.Config,
@@ -283,6 +286,9 @@ func (c *Client) CreateTopic(ctx context.Context, name string, options *TopicOpt
 		}
 		return nil, failure.with(ErrRefused), Passing(failure)
 	})
+	if failure == nil || failure.Is(ErrTopicExists) {
+		c.newTopics.add(name)
+	}
 	if failure != nil {
 		return failure.during("create topic " + name)
 	}

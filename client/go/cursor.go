@@ -64,11 +64,11 @@ func (c *cursor) request() *pb.TailRequest {
 }
 
 // survives reports whether a new stream may mend the failure of the last one, and prepares for it.
-func (c *cursor) survives(failure *Error, heard bool) bool {
+func (c *cursor) survives(client *Client, failure *Error, heard bool) bool {
 	if failure.Reason == "RECORDS_LOST" {
 		return c.stepBack()
 	}
-	return failure.passing() || heard && isUnauthenticated(failure)
+	return client.passing(failure) || heard && isUnauthenticated(failure)
 }
 
 // stepBack answers RECORDS_LOST. The lost records may all be the system's own, such as those of

@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -126,6 +127,10 @@ func (e *Error) GRPCStatus() *status.Status {
 const errorDomain = "quorum.v1"
 
 func errorOf(s *status.Status) *Error {
+	// A name that is not UTF-8 fails so, and would otherwise be sent again and again.
+	if s.Code() == codes.Internal && strings.HasPrefix(s.Message(), "grpc: error while marshaling") {
+		return invalid(s.Message())
+	}
 	e := &Error{Code: s.Code(), Message: s.Message()}
 	for _, detail := range s.Details() {
 		switch detail := detail.(type) {
@@ -158,7 +163,7 @@ func interrupted(ctx context.Context, last *Error) *Error {
 	}
 	e.cause = context.Cause(ctx)
 	if !errors.Is(e.cause, ErrClosed) && !errors.Is(e.cause, ctx.Err()) {
-		e.cause = errors.Join(ctx.Err(), e.cause)
+		e.cause = fmt.Errorf("%w: %w", ctx.Err(), e.cause)
 	}
 	return &e
 }

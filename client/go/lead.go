@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"unicode/utf8"
 )
 
 // The context of a shard ends with one of these causes, or with the error that has ended its
@@ -63,7 +64,12 @@ func (c *Client) LeadWith(
 ) error {
 	o := orZero(options)
 	var failure *Error
-	if o.Producer, failure = o.Producer.complete(); failure != nil {
+	o.Producer, failure = o.Producer.complete()
+	// gRPC would fail such a message with a code that counts as passing.
+	if !utf8.ValidString(topic + "/" + o.Group + "/" + o.Member + "/" + o.Address) {
+		failure = invalid("the topic, the group, the member and the address must be UTF-8")
+	}
+	if failure != nil {
 		return failure.during("lead " + topic)
 	}
 	if o.Member == "" {

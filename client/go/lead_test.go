@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -131,6 +132,27 @@ func TestPutHasTheGrantedProducerAndWaitsForTheTable(t *testing.T) {
 	})
 }
 
+// Otherwise the function would find no decision in the table, and make a second one.
+func TestNoAppendFollowsOneThatTheTableLacks(t *testing.T) {
+	leadTest(t, nil, func(t *testing.T, l *leading) {
+		l.say(`alive {number: 1}`)
+		l.say(grantOf(10, 0))
+		c, node, done := <-l.calls, <-l.manys, make(chan Committed, 1)
+		go func() { done <- must(c.Put(c.ctx, "k", []byte("v"))) }()
+		synctest.Wait()
+		if l.say(`revoke {partitions ` + holding + `}`); len(done) > 0 {
+			t.Error("a revoke has ended the wait for the table")
+		}
+		node.send(entries(added(node)[1], recordAt(0, "k", "v")))
+		<-done
+		hurried, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		must(c.Put(hurried, "k", nil))
+		_, err := c.Put(t.Context(), "k", nil)
+		expectError(t, err, ErrRefused, ErrLost)
+	})
+}
+
 func TestAStandbyReadsOnceAndSaysReadyAfterEachJoin(t *testing.T) {
 	leadTest(t, nil, func(t *testing.T, l *leading) {
 		l.say(`standby {add: 1}`)
@@ -138,6 +160,9 @@ func TestAStandbyReadsOnceAndSaysReadyAfterEachJoin(t *testing.T) {
 		tail, caughtUp := added(node)[1], progressAt(5, 1)
 		caughtUp.GetProgress().CaughtUp = true
 		node.send(entries(tail, recordAt(4, "k", "v")))
+		stale := progressAt(5, 1)
+		stale.GetProgress().CaughtUp, stale.GetProgress().Stalled = true, &errdetails.ErrorInfo{}
+		node.send(entries(tail, stale))
 		l.hears()
 		node.send(entries(tail, caughtUp))
 		l.hears(`ready {partitions: 1}`)
@@ -228,7 +253,7 @@ func TestOnePartitionNeverHasTwoCallsAtATime(t *testing.T) {
 		l.say(grantOf(12, 0))
 		expectError(t, context.Cause(c.ctx), ErrLost)
 		_, err := c.Put(t.Context(), "k", nil)
-		expectError(t, err, ErrRefused)
+		expectError(t, err, ErrRefused, ErrLost)
 		l.expectCalls(0)
 		c.finish(nil)
 		l.expectCalls(1)
@@ -258,6 +283,22 @@ func TestASilentCoordinatorIsAskedAgainAtAnotherNode(t *testing.T) {
 		l.nextStream()
 		l.say(`joined {` + joined + `}`)
 		expectError(t, context.Cause(c.ctx), ErrLost)
+	})
+}
+
+// After an outage, an older join may arrive last. The member closes that stream, so the grace runs.
+func TestAStreamThatAnOlderOneHasReplacedIsFollowedAtOnce(t *testing.T) {
+	ownerTest(t, func(t *testing.T, l *leading, c call) {
+		for range 7 {
+			l.end(stopping)
+			l.nextStream()
+		}
+		l.say(`joined {claims ` + holding + joined + `}`)
+		began := time.Now()
+		l.end(nodeError(codes.Unavailable, "MEMBER_EXPIRED"))
+		if l.nextStream(); time.Since(began) > pauseFirst {
+			t.Errorf("the member has joined after %v", time.Since(began))
+		}
 	})
 }
 

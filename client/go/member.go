@@ -245,8 +245,12 @@ func (m *member) fail(failure *Error) {
 	switch {
 	case failure.cause == io.EOF && m.joined && m.leaving:
 		m.stopCause = ErrRevoked
-	case failure.passing() || renewable:
+	case m.client.passing(failure) || renewable:
 		m.client.tell(m.describe(failure))
+		if m.joined && failure.Reason == "MEMBER_EXPIRED" {
+			// The join of a former stream may have come last. That stream is closed, so the grace runs.
+			m.failures = 0
+		}
 		m.joined, m.broken = false, failure
 		m.joinAt = time.Now().Add(min(pauseAfter(m.failures, failure), m.timeout/20))
 		m.failures++

@@ -27,7 +27,7 @@ type feed struct {
 	cursor            *cursor
 	to                reader
 	untilEnd, staleOK bool
-	// Called when the reader has all that its node has. May be nil.
+	// Called when the reader has all that a current node has. May be nil.
 	onCurrent func()
 	// Called once. The failure is nil at the end that the feed has named.
 	onEnd func(*Error)
@@ -246,7 +246,8 @@ func (m *multiplexer) arrive(a arrival[pb.TailManyRequest, pb.TailManyResponse])
 }
 
 func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
-	if message.GetProgress().GetStalled() == nil {
+	stalled := message.GetProgress().GetStalled() != nil
+	if !stalled {
 		f.heard, f.failures = true, 0
 	}
 	if err := f.cursor.accept(message, f.to); err != nil {
@@ -256,7 +257,7 @@ func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
 	if f.cursor.next.Offset >= f.minOffset {
 		f.minOffset = 0
 	}
-	if f.onCurrent != nil && message.GetProgress().GetCaughtUp() {
+	if f.onCurrent != nil && message.GetProgress().GetCaughtUp() && !stalled {
 		f.onCurrent()
 	}
 }
@@ -291,7 +292,7 @@ func (m *multiplexer) abandon(l *lane, failure *Error) {
 
 // retry ends the feed unless a new tail may mend the failure.
 func (m *multiplexer) retry(f *feed, failure *Error) bool {
-	if !f.cursor.survives(failure, f.heard) {
+	if !f.cursor.survives(m.client, failure, f.heard) {
 		m.end(f, failure)
 		return false
 	}

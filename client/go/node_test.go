@@ -124,6 +124,11 @@ func TestBadInputIsRefusedAndTheWriterGoesOn(t *testing.T) {
 	expect(t, err, quorum.ErrNotFound)
 	_, err = readAll(t, client, 1, quorum.Start{})
 	expect(t, err, quorum.ErrNotFound)
+	for _, err := range client.Tail(ctx, "\xFF", 0, nil) {
+		if quorum.Reason(err) != "INVALID_REQUEST" {
+			t.Errorf("got %v", err)
+		}
+	}
 	producer := must(client.Producer(ctx, "t", nil))
 	_, err = producer.Partition(1).Put(ctx, "k", nil)
 	expect(t, err, quorum.ErrNotFound, quorum.ErrRefused)

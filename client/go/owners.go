@@ -92,7 +92,7 @@ func (c *Client) WatchOwners(ctx context.Context, topic, group string) iter.Seq2
 				err = status.Error(codes.Unavailable, "the node has ended the stream")
 			}
 			failure := errorOf(status.Convert(err)).during("owners of " + topic)
-			again := failure.passing() || heard && isUnauthenticated(failure)
+			again := c.passing(failure) || heard && isUnauthenticated(failure)
 			if !again && ctx.Err() == nil {
 				yield(Owners{}, failure)
 				return

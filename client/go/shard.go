@@ -9,10 +9,12 @@ import (
 )
 
 // Shard is a partition that this copy owns, for one call of the function of [Client.Lead]. Its
-// appends are those of a [Writer]. They fail with [ErrFenced] once the partition has a new owner.
+// appends are those of a [Writer]. Once the partition has a new owner, they fail: with [ErrLost] if
+// the member knows of the loss, and otherwise with [ErrFenced].
 //
 // Append, AppendIf, Put and Delete also wait until the table shows their records, so a decision is
-// not made twice. If a context ends during that wait, they still report the commit.
+// not made twice. A revoke does not end that wait. If their context ends for another reason, they
+// report the commit, and the shard is lost.
 type Shard struct {
 	writer *Writer
 	table  *Table
@@ -75,20 +77,27 @@ func (s *Shard) Delete(ctx context.Context, key string) (Committed, error) {
 }
 
 func (s *Shard) shown(ctx context.Context, committed Committed, err error) (Committed, error) {
-	if err == nil && s.table != nil {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(s.life, cancel)()
-		// A table that fails ends the shard.
-		_ = s.table.await(ctx, committed.Next)
+	if err != nil || s.table == nil {
+		return committed, err
 	}
-	return committed, err
+	writing := s.writer.buffer.life
+	wait, cancel := context.WithCancel(writing)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		if context.Cause(ctx) != ErrRevoked {
+			cancel()
+		}
+	})()
+	if err := s.table.await(wait, committed.Next); err != nil && writing.Err() == nil {
+		s.lose(fmt.Errorf("%w, because its table lacks an append: %w", ErrLost, err))
+	}
+	return committed, nil
 }
 
 // lose also refuses the appends that are not sent yet.
 func (s *Shard) lose(cause error) {
 	s.end(cause)
-	s.writer.buffer.end(ErrClosed)
+	s.writer.buffer.end(fmt.Errorf("%w: %w", ErrClosed, cause))
 }
 
 // start says what a shard needs before its function is called.

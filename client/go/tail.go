@@ -176,7 +176,7 @@ func (s *streams) follow(ctx context.Context) *Error {
 			return failure
 		case ctx.Err() != nil:
 			return interrupted(ctx, last)
-		case !s.cursor.survives(failure, s.heard):
+		case !s.cursor.survives(s.client, failure, s.heard):
 			return failure
 		}
 		last = failure

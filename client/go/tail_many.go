@@ -5,6 +5,7 @@ import (
 	"iter"
 	"sync"
 	"sync/atomic"
+	"unicode/utf8"
 )
 
 // PartitionEntry is an [Entry] with its partition.
@@ -46,7 +47,12 @@ func (t *Tails) Add(topic string, partition uint32, options *TailOptions) {
 	defer t.mutex.Unlock()
 	t.remove(f.at)
 	t.feeds[f.at] = f
-	t.multiplexer.add(f)
+	if utf8.ValidString(topic) {
+		t.multiplexer.add(f)
+	} else {
+		// gRPC could not send the request, which has other partitions too.
+		t.multiplexer.orders.post(func() { t.ended(f, invalid("the topic's name is not UTF-8")) })
+	}
 }
 
 // Remove stops reading a partition. Called inside the loop, it lets no further entry of it through.

@@ -1,0 +1,74 @@
+package quorum
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+)
+
+var unknownTopic = refusal(codes.NotFound, "UNKNOWN_TOPIC_OR_PARTITION", "topic", "t")
+
+// CreateTopic knows that "t" exists already.
+func (scriptedAdmin) CreateTopic(
+	_ context.Context, request *pb.CreateTopicRequest,
+) (*pb.CreateTopicResponse, error) {
+	if request.Name == "t" {
+		return nil, nodeError(codes.AlreadyExists, "TOPIC_ALREADY_EXISTS")
+	}
+	return &pb.CreateTopicResponse{}, nil
+}
+
+func TestACallIsRepeatedWhileANodeLacksANewTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lagging atomic.Int64
+		client := network{}.serve(t, "first:1", plainServer(&scriptedLog{})).connect(t,
+			grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, in, out any,
+				to *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption,
+			) error {
+				if request, asks := in.(*pb.DescribeTopicRequest); asks && lagging.Add(-1) >= 0 {
+					return nodeError(codes.NotFound, "UNKNOWN_TOPIC_OR_PARTITION", "topic", request.Name)
+				}
+				return call(ctx, method, in, out, to, options...)
+			}))
+		produce := func(topic string) error {
+			lagging.Store(2)
+			_, err := client.Producer(t.Context(), topic, nil)
+			return err
+		}
+		must(0, client.CreateTopic(t.Context(), "new", nil))
+		must(0, produce("new"))
+		expectError(t, produce("other"), ErrNotFound)
+		time.Sleep(newTopicTime)
+		expectError(t, produce("new"), ErrNotFound)
+	})
+}
+
+func TestStreamsAndAppendsOutlastANodeThatLacksANewTopic(t *testing.T) {
+	leadTest(t, nil, func(t *testing.T, l *leading) {
+		expectError(t, l.client.CreateTopic(t.Context(), "t", nil), ErrTopicExists)
+		l.end(unknownTopic)
+		l.nextStream()
+		l.say(`joined {` + joined + `}`)
+		l.say(`alive {number: 2}`)
+		l.say(grantOf(10, 0))
+		c, node := <-l.calls, <-l.manys
+		node.send(entries(added(node)[1], unknownTopic))
+		<-l.manys
+		verdicts := make(chan error, 2)
+		verdicts <- unknownTopic
+		verdicts <- nil
+		l.verdict = func() error { return <-verdicts }
+		must(c.Send(c.ctx, value("v")).Wait(c.ctx))
+
+		// The node knows the topic, so it knows all its partitions.
+		l.end(nodeError(codes.NotFound, "UNKNOWN_TOPIC_OR_PARTITION", "topic", "t", "partition", "9"))
+		c.finish(nil)
+		expectError(t, <-l.result, ErrNotFound)
+	})
+}
