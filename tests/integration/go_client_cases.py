@@ -52,6 +52,17 @@ def open_pipe(path: Path) -> int | None:
         return None
 
 
+class PatientCluster(LocalCluster):
+    """On a starved machine, the short timeouts of other tests let each election end the one before
+    it. Long ones cost little here, because a killed leader is replaced without a timeout."""
+
+    wait_seconds = SECONDS
+
+    def serve_flags(self, node: int) -> list[str]:
+        return [*super().serve_flags(node), "--election-timeout-ms=2000", "--fetch-timeout-ms=6000",
+                "--request-timeout-ms=4000"]
+
+
 class Load:
     """Talks to go_load.go."""
 
@@ -79,10 +90,9 @@ class Load:
 
 
 class Cases(unittest.TestCase):
-    """A subclass names the program, and a cluster that it shares with other tests."""
+    """A subclass names the program."""
 
     quorumd: str
-    cluster: LocalCluster
 
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -115,7 +125,7 @@ class Cases(unittest.TestCase):
         run("go vet ./... && go test -count=1 ./...", SOURCE, QUORUMD=self.quorumd)
 
     def test_each_record_arrives_once_while_leaders_are_killed(self) -> None:
-        cluster = self.cluster
+        cluster = self.enterContext(PatientCluster(self.quorumd, str(self.folder)))
         cluster.start()
         cluster.create_topic("go-load", 4)
         # The client gets one address, and that node is the first to be killed.

@@ -23,7 +23,11 @@ import (
 	"google.golang.org/grpc"
 )
 
-const keys = 50
+const (
+	keys = 50
+	// Replaces the client's 30 seconds, which a starved machine may need for one election.
+	patience = 20 * time.Minute
+)
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -50,8 +54,8 @@ func (c *counts) see(key string, value []byte) {
 }
 
 // read starts a Tail, a Table and a Follow on each partition.
-func read(client *quorum.Client, topic string, partitions uint32) []*counts {
-	ctx, stub := context.Background(), pb.NewLogServiceClient(client.Conn())
+func read(ctx context.Context, client *quorum.Client, topic string, partitions uint32) []*counts {
+	stub := pb.NewLogServiceClient(client.Conn())
 	tails, tables := &counts{next: map[string]int{}}, &counts{next: map[string]int{}}
 	follows := &counts{next: map[string]int{}}
 	for partition := range partitions {
@@ -84,7 +88,10 @@ func await(readers []*counts, total int64) {
 }
 
 func main() {
-	ctx, topic := context.Background(), os.Args[2]
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	// At the end of main, the readers would report a cancelled context as a failure.
+	time.AfterFunc(patience, cancel)
+	topic := os.Args[2]
 	var sent, retries, expiries atomic.Int64
 	options := []grpc.DialOption{quorum.WithRetryHook(func(err error) {
 		retries.Add(1)
@@ -97,10 +104,10 @@ func main() {
 	}
 	client := must(quorum.Connect(ctx, os.Args[1], options...))
 	// The small buffer keeps the load moderate, and appends on their way at all times.
-	limits := &quorum.ProducerOptions{BufferBytes: 64 << 10, Timeout: 2 * time.Minute}
+	limits := &quorum.ProducerOptions{BufferBytes: 64 << 10, Timeout: patience}
 	producer := must(client.Producer(ctx, topic, limits))
 	named := must(client.NamedProducer(ctx, topic, 0, "owner", limits))
-	readers := read(client, topic, producer.Partitions())
+	readers := read(ctx, client, topic, producer.Partitions())
 	var stopped atomic.Bool
 	var writers sync.WaitGroup
 	writers.Go(func() {

@@ -62,6 +62,9 @@ def free_port():
 class LocalCluster:
     """The nodes have the numbers 1, 2 and so on."""
 
+    # The limit of the waits for a node and for a leader.
+    wait_seconds = WAIT_SECONDS
+
     def __init__(self, quorumd, folder, nodes=3):
         self.quorumd = os.path.abspath(quorumd)
         self.folder = folder
@@ -163,7 +166,7 @@ class LocalCluster:
                     return False
                 return answer.status == health_pb2.HealthCheckResponse.SERVING
 
-        wait_until(f"node {node} is ready", ready)
+        wait_until(f"node {node} is ready", ready, self.wait_seconds)
 
     def channel(self, node):
         options = [("grpc.use_local_subchannel_pool", 1)]
@@ -176,7 +179,7 @@ class LocalCluster:
             name=name, partitions=partitions, replicas=replicas
         )
         with self.channel(next(iter(self.processes))) as channel:
-            admin_pb2_grpc.AdminServiceStub(channel).CreateTopic(request, timeout=WAIT_SECONDS)
+            admin_pb2_grpc.AdminServiceStub(channel).CreateTopic(request, timeout=self.wait_seconds)
         for partition in range(partitions):
             self.leader(name, partition)
 
@@ -229,4 +232,4 @@ class LocalCluster:
                         return quorum.leader_id, quorum.leader_epoch
             return None
 
-        return wait_until(f"{topic}:{partition} is led", known)
+        return wait_until(f"{topic}:{partition} is led", known, self.wait_seconds)
