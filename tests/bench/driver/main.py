@@ -13,6 +13,7 @@ from pathlib import Path
 
 import chart
 import instructions
+import lead
 import options as flags
 import report
 import results
@@ -33,9 +34,10 @@ RUNS = {
     "syncs": runs.syncs, "idle": scenarios.idle, "busy": scenarios.busy,
     "compact": scenarios.compact, "space": scenarios.space, "install": scenarios.install,
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
+    "lead": lead.lead,
 }
 # The runs that measure peers, with these peers.
-PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",)}
+PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",)}
 
 
 def _output(*command: object) -> str:
@@ -60,7 +62,9 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
         options.bin = Path("bazel-bin")
         _output(".ci/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
                 "//tests/integration:libstuck_sync.so", "//client/quorumctl")
-    generator = options.generator or _program(GENERATOR, options.bin, Path("bazel-bin"))
+    # The run `lead` has a client of its own.
+    generator = options.generator or (Path(GENERATOR) if options.runs == ["lead"] else
+                                      _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
     if "secure" in options.runs:
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)

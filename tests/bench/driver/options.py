@@ -13,7 +13,7 @@ from processes import Run
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("load", "open", "spread", "tails", "catchup", "kills", "many")
 OTHER_RUNS = ("syncs", "secure", "instructions", "idle", "busy", "compact", "space", "install",
-              "catalog", "voters")
+              "catalog", "voters", "lead")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
 DEFAULTS = {"rounds": (3, 1), "seconds": (1.2, 1), "kafka_warmup": (40, 5), "kills": (0, 3),
@@ -112,9 +112,10 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--lag", type=_whole(100, 10**9), metavar="N",
         help="records that a node lacks in catchup (default 500000)")
     add("--kills", type=_whole(1, 999), metavar="N",
-        help="kills of the leader (default 8, and 100 in busy); etcd gets half as many")
+        help="kills of the leader (default 8, and 100 in busy); etcd gets half as many. In lead, "
+        "kills of a member (default 5)")
     add("--many", type=_whole(1, 10_000), metavar="N",
-        help="partitions of many, and topics of catalog (default 10000)")
+        help="partitions of many, idle shards of lead, and topics of catalog (default 10000)")
     add("--settle", type=_seconds, metavar="S",
         help="scale of the pauses and of the idle times (default 10)")
     add("--starts", type=_whole(1, 999), metavar="N",

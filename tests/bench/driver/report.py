@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 import aims
+import report_lead
 import report_scenarios
 from processes import Run
 from tables import (
@@ -178,6 +179,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("catchup", "Catch-up", "catchup", _catchup),
     ("kills", "Failover", "kills", _kills),
     ("many", "Many idle partitions", "many", _many),
+    ("lead", "Lead", "lead", report_lead.lines),
     ("secure", "The price of security", "secure", _secure),
     ("instructions", "Instructions of an append", "instructions", _instructions),
     ("syncs", "Syncs before the answer", "syncs", _syncs),
@@ -193,7 +195,8 @@ def _origin(runs: Sequence[Run]) -> Iterator[str]:
         versions = ", ".join(f"{name} {facts['versions'][system]}" for system, name in NAMES.items()
                              if system in systems and system in facts["versions"])
         yield f"`{facts['command']}` on {facts['date']}: {versions}; {facts['machine']}."
-        if facts["missing"] and {run["row"].split()[0] for run in runs} & {"load", "open", "syncs"}:
+        rows = {run["row"].split()[0] for run in runs}
+        if facts["missing"] and rows & {"load", "open", "syncs", "lead"}:
             missing = ", ".join(NAMES[system] for system in facts["missing"])
             yield f"Not installed, and left out: {missing}."
     loads = [run for run in runs if "load" in run]

@@ -39,6 +39,25 @@ def rows_of(runs, name):
     return [[cell.strip() for cell in row] for row in rows[2:]]
 
 
+class LeadTest(unittest.TestCase):
+    def verdicts(self, kind, *runs):
+        rows = rows_of([{"run": f"lead_{kind}", "row": "lead"} | run for run in runs], "lead")
+        return [row[3] for row in rows]
+
+    def test_one_slow_kill_misses_the_aim_and_etcd_has_none(self):
+        kills = [{"shards": 1, "all_ms": ms} for ms in (300, 300, 501)]
+        kills += [{"shards": 1000, "all_ms": 1500}, {"shards": 1, "all_ms": 2000, "ttl": 2}]
+        self.assertEqual(self.verdicts("kill", *kills), ["MISSED", "met", ""])
+
+    def test_a_tenth_is_rounded_up(self):
+        joins = [{"shards": 95, "moved": moved} for moved in (10, 11)]
+        self.assertEqual(self.verdicts("join", *joins), ["met", "MISSED"])
+
+    def test_one_written_page_misses_the_aim_of_idle_members(self):
+        run = {"shards": 1, "members": 1, "seconds": 1, "moved": 0, "cpu_share": 0.02}
+        self.assertEqual(self.verdicts("idle", run | {"written_bytes": 4096}), ["MISSED", "met"])
+
+
 class AimsTest(unittest.TestCase):
     def test_the_best_client_meets_the_best_peer_and_plain_calls_meet_jetstream(self):
         runs = [load("quorum", 1200), load("quorum", 6000, shape={"client": "producer"}),

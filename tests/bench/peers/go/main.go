@@ -1,9 +1,11 @@
 // Command client puts load on etcd or on NATS JetStream, through their own libraries:
 //
+//	client etcd-election HOST:PORT,... TOPIC SHARDS TTL_SECONDS NAME
 //	client (etcd | nats) HOST:PORT,...
 //
-// Each line of its input is one load: "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS". It answers
-// with "begin", "end" and a line of JSON, as quorum_bench does.
+// In the second form, each line of its input is one load:
+// "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS". It answers with "begin", "end" and a line of
+// JSON, as quorum_bench does.
 package main
 
 import (
@@ -31,6 +33,9 @@ var (
 )
 
 func main() {
+	if words := os.Args[1:]; len(words) == 6 && words[0] == "etcd-election" {
+		campaign(strings.Split(words[1], ","), words[2], words[5], words[3], words[4])
+	}
 	systems := map[string]func([]string) (writer, error){"etcd": connectEtcd, "nats": connectNats}
 	if len(os.Args) != 3 || systems[os.Args[1]] == nil {
 		log.Fatal("usage: client (etcd | nats) HOST:PORT,...")
