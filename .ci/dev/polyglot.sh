@@ -26,10 +26,10 @@ grpcurl="$(.ci/dev/install_grpcurl.sh)"
 use_current_go
 if [[ -z "${bin}" ]]; then
   bin="${QUORUM_ROOT}/bazel-bin"
-  bazel build --ui_event_filters=-info //service/server:quorumd >&2 ||
+  bazel build --ui_event_filters=-info //service/server:quorumd //client/quorumctl >&2 ||
     die "the build failed (above)"
 fi
 # Otherwise Go asks git for the present commit, which fails if the clone belongs to another user.
 export GOFLAGS="-buildvcs=false"
 exec /usr/bin/python3 -B tests/integration/polyglot_test.py "${bin}/service/server/quorumd" \
-  "${grpcurl}" "${tools}/node_modules/.bin/buf"
+  "${grpcurl}" "${tools}/node_modules/.bin/buf" "${bin}/client/quorumctl/quorumctl"

@@ -57,13 +57,12 @@ base_port="$(pick_base_port)"
 
 # --- README.md, docs/start.md and the installation ---
 
-# Prints the commands, one on each line. They are the lines that are indented as code, except for
-# the Python program. Leaves out apt-get, because ./dev test has installed all packages and need not
-# be root, and ./dev test, because this script is a part of it.
+# Prints the commands, one on each line. They are the lines that are indented as code. Leaves out
+# apt-get, because ./dev test has installed all packages and need not be root, and ./dev test,
+# because this script is a part of it.
 readme_commands() {
   {
-    cat README.md
-    sed '/^    import grpc/,/^    print/d' docs/start.md
+    cat README.md docs/start.md
     sed -n '/^## Install$/,/^## /p' docs/operations/install.md
   } | sed '/^```/,//d' | sed -n 's/^    //p' |
     sed -e ':join' -e '/\\$/{N;s/\\\n */ /;bjoin' -e '}' |
@@ -79,10 +78,6 @@ here() {
   command="${command//127.0.0.1:7101/127.0.0.1:${base_port}}"
   command="${command//127.0.0.1:7102/127.0.0.1:$((base_port + 1))}"
   command="${command//.quorum\//${QUORUM_CLUSTER_DIR}/}"
-  # The Python program also contains addresses.
-  [[ "${command}" != sed* ]] || command+="; sed -i -e s/127.0.0.1:7101/127.0.0.1:${base_port}/ \
-    -e s/127.0.0.1:7102/127.0.0.1:$((base_port + 1))/ \
-    -e s/127.0.0.1:7103/127.0.0.1:$((base_port + 2))/ '${scratch}/controller.py'"
   command="${command/#.\/dev up/.\/dev up --base-port=${base_port}}"
   command="${command/#.\/dev kill N/.\/dev kill ${leader}}"
   command="${command/#.\/dev start N/.\/dev start ${leader}}"

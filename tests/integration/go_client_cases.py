@@ -5,6 +5,7 @@ import os
 import select
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -90,9 +91,10 @@ class Load:
 
 
 class Cases(unittest.TestCase):
-    """A subclass names the program."""
+    """A subclass names the programs."""
 
     quorumd: str
+    quorumctl: str
 
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -123,6 +125,14 @@ class Cases(unittest.TestCase):
 
     def test_module_passes_vet_and_its_tests(self) -> None:
         run("go vet ./... && go test -count=1 ./...", SOURCE, QUORUMD=self.quorumd)
+
+    def test_tutorial_and_the_controller_of_the_readme(self) -> None:
+        run("go mod download", Path(ROOT, "client", "examples", "go"))
+        programs = f"{self.quorumd} {self.quorumctl}"
+        run(f"{sys.executable} -B tests/integration/tutorial_test.py {programs}", ROOT)
+
+    def test_member_of_the_benchmark_compiles(self) -> None:
+        run("go vet ../../tests/bench/lead_member.go", SOURCE)
 
     def test_each_record_arrives_once_while_leaders_are_killed(self) -> None:
         cluster = self.enterContext(PatientCluster(self.quorumd, str(self.folder)))

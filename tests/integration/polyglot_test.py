@@ -2,7 +2,7 @@
 whose voters change. The commands of client/examples/README.md build the programs. Also tests them
 with TLS, and the Go module, the generated stubs, grpcurl and `buf curl`.
 
-usage: polyglot_test.py QUORUMD GRPCURL BUF
+usage: polyglot_test.py QUORUMD GRPCURL BUF QUORUMCTL
 """
 
 import concurrent.futures
@@ -30,7 +30,7 @@ from local_cluster import WAIT_SECONDS, LocalCluster
 from python_client_cases import PythonClientTest  # noqa: F401 (case_report runs it)
 from secure_cluster import SecureCluster
 
-QUORUMD, GRPCURL, BUF = (os.path.abspath(path) for path in sys.argv[1:4])
+QUORUMD, GRPCURL, BUF, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:5])
 ROOT = generated_stubs.ROOT
 # The time limit of one build, without a cache and on a busy machine.
 BUILD_SECONDS = 600
@@ -353,7 +353,7 @@ class StubsTest(unittest.TestCase):
 
 
 class GoModuleTest(go_client_cases.Cases):
-    quorumd, cluster = QUORUMD, CLUSTER
+    quorumd, quorumctl = QUORUMD, QUORUMCTL
 
     def test_service_config_is_the_one_of_all_languages(self):
         copy = os.path.join(ROOT, "client", "go", "service_config.json")

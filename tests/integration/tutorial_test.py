@@ -1,0 +1,76 @@
+"""Runs docs/tutorial.md as it is written, and the controller of the README. The test has a network
+of its own, so Go's modules must be downloaded already.
+
+usage: tutorial_test.py QUORUMD QUORUMCTL
+"""
+
+import os
+import re
+import shlex
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import operations_document
+from generated_stubs import ROOT
+from operations_document import Block, Shell
+
+PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:3]]
+SECTIONS = operations_document.sections("../tutorial.md")
+PLAIN, SECURED = "Start a node", "Or use a secured cluster"
+
+
+def stripped(text: str) -> str:
+    return "\n".join(line.strip() for line in text.splitlines())
+
+
+class TutorialTest(unittest.TestCase):
+    def shell(self) -> Shell:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        shell = self.enterContext(Shell(folder, PROGRAMS))
+        shell.run(Block(f"export TMPDIR={folder}; cd {shlex.quote(ROOT)}", []))
+        return shell
+
+    def follow(self, cluster: list[Block]) -> None:
+        shell, printed = self.shell(), ""
+        for title, blocks in (SECTIONS | {PLAIN: cluster, SECURED: []}).items():
+            if title == "Stop":
+                # The audit would also pass if nothing had been decided.
+                self.assertRegex(printed, r"decided once: [1-9]")
+            for block in blocks:
+                printed = shell.run(block)
+
+    def test_with_one_node(self) -> None:
+        self.follow(SECTIONS[PLAIN])
+
+    def test_with_a_secured_cluster(self) -> None:
+        founding = operations_document.sections("security.md")["Ten commands to a secured cluster"]
+        self.follow(founding[:1] + SECTIONS[SECURED])
+
+    def test_quoted_code_is_that_of_the_programs(self) -> None:
+        for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler")):
+            source = Path(ROOT, "client/examples/go", program, "main.go").read_text()
+            quotes = re.findall(r"(?s)```go\n(.*?)```", Path(ROOT, page).read_text())
+            self.assertTrue(quotes)
+            for quote in quotes:
+                self.assertIn(stripped(quote), stripped(source))
+
+    def test_the_controller_of_the_readme_makes_only_the_missing_decisions(self) -> None:
+        printed = self.shell().run(Block("""
+            go build -C client/examples/go -o $TMPDIR/lead ./lead
+            quorumd dev --listen-address=127.0.0.1:7111 &
+            export QUORUM_BOOTSTRAP=127.0.0.1:7111
+            until quorumctl topic create orders --partitions=2; do sleep 0.1; done
+            quorumctl append orders:0 --key=k earlier
+            $TMPDIR/lead $QUORUM_BOOTSTRAP & controller=$!
+            quorumctl tail orders:1 --from=earliest --max=1
+            kill $controller && wait $controller
+            echo records $(quorumctl tail orders:0 --from=earliest --until-end | wc -l)
+        """, []))
+        self.assertIn("records 1\n", printed)
+
+
+if __name__ == "__main__":
+    operations_document.enter_namespaces()
+    unittest.main(argv=sys.argv[:1] + sys.argv[3:])
