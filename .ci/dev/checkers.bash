@@ -70,39 +70,77 @@ check_go() {
   return "${code}"
 }
 
-# clang_tidy_file FILE [HEADER]: checks a file, and the header that it includes. That takes as long
-# as compiling, so a text that has passed on this machine is not checked again.
-clang_tidy_file() {
-  local passed output
-  passed="${QUORUM_TOOLS}/clang-tidy-passed/$(
-    { clang-tidy --version && cat .clang-tidy "$@"; } | sha256sum | cut -c1-32
+# A subject of clang-tidy is a source, a header, or both with a comma between them. Prints the file
+# that tells that this text has passed on this machine.
+clang_tidy_stamp() {
+  local files
+  IFS=, read -ra files <<<"$1"
+  echo "${QUORUM_TOOLS}/clang-tidy-passed/$(
+    { echo "${CLANG_TIDY_VERSION}" && cat .clang-tidy "${files[@]}"; } | sha256sum | cut -c1-32
   )"
-  [[ ! -e "${passed}" ]] || return 0
+}
+
+# clang_tidy_run FILE SUBJECT...: checks a file that holds the subjects, and stamps them if it passes.
+clang_tidy_run() {
+  local file="$1" output generated subject
+  shift
   # The build reports the compiler's warnings, which are wrong for a header that is read alone.
-  local flags=(--quiet -p . --extra-arg=-w "--header-filter=(^|/)${2:-$1}\$")
-  # A header has no command of its own. It gets that of any source nearby, which may use no schema.
-  local generated
+  local flags=(--quiet -p . --config-file=.clang-tidy --extra-arg=-w --extra-arg=-iquote.
+    "--header-filter=(^|/)($(tr ' ,' '||' <<<"$*"))\$")
+  # A header or a unit gets the command of any source nearby, which may use no schema.
   while read -r generated; do
     flags+=("--extra-arg=-isystem${generated}")
   done < <(grep -o '/[^" ]*/bazel-out/[^" ]*/generated' compile_commands.json | sort -u)
-  if ! output="$(clang-tidy "${flags[@]}" "$1" 2>&1)"; then
+  if ! output="$(clang-tidy "${flags[@]}" "${file}" 2>&1)"; then
     printf '%s\n' "${output}"
     return 1
   fi
-  mkdir -p "${passed%/*}" && touch "${passed}"
+  for subject in "$@"; do touch "$(clang_tidy_stamp "${subject}")"; done
+}
+
+# Checks subjects of one folder. Their headers take most of the time, so they are joined as in
+# third_party/units.bzl. If that unit fails, each subject is checked alone, for the true lines.
+clang_tidy_subjects() {
+  local subject file scratch unit code=0
+  if (($# > 1)); then
+    scratch="$(mktemp -d)"
+    unit="${scratch}/${1%%.*}.cc"
+    mkdir -p "${unit%/*}"
+    for subject in "$@"; do
+      file="${subject%,*}"
+      case "${file}" in
+        *.h) echo "#include \"${file}\"" ;;
+        *_test.cc) sed "s/^namespace {$/namespace $(basename "${file}" .cc) {/" "${file}" ;;
+        *) cat "${file}" ;;
+      esac
+    done >"${unit}"
+    clang_tidy_run "${unit}" "$@" >/dev/null || code=1
+    rm -rf "${scratch}"
+    ((code != 0)) || return 0
+  fi
+  code=0
+  for subject in "$@"; do clang_tidy_run "${subject%,*}" "${subject}" || code=1; done
+  return "${code}"
 }
 
 check_clang_tidy() {
-  local file
+  local file subject group
+  local -A groups=()
   .ci/dev/compile-commands.sh || return 1
-  export QUORUM_TOOLS
-  export -f clang_tidy_file
-  # A new header is checked with its new source. Without one, it is checked alone.
+  CLANG_TIDY_VERSION="$(clang-tidy --version)"
+  export QUORUM_TOOLS CLANG_TIDY_VERSION
+  export -f clang_tidy_stamp clang_tidy_run clang_tidy_subjects
+  mkdir -p "${QUORUM_TOOLS}/clang-tidy-passed"
   for file in "$@"; do
-    if [[ "${file}" == *.cc && " $* " == *" ${file%.cc}.h "* ]]; then
-      echo "${file} ${file%.cc}.h"
-    elif [[ "${file}" == *.cc || " $* " != *" ${file%.h}.cc "* ]]; then
-      echo "${file}"
-    fi
-  done | xargs -P "$(nproc)" -L 1 bash -c 'clang_tidy_file "$@"' clang_tidy_file
+    # A new header is checked with its new source.
+    [[ "${file}" == *.cc || " $* " != *" ${file%.h}.cc "* ]] || continue
+    subject="${file}"
+    [[ "${file}" == *.h || " $* " != *" ${file%.cc}.h "* ]] || subject+=",${file%.cc}.h"
+    [[ ! -e "$(clang_tidy_stamp "${subject}")" ]] || continue
+    group="$(dirname "${file}")"
+    ! grep -qE '^(int main|extern "C")' "${file}" || group="${file}"
+    groups["${group}"]+=" ${subject}"
+  done
+  for group in "${groups[@]}"; do xargs -n 16 <<<"${group}"; done |
+    xargs -r -P "$(nproc)" -L 1 bash -c 'clang_tidy_subjects "$@"' clang_tidy_subjects
 }

@@ -69,10 +69,21 @@ class CheckersTest(TreeCase):
         bad = 'package a\n\nimport "fmt"\n\nfunc f() { fmt.Printf("%d", "text") }\n'
         self.check("check_go new.go", "new.go", "package a\n", bad, "Printf format %d", "U1000")
 
-    def test_clang_tidy_reads_a_header_with_its_source_and_alone(self):
+    def fake_compile_commands(self):
         (self.tree / ".ci/dev/compile-commands.sh").write_text("#!/bin/bash\n")
         command = {"directory": str(self.tree), "file": "a.cc", "command": "clang++ -c a.cc"}
         (self.tree / "compile_commands.json").write_text(json.dumps([command]))
+
+    def test_clang_tidy_names_the_file_of_a_finding_in_a_unit(self):
+        self.fake_compile_commands()
+        for name in ("b.cc", "b.h"):
+            # a.cc changes each time, because a text that has passed joins no unit.
+            (self.tree / "a.cc").write_text(f"// {self.tree} {name}\n")
+            self.check(f"echo // >>a.cc; check_clang_tidy a.cc {name}", name, "int* F();\n",
+                       "inline int* F() { return 0; }\n", f"{name}:1:", "modernize-use-nullptr")
+
+    def test_clang_tidy_reads_a_header_with_its_source_and_alone(self):
+        self.fake_compile_commands()
         (self.tree / "a.cc").write_text('#include "a.h"\n')
         for files in ("a.cc a.h", "a.h"):
             self.check(f"check_clang_tidy {files}", "a.h", "#pragma once\nint* F();\n",
