@@ -231,8 +231,8 @@ class OperationsTest(unittest.TestCase):
             named = re.findall(r"`--([a-z-]+)", read(document))
             if document == "docs/reference.md":
                 # This page has the flags of quorumctl too.
-                client = "".join(read(f"client/quorumctl/definitions{end}.cc")
-                                 for end in ("", "_security"))
+                client = "".join(read(path) for path in files()
+                                 if path.startswith("client/quorumctl/definitions"))
                 named = [name for name in named if f'"--{name}"' not in client]
             self.assertLessEqual({name.replace("-", "_") for name in named}, flags, document)
 
