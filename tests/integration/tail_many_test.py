@@ -4,7 +4,9 @@ usage: tail_many_test.py QUORUMD MANY_READER
 """
 
 import collections
+import itertools
 import queue
+import re
 import subprocess
 import sys
 import unittest
@@ -14,7 +16,7 @@ from typing import Any
 
 import case_report
 from gate_support import Outcome, alter_access, call, end_of, grant, must, new_folder, open_stream
-from local_cluster import WAIT_SECONDS, wait_until
+from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from secure_cluster import SecureCluster
 
 QUORUMD, MANY_READER = sys.argv[1:3]
@@ -325,6 +327,30 @@ class TailManyTest(unittest.TestCase):
         self.cluster.leader("copied", 0)
         self.append("copied", b"after")
         staying.until(lambda: staying.values(1) == [b"before", b"after"])
+
+
+class SmallNode(LocalCluster):
+    def serve_flags(self, node: int) -> list[str]:
+        return [*super().serve_flags(node), f"--memory-max={64 * MIB}"]
+
+
+class MemoryTest(unittest.TestCase):
+    def test_refusals_that_nobody_reads_cannot_fill_the_memory(self) -> None:
+        """The readers' quarter has 16 MiB, and a stream alone may keep 32 MiB of refusals."""
+        cluster = self.enterContext(SmallNode(QUORUMD, new_folder(), nodes=1))
+        cluster.start()
+        channel = self.enterContext(cluster.channel(1))
+
+        def metric(pattern: str) -> float:
+            page = must(channel, "DescribeNode", with_details=True).details.metrics
+            return sum(map(float, re.findall(rf"^quorum_call_{pattern}\S* (\S+)$", page, re.M)))
+
+        request = {"add": [{"id": 1, "tail": {"topic": "x" * 256}}] * 2000}
+        unread = self.enterContext(cluster.channel(1))
+        stream = open_stream(unread, "TailMany", itertools.repeat(request))
+        wait_until("the stream is ended", lambda: metric("errors_total.*THROTTLED"), pause=0.2)
+        self.assertIn("memory", end_of(stream).message)
+        wait_until("the memory is free", lambda: metric('memory_bytes.use="records"') == 0)
 
 
 if __name__ == "__main__":
