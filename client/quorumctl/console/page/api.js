@@ -9,7 +9,7 @@
  * @property {Topic[]} [topics] Absent if the partitions could not be read.
  * @property {Move[]} moves The first of them.
  * @property {number} moveCount
- * @property {string} connection The options that lead a command to this cluster, each after a blank.
+ * @property {string} connection The options that name this cluster, each after a blank.
  *
  * @typedef {object} Cluster DescribeClusterResponse.
  * @property {string} clusterId

@@ -33,11 +33,13 @@ function pathsOf(line, x, top, filled) {
     else runs.at(-1)?.push([x(sample.time).toFixed(2), (100 - (100 * value) / top).toFixed(2)]);
   }
   const drawn = runs.filter((run) => run.length > 0);
-  // A run of one sample shows as a dot, because of its round ends.
-  const stroke = drawn.map((run) => `M${run.join('L')}h0`).join('');
+  const stroke = drawn.map((run) => `M${run.join('L')}`).join('');
+  // A line without a length shows as a dot, because of its round ends.
+  const points = drawn.filter((run) => run.length === 1).map((run) => `M${run[0]}h0`).join('');
   const area = drawn.map((run) => `M${run[0][0]},100L${run.join('L')}V100z`).join('');
   const style = `color: var(${line.colour})`;
-  return [make('path.area', { d: filled ? area : '', style }), make('path', { d: stroke, style })];
+  return [make('path.area', { d: filled ? area : '', style }), make('path', { d: stroke, style }),
+    make('path.points', { d: points, style })];
 }
 
 /** @type {(chart: Chart, chosen: Sample, start: number, span: number) => Element} */
@@ -62,6 +64,7 @@ function chartOf({ title, note, show, lines }, chosen, start, span) {
     make(lines.length > 2 ? 'div.figures.many' : 'div.figures', {}, figures),
     make('div.plot', {},
       make('div.scale', {}, [top, top / 2].map((y) => make('span', {}, peak > 0 && show(y)))),
+      make('p.idle', {}, peak === 0 && 'Nothing was measured in this time.'),
       make('svg', box,
         [0, 50, 100].map((y) => make('line', { x1: 0, x2: 100, y1: y, y2: y })),
         lines.flatMap((line) => pathsOf(line, x, top, lines.length <= 2)),

@@ -42,7 +42,8 @@ export function make(selector, attributes = {}, ...children) {
 /** @type {(old: Element, wanted: Element) => void} */
 function update(old, wanted) {
   for (const name of old.getAttributeNames()) {
-    if (!wanted.hasAttribute(name)) old.removeAttribute(name);
+    // The user sets `open`.
+    if (name !== 'open' && !wanted.hasAttribute(name)) old.removeAttribute(name);
   }
   for (const { name, value } of wanted.attributes) {
     if (old.getAttribute(name) !== value) setAttribute(old, name, value);
@@ -110,14 +111,16 @@ export function table(titles, rows) {
 
 let connection = '';
 
-/** @param {string} options Each command ends with these. */
+/** @param {string} options Each command of quorumctl ends with these. */
 export function setConnection(options) {
   connection = options;
 }
 
 /** @param {string} words Of a command. It gets a button that copies it. */
 export function command(words) {
-  const text = words + connection;
-  return make('div.command', {}, make('code', {}, words, make('span.options', {}, connection)),
+  const options = words.startsWith('quorumctl ') ? connection : '';
+  const text = words + options;
+  return make('div.command', {},
+    make('code', { title: text }, words, options && make('span.options', {}, options)),
     make('button', { 'type': 'button', 'data-copy': text, 'aria-label': `Copy ${text}` }, 'Copy'));
 }

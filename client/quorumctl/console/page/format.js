@@ -72,5 +72,6 @@ export const STATES = {
   'alarm': { words: 'alarm', tone: 'warn' },
   'moving': { words: 'moving', tone: 'info' },
   'behind': { words: 'behind', tone: 'warn' },
+  'unknown': { words: 'unknown', tone: 'plain' },
   'well': { words: 'well', tone: 'good' },
 };

@@ -53,9 +53,8 @@ function showState(state) {
   showProblems(findings);
   showNodes(state);
   showMoves(state);
-  // The last map stays if the partitions could not be read.
-  shownAt.set('#partitions', topics ? Date.now() : 0);
-  if (topics) showMap(topics);
+  showMap(topics);
+  followAddress();
 }
 
 async function loadState() {
@@ -111,6 +110,13 @@ const partitionPoller = new Poller(loadPartition);
 const ownersPoller = new Poller(loadOwners);
 const pollers = [new Poller(loadState), partitionPoller, ownersPoller];
 
+function resume() {
+  if (document.hidden || Poller.paused) return;
+  // A new topic of the same name may have other records at the same offsets.
+  chosen.recordsOf = '';
+  for (const poller of pollers) poller.run();
+}
+
 // The name goes into commands that people copy, so an address cannot bring in other characters.
 function followAddress() {
   const [, name, topic, index] = location.hash.match(/^#(([\w.-]+):(\d{1,9}))$/) ?? [];
@@ -141,7 +147,7 @@ async function press(button) {
   } else if (button.id === 'pause') {
     Poller.paused = !Poller.paused;
     button.ariaPressed = `${Poller.paused}`;
-    if (!Poller.paused) pollers.forEach((poller) => poller.run());
+    resume();
     showAge();
   } else if (group !== undefined) {
     chosen.group = group;
@@ -157,13 +163,10 @@ addEventListener('click', ({ target }) => {
   if (target instanceof HTMLAnchorElement) part('#partition').scrollIntoView({ block: 'nearest' });
 });
 addEventListener('hashchange', followAddress);
-document.addEventListener('visibilitychange', () => {
-  if (!document.hidden && !Poller.paused) pollers.forEach((poller) => poller.run());
-});
+document.addEventListener('visibilitychange', resume);
 const prefersDark = matchMedia('(prefers-color-scheme: dark)');
 prefersDark.addEventListener('change', () => setTheme(prefersDark.matches));
 setTheme(prefersDark.matches);
 setInterval(showAge, 1000);
 showAge();
-followAddress();
 pollers[0].run();

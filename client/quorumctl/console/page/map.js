@@ -106,7 +106,8 @@ function showLegend() {
   });
   const shown = counted(new Set(layout.cells.map((cell) => cell.topic)).size, 'topic');
   if (entries.length > 0) fill(part('#legend'), entries, make('span.hint', {}, shown));
-  else fill(part('#legend'), filter.value && empty('No topic has this name.'));
+  else if (topics.length > 0) fill(part('#legend'), empty('No topic has this name.'));
+  else fill(part('#legend'), empty('The partitions are not known yet.'));
 }
 
 const chosenIndex = () => layout.cells.findIndex(
@@ -143,8 +144,13 @@ export function drawMap() {
   placeCursor();
 }
 
-/** @param {Topic[]} all The topics of the system come last. */
-export function showMap(all) {
+/** @type {(topic: Topic) => Topic} */
+const asUnknown = ({ name, states }) =>
+  ({ name, states: states.map(() => 'unknown'), leaders: states.map(() => 0) });
+
+/** @param {Topic[]} all Absent if the partitions could not be read. */
+export function showMap(all = topics.map(asUnknown)) {
+  // The topics of the system come last.
   topics = [...all].sort((a, b) => +a.name.startsWith('__') - +b.name.startsWith('__'));
   drawMap();
   if (!location.hash && layout.cells.length > 0) choose(layout.cells[0]);

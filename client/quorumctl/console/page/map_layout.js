@@ -13,7 +13,7 @@ const BLOCK_GAP = 18;
 // The cells shrink until they fit into about this height.
 const HEIGHT_WANTED = 440;
 const PITCH_MIN = 4;
-const PITCH_MAX = 22;
+const PITCH_MAX = 18;
 
 /**
  * @param {Topic[]} topics

@@ -5,7 +5,7 @@ import { UNKNOWN, bytes, duration, whole } from './format.js';
 import { percentile } from './history.js';
 import { toneOf } from './problems.js';
 
-/** @import { ClusterNode, Disk, Report, State } from './api.js' */
+/** @import { ClusterNode, Disk, Finding, Report, State } from './api.js' */
 
 /** @type {(node: ClusterNode, report?: Report) => Element} */
 function stateOf(node, report) {
@@ -43,35 +43,50 @@ function certificateOf({ certificates, time }) {
   return left > 0 ? `${duration(left)} left` : 'ended';
 }
 
-/** @param {Report} report */
-function factsOf(report) {
+/** @type {(report: Report, findings: Finding[]) => Element[]} The findings are about this node. */
+function factsOf(report, findings) {
+  /** @type {(check: string, text: string) => Element} */
+  const marked = (check, text) => {
+    const finding = findings.find((other) => other.check === check);
+    return make(finding ? `span.marked.${toneOf(finding)}` : 'span', {}, text);
+  };
   const syncs = report.disk?.recentSyncTimes;
-  const sync = syncs && percentile(syncs.boundSeconds, syncs.counts.map(Number), 0.5);
+  // The check of the syncs judges the same share.
+  const sync = syncs && percentile(syncs.boundSeconds, syncs.counts.map(Number), 0.75);
   return [
-    fact('Median sync', sync === undefined ? UNKNOWN : duration(sync)),
+    fact('Recent syncs', marked('syncs', sync === undefined ? UNKNOWN : duration(sync))),
     linksOf(report),
-    fact('Certificate', report.certificates.length > 0 ? certificateOf(report) : 'no TLS'),
+    fact('Certificate',
+      marked('certificates', report.certificates.length > 0 ? certificateOf(report) : 'no TLS')),
   ];
+}
+
+/** @param {string[]} reasons */
+function reasonsOf(reasons) {
+  return reasons.length > 0 && make('details', {}, make('summary', {}, 'Why it is not ready'),
+    reasons.map((reason) => make('p.hint', {}, reason)));
 }
 
 /** @type {(node: ClusterNode, state: State) => Element} */
 function cardOf(node, state) {
   const { report, error } = state.nodes.find((other) => other.nodeId === node.nodeId) ?? {};
-  const worst = state.findings.find(({ nodeIds }) => nodeIds.includes(node.nodeId));
+  const findings = state.findings.filter(({ nodeIds }) => nodeIds.includes(node.nodeId));
+  const tone = findings.length > 0 ? toneOf(findings[0]) : '';
   const rack = node.rack && `rack ${node.rack}`;
   const { address } = node.endpoints.find(({ listener }) => listener !== 'peer') ?? {};
-  return make(`article.card.${worst ? toneOf(worst) : ''}`, { 'data-node': node.nodeId },
+  return make(`article.card.${tone}`, { 'data-node': node.nodeId },
     make('div.heading', {},
       make('h2', {}, nodeDot(node.nodeId), `Node ${node.nodeId}`),
-      node.nodeId === state.cluster.controllerId && badge('plain', 'controller'),
+      node.nodeId === state.cluster.controllerId && (report || node.live) &&
+        badge('plain', 'controller'),
       stateOf(node, report)),
     make('p.hint', {}, [rack, address, node.softwareVersion].filter(Boolean).join(' · ')),
     report
       ? [diskOf(report.disk), make('dl', {},
         fact('Leads', `${whole(report.leadingReplicaCount)} of ${whole(node.replicaCount)}`),
-        factsOf(report))]
+        factsOf(report, findings))]
       : make('p.empty', {}, error),
-    report?.notReadyReasons.map((reason) => make('p.hint', {}, reason)));
+    report && reasonsOf(report.notReadyReasons));
 }
 
 /** @param {State} state */

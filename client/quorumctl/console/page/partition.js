@@ -5,6 +5,9 @@ import { STATES, UNKNOWN, bytes, duration, enumWords, whole } from './format.js'
 
 /** @import { Answer, Partition, Quorum, Replica } from './api.js' */
 
+/** @type {Record<string, string>} */
+const IMAGE_WORDS = { IMAGE_KIND_FOLD: 'compacted', IMAGE_KIND_UPLOAD: 'snapshot' };
+
 /** @type {(replica: Replica, quorum: Quorum) => import('./dom.js').Child[]} */
 function rowOf(replica, quorum) {
   const { nodeId, logEndOffset: end, lastFetchAge: age } = replica;
@@ -28,32 +31,34 @@ function rowOf(replica, quorum) {
 /** @param {Quorum} quorum */
 function imageOf({ image }) {
   if (!image || image.kind === 'IMAGE_KIND_EMPTY') return 'none';
-  const kind = enumWords(image.kind, 'IMAGE_KIND_');
+  const kind = IMAGE_WORDS[image.kind] ?? enumWords(image.kind, 'IMAGE_KIND_');
   return `${kind} below ${whole(image.endOffset)}, ${bytes(Number(image.size))}`;
 }
 
 /** @type {(name: string, partition: Partition) => import('./dom.js').Child[]} */
 function bodyOf(name, { state, quorum }) {
   const replicas = [...quorum.currentVoters, ...quorum.observers];
-  const target = quorum.targetReplicas.map((replica) => replica.nodeId).join(', ');
+  const ids = quorum.targetReplicas.map((replica) => replica.nodeId);
+  const target = ids.length > 0 ? `node${ids.length > 1 ? 's' : ''} ${ids.join(', ')}` : '';
   const leaderless = state === 'leaderless';
   return [
     leaderless && make('p.notice.bad', {}, replicas.length > 0
       ? 'No leader answers. These figures are from one replica, and may be old.'
-      : `No leader answers. ${target && `The partition is assigned to the nodes ${target}.`}`),
+      : `No leader answers. ${target && `Its replicas are on ${target}.`}`),
     quorum.alarm && make('p.notice.warn', {}, quorum.alarm),
-    quorum.moving && make('p.notice.info', {}, `It moves to the nodes ${target}`,
+    quorum.moving && make('p.notice.info', {}, `It moves to ${target}`,
       quorum.moveReason && ` because ${quorum.moveReason}`,
       quorum.planWait && `: ${quorum.planWait.text}`, '.'),
     make('dl', {},
       fact('Start', whole(quorum.logStartOffset)),
       fact('High watermark', whole(quorum.highWatermark)),
       fact('Epoch', whole(quorum.leaderEpoch)),
-      fact('Image', imageOf(quorum))),
+      fact('Image', replicas.length > 0 ? imageOf(quorum) : UNKNOWN)),
     replicas.length > 0 && table(['Node', 'Role', 'State', '#Log end', '#Lag', '#Last fetch'],
       replicas.map((replica) => rowOf(replica, quorum))),
-    state !== 'well' &&
-      command(`quorumctl quorum describe ${name}${leaderless ? ' --stale-ok' : ''}`),
+    state !== 'well' && command(replicas.length > 0
+      ? `quorumctl quorum describe ${name}${leaderless ? ' --stale-ok' : ''}`
+      : `quorumctl topic describe ${name.split(':')[0]}`),
   ];
 }
 

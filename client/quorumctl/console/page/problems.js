@@ -19,9 +19,9 @@ function rowOf(finding) {
     badge(toneOf(finding), finding.severity),
     make('div', {},
       make('p.summary', {}, summary),
-      make('p.advice', {}, `${finding.advice}.`,
-        finding.heading && ` See “${finding.heading}” in troubleshooting.md.`)),
-    finding.command && command(finding.command));
+      make('p.advice', {}, `${finding.advice}.`)),
+    make('div.help', {}, finding.command && command(finding.command),
+      finding.heading && make('p.hint', {}, `troubleshooting.md: ${finding.heading}`)));
 }
 
 /** @param {Finding[]} findings */
