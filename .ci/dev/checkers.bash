@@ -41,6 +41,13 @@ check_eslint() {
     -- "$@"
 }
 
+# check_typescript FOLDER: checks the JSDoc types of the files that its tsconfig.json names.
+check_typescript() {
+  local modules
+  modules="$(.ci/dev/install_npm_tools.sh)/node_modules" || return 1
+  "${modules}/.bin/tsc" --project "$1"
+}
+
 # go_findings FILE COMMAND...: runs a checker on the package of a file, and keeps the findings about
 # that file. A file outside of a module is a program of its own, which uses client/go.
 go_findings() {

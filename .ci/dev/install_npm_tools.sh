@@ -1,6 +1,6 @@
 #!/bin/bash
-# Prints the folder with buf, buildifier and eslint, in the versions of .ci/package-lock.json. If
-# they are missing, installs them first.
+# Prints the folder with buf, buildifier, eslint and tsc, in the versions of .ci/package-lock.json.
+# If they are missing, installs them first.
 set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"

@@ -117,6 +117,7 @@ check_new_files() {
   check "mypy, the Python client" check_python_client
   check_new "go vet and staticcheck" check_go '\.go$' '\.pb\.go$'
   check_new eslint check_eslint '\.[cm]?js$'
+  check "tsc, the page of the console" check_typescript client/quorumctl/console
   check_new clang-tidy check_clang_tidy '\.(cc|h)$'
 }
 

@@ -54,7 +54,7 @@ packages() {
   # shellcheck disable=SC2207 # One word a package.
   "${fast}" || wanted+=($(npm_packages) $(grpcurl_packages))
   # shellcheck disable=SC2207 # One word a package.
-  "${fast}" || wanted+=($(checker_packages))
+  "${fast}" || wanted+=($(checker_packages) chromium)
   # Use a subshell, because ensure_packages ends the shell if a package is missing.
   (ensure_packages "${wanted[@]}")
 }
@@ -140,6 +140,12 @@ monitoring() {
   return "${code}"
 }
 
+# Drives the page of quorumctl console with headless Chromium.
+console() {
+  python_test tests/integration/console_test.py bazel-bin/service/server/quorumd \
+    bazel-bin/client/quorumctl/quorumctl
+}
+
 has_tests_tagged() {
   grep -rqs --include=BUILD.bazel "\"$1\"" tests
 }
@@ -207,6 +213,7 @@ if ((packages_code == 0)); then
   "${fast}" || ! has_tests_tagged integration || run_stage integration integration
   "${fast}" || run_stage "README, grpcurl" command_line
   "${fast}" || run_stage "alarms, dashboard" monitoring
+  "${fast}" || run_stage console console
   "${fast}" || run_stage "tarball, image, .deb" artefacts
 fi
 summary || exit $((packages_code == 2 ? 2 : 1))

@@ -157,6 +157,7 @@ if "${secure}"; then
   said="$(context set "${CONTEXT}" --bootstrap="$(bootstrap_list)" --tls-dir="${PKI_DIR}/admin")" &&
     echo "dev: quorumctl's ${said}"
 fi
+echo "dev: ./dev ctl console prints the address of a page that shows the cluster in a browser"
 if "${detach}"; then
   echo "dev: ./dev ctl topic create orders --partitions=3 --replicas=3"
   exit 0

@@ -63,6 +63,12 @@ class CheckersTest(TreeCase):
         self.check("check_eslint a.js", "a.js", "console.log(1);\n", "console.log(b);\n",
                    "no-undef")
 
+    def test_typescript(self):
+        (self.tree / "page").mkdir()
+        shutil.copy(ROOT / "client/quorumctl/console/tsconfig.json", self.tree)
+        self.check("check_typescript .", "page/a.js", "Math.abs(1);\n", "Math.abs('1');\n",
+                   "TS2345")
+
     def test_go_has_no_findings_in_the_old_file_of_a_package(self):
         (self.tree / "go.mod").write_text("module example.com/a\n\ngo 1.19\n")
         (self.tree / "old.go").write_text("package a\n\nfunc unused() {}\n")
