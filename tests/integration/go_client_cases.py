@@ -1,6 +1,7 @@
 """The cases of ./dev polyglot for the Go client: with real clusters, and outside the checkout."""
 
 import contextlib
+import functools
 import os
 import select
 import shutil
@@ -11,6 +12,8 @@ import time
 import unittest
 from collections.abc import Iterator
 from pathlib import Path
+
+import grpc
 
 from generated_stubs import ROOT
 from local_cluster import LocalCluster, wait_until
@@ -110,17 +113,26 @@ class Cases(unittest.TestCase):
                 process.kill()
 
     def check_log(self, cluster: LocalCluster, topic: str, partitions: int, records: int) -> None:
-        """Reads the log without the Go client."""
+        """Reads the log without the Go client. Each partition must have a record."""
         from quorum.v1 import log_pb2, log_pb2_grpc
 
+        def read(partition: int) -> list[tuple[bytes, bytes]] | None:
+            request = log_pb2.TailRequest(topic=topic, partition=partition, earliest=True,
+                                          until_high_watermark=True, linearizable=True)
+            try:
+                with cluster.channel(1) as channel:
+                    answers = log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=SECONDS)
+                    return [(record.key, record.value) for answer in answers
+                            for batch in answer.records.batches for record in batch.records]
+            except grpc.RpcError as error:
+                # A busy machine may cause an election at any time.
+                if error.code() != grpc.StatusCode.UNAVAILABLE:
+                    raise
+                return None
+
         found = []
-        with cluster.channel(1) as channel:
-            for partition in range(partitions):
-                request = log_pb2.TailRequest(topic=topic, partition=partition, earliest=True,
-                                              until_high_watermark=True, linearizable=True)
-                for answer in log_pb2_grpc.LogServiceStub(channel).Tail(request, timeout=SECONDS):
-                    found += [(record.key, record.value) for batch in answer.records.batches
-                              for record in batch.records]
+        for partition in range(partitions):
+            found += wait_until("the log is read", functools.partial(read, partition), SECONDS)
         self.assertEqual([len(found), len(set(found))], [records, records])
 
     def test_module_passes_vet_and_its_tests(self) -> None:
