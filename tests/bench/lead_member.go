@@ -13,6 +13,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -37,7 +38,17 @@ func create(nodes, topic string, partitions uint32, megabytes int) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	client := must(quorum.Connect(ctx, nodes))
-	must(0, client.CreateTopic(ctx, topic, &quorum.TopicOptions{Partitions: partitions, Replicas: 3}))
+	// The cluster may not count all its nodes yet, and a large topic may outlast one call.
+	for options := (&quorum.TopicOptions{Partitions: partitions, Replicas: 3}); ; {
+		err := client.CreateTopic(ctx, topic, options)
+		if err == nil || errors.Is(err, quorum.ErrTopicExists) {
+			break
+		}
+		if ctx.Err() != nil {
+			log.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
 	producer := must(client.Producer(ctx, topic, &quorum.ProducerOptions{Timeout: 3 * time.Minute}))
 	for partition := range partitions {
 		producer.Partition(partition).Send(ctx, quorum.Record{Key: []byte("k"), Value: []byte("v")})
