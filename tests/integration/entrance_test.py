@@ -42,6 +42,7 @@ REFLECTION = [
 APPEND = "/quorum.v1.LogService/Append"
 APPEND_BATCH = "/quorum.v1.LogService/AppendBatch"
 APPEND_STREAM = "/quorum.v1.LogService/AppendStream"
+TAIL_MANY = "/quorum.v1.LogService/TailMany"
 # It does not read its message.
 DESCRIBE_CALLER = "/quorum.v1.AdminService/DescribeCaller"
 MEMORY_MAX = 128 << 20
@@ -87,7 +88,11 @@ def call(channel, path, request):
     """Sends one request to a method of any kind. Returns the code and the first answer."""
     answers = channel.stream_stream(path)(iter([request]), timeout=WAIT_SECONDS)
     try:
-        return grpc.StatusCode.OK, next(answers, b"")
+        first = next(answers, b"")
+        # That stream begins with a progress, before the node has read a request.
+        if path == TAIL_MANY:
+            list(answers)
+        return grpc.StatusCode.OK, first
     except grpc.RpcError as error:
         return error.code(), error.details()
     finally:
