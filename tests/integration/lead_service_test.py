@@ -327,8 +327,10 @@ class PlainTest(GroupCase):
         channel = self.channel(self.home)
         for limit, joining in ((1000, lambda number: join(self.topic, f"m{number}")),
                                (100, lambda number: join(self.topic, name=f"g{number}"))):
-            for number in range(1, limit):
-                must(channel, "Lead", **joining(number))
+            for first in range(1, limit, 33):
+                streams = [open_stream(channel, "Lead", [joining(number)])
+                           for number in range(first, min(first + 33, limit))]
+                self.assertEqual({end_of(stream).reason for stream in streams}, {"OK"})
             refusal = call(self.channel(self.away), "Lead", **joining(limit))
             self.assertEqual((refusal.reason, refusal.metadata["limit"]),
                              ("GROUP_LIMIT_REACHED", str(limit)))
