@@ -22,7 +22,6 @@ import case_report
 import grpc
 from gate_support import (
     METHODS,
-    Outcome,
     alter_access,
     call,
     end_of,
@@ -85,6 +84,17 @@ class GroupCase(unittest.TestCase):
         with self.cluster.channel(next(iter(self.cluster.processes))) as channel:
             return must(channel, "DescribeOwners", topic=self.topic, **fields).owners
 
+    def kept_open(self, messages: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
+        """Sends the messages, and closes the sending side only at the end of the test."""
+        over = threading.Event()
+        self.addCleanup(over.set)
+
+        def send() -> Iterator[dict[str, Any]]:
+            yield from messages
+            over.wait()
+
+        return send()
+
     def await_shares(self, *members: StubMember, seconds: float = WAIT_SECONDS) -> None:
         def even() -> bool:
             shares = [list(member.owned) for member in members]
@@ -94,7 +104,7 @@ class GroupCase(unittest.TestCase):
 
         wait_until("the members own even shares", even, seconds)
 
-    def await_end(self, member: StubMember) -> Outcome:
+    def await_end(self, member: StubMember) -> Any:
         return wait_until("the stream ends", lambda: member.end)
 
     def await_disconnected(self, name: str) -> None:
@@ -238,8 +248,9 @@ class PlainTest(GroupCase):
         claim = {"partition": 0, "token": 1, "leader_epoch": 1}
         beyond = {**claim, "partition": 2}
         yield [], invalid, "join: is required"
-        for first in ({}, {"heartbeat": {}}, {"leave": {}}, {"closed": {}}):
-            yield [first], invalid, "join: must be the first"
+        yield [{}], invalid, "join: must be the first"
+        for kind in ("heartbeat", "leave", "closed"):
+            yield [{kind: {}}], invalid, "join: must be the first"
         yield [join("nowhere")], unknown, "no topic nowhere"
         yield [join("")], invalid, "join.topic"
         yield [join("__metadata")], "INTERNAL_TOPIC", "__metadata"
@@ -268,13 +279,11 @@ class PlainTest(GroupCase):
         self.create(2)
         good = self.member("good", self.away)
         self.await_shares(good)
-        over = threading.Event()
-        self.addCleanup(over.set)
         for node in (self.home, self.away):
             channel = self.channel(node)
             for messages, reason, text in self.bad_streams():
                 # The sending side stays open, because its end would end the stream with OK.
-                requests = itertools.chain(messages, iter(over.wait, True) if messages else ())
+                requests = self.kept_open(messages) if messages else messages
                 end = end_of(open_stream(channel, "Lead", requests))
                 self.assertEqual(end.reason, reason, f"{messages}: {end}")
                 self.assertIn(text, end.message)
@@ -295,14 +304,18 @@ class PlainTest(GroupCase):
         self.assertEqual((answer.WhichOneof("kind"), len(answer.joined.claims)), ("joined", 0))
         self.assert_undisturbed(good)
 
-    def test_a_member_that_never_reads_is_dropped_and_a_silent_stream_ends(self) -> None:
-        """Both take up to 10 s, so they share their time."""
+    def test_a_member_that_never_reads_a_missing_join_and_a_close_after_silence(self) -> None:
+        """Each takes about 10 s, so they share their time."""
         self.create()
+        quiet = self.member_by(lambda: self.cluster.channel(self.away), "m", name="quiet")
+        self.await_shares(quiet)
+        quiet.beats = False
+        self.assert_undisturbed(quiet)
         good = self.member("good", self.away)
         self.await_shares(good)
         over = threading.Event()
         self.addCleanup(over.set)
-        silent = open_stream(self.channel(self.away), "Lead", iter(over.wait, True))
+        silent = open_stream(self.channel(self.away), "Lead", self.kept_open([]))
         # With gRPC's own window, the client would take megabytes before it stops the node.
         options = [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 32)]
         channel = self.enterContext(
@@ -318,6 +331,12 @@ class PlainTest(GroupCase):
         self.assertIn("does not read", end.message)
         self.assertEqual(end_of(silent).reason, "REQUEST_TIMED_OUT")
         self.assert_undisturbed(good)
+        # After 10 s the node itself closes a connection that is cut, so this close proves nothing.
+        quiet.close()
+        wait_until("the close is seen", lambda: all(
+            each.disconnected for each in self.owners(name="quiet").members))
+        time.sleep(PAST_THE_GRACE)
+        self.assertEqual(self.owners(name="quiet").unowned, [])
 
     def test_the_limits_of_members_and_groups(self) -> None:
         # With this grace, a member stays after its stream has ended.

@@ -87,7 +87,8 @@ class StubMember:
     def _run(self) -> None:
         while True:
             joins = self.joins
-            self._outbox = outbox = queue.Queue()
+            self._outbox = queue.Queue()
+            outbox = self._outbox
             self.send(join={**self.first, "claims": list(map(holding_of, self.owned.values()))})
             with self.connect() as channel:
                 end = self._follow(open_lead(channel, self._messages(outbox)))
