@@ -116,9 +116,8 @@ class ConsoleTest(QuorumctlCase):
             self.fail(f"{selector} never shows {pattern}. The page: {self.page.text('body')}")
 
     def see_problem(self, check: str, words: str) -> None:
-        """The command must reach the same cluster. The tests of doctor check its verb."""
-        self.see(f"#problems [data-check={check}]",
-                 rf"(?i){words}.* quorumctl \w.* --tls-dir=\S+/admin Copy")
+        """The problem must have a command. The tests of doctor check which."""
+        self.see(f"#problems [data-check={check}]:has(.command code)", f"(?i){words}.* Copy")
 
     def choose(self, partition: str) -> None:
         self.page.run(f"location.hash = '{partition}'")
@@ -297,7 +296,8 @@ class ConsoleTest(QuorumctlCase):
         wait_until("the problem has a link", lambda: self.page.run(f"""{{
             const link = document.querySelector('#problems a[href="#{lost}"]');
             link?.click(); link !== null }}"""), PAGE_SECONDS, 0.2)
-        self.see("#partition", f"^{lost} no leader No leader answers.* topic describe single ")
+        self.see("#partition", f"^{lost} no leader No leader answers"
+                 r".* quorumctl topic describe single --tls-dir=\S+/admin Copy")
         # The leader keeps a live voter that the majority needs, so this move waits.
         self.insist(f"quorum alter orders:1 --nodes={first},{victim}")
         self.see("#moves", rf"orders:1 [\d,]{{5}} → {first},{victim} \w.* · \w")
@@ -327,17 +327,19 @@ class ConsoleTest(QuorumctlCase):
 
     def test_12_large_clusters_and_large_offsets(self) -> None:
         # The parts of the page get their data directly, since the console has ended.
-        for topics in (1, 10_000):
+        for topics in (1, 100, 10_000):
             self.page.run(f"""import('./map.js').then((map) => map.showMap(
                 Array.from({{length: {topics}}}, (_, t) => ({{
                   name: `t${{t}}`, leaders: Array(10000 / {topics}).fill(1),
                   states: Array.from({{length: 10000 / {topics}}},
-                                     (_, p) => t + p == 9876 ? 'leaderless' : 'well')}}))))""")
+                                     (_, p) => t * 10000 / {topics} + p == 9876
+                                       ? 'leaderless' : 'well')}}))))""")
             self.see("#legend", "^1 no leader 9,999 well")
             self.assertLess(self.page.run("document.querySelectorAll('#partitions *').length"), 50)
+            self.assertLess(self.page.run("document.querySelector('#map').offsetHeight"), 1000)
             self.page.run("document.querySelector('#map').focus()")
             self.page.press("Home", "n")
-            lost = "t0:9876" if topics == 1 else "t9876:0"
+            lost = "t{}:{}".format(*divmod(9876, 10_000 // topics))
             self.assertEqual(self.page.text("#partition h2"), lost)
             # The cell under the cursor is red, and a click there chooses it.
             x, y, (red, green, *_) = self.page.run("""{
@@ -351,6 +353,7 @@ class ConsoleTest(QuorumctlCase):
             self.assertEqual(self.page.text("#partition h2"), lost)
         self.page.run("import('./map.js').then((map) => map.showMap(undefined))")
         self.see("#legend", "^10,000 unknown")
+        self.assertNotIn("no leader", self.page.text("#map .tip:not([hidden])"))
         end = (1 << 62) - 1
         quorum = {"leaderId": 1, "highWatermark": str(end), "logEndOffset": str(end),
                   "currentVoters": [{"nodeId": 2, "logEndOffset": str(end - 1)}], "observers": [],

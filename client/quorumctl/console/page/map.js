@@ -21,6 +21,8 @@ let topics = [];
 let layout = { cells: [], labels: [], pitch: 0, height: 0 };
 /** @type {PartitionName | undefined} */
 let chosen;
+/** @type {[x: number, y: number] | undefined} */
+let pointer;
 
 const byLeader = () => part('#colouring input[value=leader]').matches(':checked');
 
@@ -121,6 +123,16 @@ function placeCursor() {
   cursor.style.cssText = `left: ${cell.x}px; top: ${cell.y}px; width: ${size}px; height: ${size}px`;
 }
 
+function placeTip() {
+  const cell = pointer && cellAt(layout, ...pointer);
+  tip.hidden = !cell;
+  canvas.style.cursor = cell ? 'pointer' : '';
+  if (!cell) return;
+  fill(tip, describe(cell));
+  const left = Math.max(0, Math.min(cell.x, map.clientWidth - tip.offsetWidth));
+  tip.style.cssText = `left: ${left}px; top: ${cell.y - tip.offsetHeight - 6}px`;
+}
+
 export function drawMap() {
   const style = getComputedStyle(map);
   const font = `500 12px ${style.fontFamily}`;
@@ -142,6 +154,7 @@ export function drawMap() {
   drawCells(style);
   showLegend();
   placeCursor();
+  placeTip();
 }
 
 /** @type {(topic: Topic) => Topic} */
@@ -187,16 +200,15 @@ canvas.addEventListener('click', (event) => {
 });
 
 canvas.addEventListener('pointermove', (event) => {
-  const cell = cellAt(layout, event.offsetX, event.offsetY);
-  tip.hidden = !cell;
-  canvas.style.cursor = cell ? 'pointer' : '';
-  if (!cell) return;
-  fill(tip, describe(cell));
-  const left = Math.max(0, Math.min(cell.x, map.clientWidth - tip.offsetWidth));
-  tip.style.cssText = `left: ${left}px; top: ${cell.y - tip.offsetHeight - 6}px`;
+  pointer = [event.offsetX, event.offsetY];
+  placeTip();
 });
 
-canvas.addEventListener('pointerleave', () => (tip.hidden = true));
+canvas.addEventListener('pointerleave', () => {
+  pointer = undefined;
+  placeTip();
+});
+
 filter.addEventListener('input', drawMap);
 part('#colouring').addEventListener('change', drawMap);
 addEventListener('resize', drawMap);

@@ -16,6 +16,16 @@ const PITCH_MIN = 4;
 const PITCH_MAX = 18;
 
 /**
+ * The cells in a row of a topic. Small cells form a block, because one thin row under each name
+ * would make the map several screens high.
+ * @type {(count: number, pitch: number, columns: number) => number}
+ */
+function rowOf(count, pitch, columns) {
+  if (pitch >= PITCH_MAX || count > 4 * columns) return count;
+  return Math.min(count, Math.ceil(2 * Math.sqrt(count)));
+}
+
+/**
  * @param {Topic[]} topics
  * @param {number} width
  * @param {(text: string) => number} widthOf
@@ -28,25 +38,26 @@ export function layOut(topics, width, widthOf) {
   const columns = Math.max(1, Math.floor(width / pitch));
   /** @type {Layout} */
   const layout = { cells: [], labels: [], pitch, height: 0 };
-  /** @type {(topic: Topic, x: number, y: number, first: number) => void} */
-  const place = (topic, x, y, first) => {
+  /** @type {(topic: Topic, x: number, y: number, first: number, row: number) => void} */
+  const place = (topic, x, y, first, row) => {
     for (let index = 0; index < topic.states.length; index++) {
-      const top = y + Math.floor((first + index) / columns) * pitch;
-      layout.cells.push({ topic, index, x: x + ((first + index) % columns) * pitch, y: top });
+      const top = y + Math.floor((first + index) / row) * pitch;
+      layout.cells.push({ topic, index, x: x + ((first + index) % row) * pitch, y: top });
       layout.height = Math.max(layout.height, top + pitch);
     }
   };
   if (topics.length > LABELLED_TOPICS_MAX) {
-    for (const topic of topics) place(topic, 0, 0, layout.cells.length);
+    for (const topic of topics) place(topic, 0, 0, layout.cells.length, columns);
     return layout;
   }
   let [x, y] = [0, 0];
   for (const topic of topics) {
     const named = Math.min(LABEL_WIDTH_MAX, Math.ceil(widthOf(topic.name)));
-    const wide = Math.max(named, Math.min(columns, topic.states.length) * pitch);
+    const row = Math.min(columns, rowOf(topic.states.length, pitch, columns));
+    const wide = Math.max(named, row * pitch);
     if (x > 0 && x + wide > width) [x, y] = [0, layout.height + BLOCK_GAP / 2];
     layout.labels.push({ text: topic.name, x, y, width: wide });
-    place(topic, x, y + LABEL_HEIGHT, 0);
+    place(topic, x, y + LABEL_HEIGHT, 0, row);
     x += wide + BLOCK_GAP;
   }
   return layout;
