@@ -76,6 +76,8 @@ class Group {
   // group_members.cc
   // Returns null if the join is refused.
   Member* Admit(const Join& join);
+  // Whether the join is from an instance that had the member's id before the present one.
+  bool WasReplacedBy(const Member& member, const Join& join) const;
   void TakeClaims(Member* member, const std::vector<Holding>& claims);
   void JudgeClaims(Member* member);
   void ReviewMembers();

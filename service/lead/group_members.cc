@@ -1,6 +1,7 @@
 // The life of a member: it joins with claims, is greeted, sends heartbeats, and goes.
 
 #include <algorithm>
+#include <tuple>
 
 #include "service/base/check.h"
 #include "service/base/plant.h"
@@ -13,6 +14,10 @@ namespace {
 constexpr size_t kReplacedMax = 8;
 // Heartbeats cause at most so many rounds in one of their intervals.
 constexpr int kRoundsPerHeartbeat = 10;
+
+bool IsOlder(const Holding& a, const Holding& b) {
+  return std::tie(a.leader_epoch, a.token) < std::tie(b.leader_epoch, b.token);
+}
 
 }  // namespace
 
@@ -57,15 +62,23 @@ Member* Group::Admit(const Join& join) {
     EndStreamOf(member, EndStream::Reason::kSuperseded);
     return member;
   }
-  if (std::count(member->replaced.begin(), member->replaced.end(), join.instance) > 0) {
-    return refuse(EndStream::Reason::kReplaced);
-  }
+  if (WasReplacedBy(*member, join)) return refuse(EndStream::Reason::kReplaced);
   for (const uint32_t partition : std::set(member->owns)) Take(partition);
   EndStreamOf(member, EndStream::Reason::kReplaced);
   member->replaced.push_back(std::exchange(member->instance, join.instance));
   if (member->replaced.size() > kReplacedMax) member->replaced.pop_front();
   member->claims_until = kNever;
   return member;
+}
+
+bool Group::WasReplacedBy(const Member& member, const Join& join) const {
+  if (std::count(member.replaced.begin(), member.replaced.end(), join.instance) > 0) return true;
+  // An earlier coordinator may have seen the replacement. Then the grants show who came later.
+  return std::any_of(join.claims.begin(), join.claims.end(), [&](const Holding& claim) {
+    const auto waiting = member.claims.find(claim.partition);
+    if (waiting != member.claims.end()) return IsOlder(claim, waiting->second.holding);
+    return member.owns.count(claim.partition) > 0 && IsOlder(claim, HoldingOf(claim.partition));
+  });
 }
 
 void Group::TakeClaims(Member* member, const std::vector<Holding>& claims) {
@@ -107,6 +120,12 @@ void Group::ReviewMembers() {
   review_at_ = kNever;
   for (auto next = members_.begin(); next != members_.end();) {
     Member* member = &(next++)->second;
+    // A coordinator that wakes so late was paused, and heartbeats may wait in its sockets. The
+    // round alone gives them no time if partition 0 has one voter.
+    const Duration beat = commons_->settings.heartbeat_interval();
+    if (!member->expiry.noticed() && now() > member->expiry.at() + beat) {
+      member->expiry = ProvedMoment(now() + beat);
+    }
     if (member->expiry.Passed(now(), &commons_->proofs)) {
       Remove(member, EndStream::Reason::kExpired);
       continue;

@@ -53,6 +53,8 @@ class ProvedMoment {
   explicit ProvedMoment(MonoTime at) : at_(at), round_(std::nullopt) {}
 
   MonoTime at() const { return at_; }
+  // Whether Passed has seen that the time has come.
+  bool noticed() const { return round_.has_value(); }
 
   // Asks for the round when the time has come.
   bool Passed(MonoTime now, Proofs* proofs) {

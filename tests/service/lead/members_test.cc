@@ -78,12 +78,27 @@ TEST(MembersTest, APausedCoordinatorEvictsNobodyWhoseHeartbeatWaits) {
   Stage stage(2);
   const std::vector<Actor*> m = stage.StartMany(2);
   stage.holds_rounds = true;
-  stage.Jump(seconds(60));
+  stage.Jump(seconds(10));
   stage.Do(TimePassed{});
   stage.Do(Heartbeat{m[0]->stream, 99});
   EXPECT_EQ(m[1]->ended, std::nullopt);
   stage.holds_rounds = false;
   stage.Resume();
+  EXPECT_THAT(m[0]->owns, SizeIs(2));
+  EXPECT_EQ(m[0]->losses, 0);
+}
+
+TEST(MembersTest, AfterALongPauseHeartbeatsGetTimeEvenIfRoundsTakeNone) {
+  Stage stage(2);
+  const std::vector<Actor*> m = stage.StartMany(2);
+  m[1]->beats = false;
+  stage.Jump(seconds(60));
+  stage.Do(TimePassed{});
+  EXPECT_EQ(m[0]->ended, std::nullopt);
+  m[0]->beats = false;
+  stage.Do(Heartbeat{m[0]->stream, 99});
+  stage.Pass(seconds(1));
+  EXPECT_EQ(m[1]->ended, Reason::kExpired);
   EXPECT_THAT(m[0]->owns, SizeIs(2));
   EXPECT_EQ(m[0]->losses, 0);
 }
@@ -136,6 +151,22 @@ TEST(MembersTest, ANewInstanceInheritsAndTheOldOneCannotReturn) {
   EXPECT_EQ(m[0]->ended, Reason::kReplaced);
   EXPECT_TRUE(heir.joined);
   EXPECT_EQ(stage.writes, 6);
+}
+
+TEST(MembersTest, AReplacedInstanceCannotReturnAtANewCoordinator) {
+  for (const bool claim_waits : {false, true}) {
+    Stage stage(1);
+    Actor* old = stage.StartMany(1)[0];
+    const auto owned = old->owns;
+    Actor& heir = stage.Start("m0");
+    stage.Elect();
+    if (claim_waits) stage.leaderless = {0};
+    stage.Rejoin(&heir);
+    old->owns = owned;
+    stage.Rejoin(old);
+    EXPECT_EQ(old->ended, Reason::kReplaced);
+    EXPECT_EQ(heir.ended, std::nullopt);
+  }
 }
 
 TEST(MembersTest, WithLeasesAnHeirWaitsATimeoutAfterTheLastAlive) {
