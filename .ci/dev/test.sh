@@ -9,11 +9,13 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 fast=false
 fresh_seeds=500
+member_seeds=200
 case "${1:-}" in
   "") ;;
   --fast)
     fast=true
     fresh_seeds=20
+    member_seeds=10
     ;;
   *)
     echo "usage: ./dev test [--fast]" >&2
@@ -185,6 +187,10 @@ sim() {
   echo "fresh seeds: ./dev sim --from=${base} --seeds=${fresh_seeds} --jobs=$(nproc)"
   simulate "${base}" "${fresh_seeds}" "$(nproc)"
   sed -n '/^seen in /,$p' "${scratch}/sim.${base}"
+  # The seeds from 10^18 on have members of Lead.
+  base=$((base + 10 ** 18))
+  echo "with members: ./dev sim --from=${base} --seeds=${member_seeds} --jobs=$(nproc)"
+  simulate "${base}" "${member_seeds}" "$(nproc)"
   if ! "${fast}" && has_tests_tagged sim; then
     bazel_tests sim //tests/... || return 1
   fi

@@ -12,8 +12,11 @@
 // Damaged replicas are no exception: they must be refilled. In step 2 each replica must also reach
 // the adopted start, and keep no image that nobody needs. At the end, some replica must have
 // trimmed a prefix.
+//
+// In a seed with members of Lead, step 3 is that their groups come to rest (lead_troupe.h).
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <string>
 
@@ -293,6 +296,7 @@ Duration SimCluster::UpkeepTime() const {
 void SimCluster::CheckLiveness() {
   tracer_.Note(NodeId(0), "everything is healed");
   faults_->Heal();
+  if (troupe_ != nullptr) troupe_->Heal();
   movers_->Stop();
   operator_->Stop();
   applicants_->Stop();
@@ -312,6 +316,12 @@ void SimCluster::CheckLiveness() {
   RunUntil(limit + UpkeepTime() + TransferTime() + options_.workload.deadline_max +
                options_.topics.deadline_max,
            "not up to date", [this] { return WhatMembersMiss(); });
+  if (troupe_ != nullptr) {
+    // The troupe has a tighter limit, which begins again whenever a call of a coordinator fails.
+    // A lost binding may be awaited for 8 s.
+    return RunUntil(limit + 10 * options_.lead.settings.timeout + std::chrono::seconds(8),
+                    "members not at rest", [this] { return troupe_->WhatIsMissing(); });
+  }
   if (!failure_.over()) CheckIdle();
   if (!failure_.over() && prng_.Chance(200'000)) CheckIsolation();
   if (!failure_.over() && options_.voters.moves()) CheckProofsInChange();

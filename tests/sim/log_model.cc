@@ -142,11 +142,15 @@ void LogModel::Take(const RecordBatch& batch) {
       producer.epoch = binding->producer_epoch;
       producer.next_sequence = 0;
       producer.name = binding->name;
+      producer.grant.reset();
+      if (binding->instance.has_value())
+        producer.grant = Grant{offset, batch.epoch(), *binding->instance};
     }
     offset = offset + 1;
   }
   for (auto it = producers_.begin(); it != producers_.end();) {
-    const bool expired = now_.summary.timestamp_ms - it->second.last_timestamp_ms >= expiry_ms_;
+    const bool expired = !it->second.grant.has_value() &&
+                         now_.summary.timestamp_ms - it->second.last_timestamp_ms >= expiry_ms_;
     it = expired ? producers_.erase(it) : std::next(it);
   }
   const LogPoint* point = controls.empty() ? nullptr : std::get_if<LogPoint>(&controls.front());

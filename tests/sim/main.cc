@@ -33,6 +33,7 @@ constexpr char kHelp[] = R"(Simulates clusters, one per seed, on one thread and 
 
   --seeds=N       how many seeds; 100 if not given
   --from=S        the first one; 1 if not given
+  --members       seeds with members of Lead: adds 10^18 to the first seed
   --jobs=N        that many processes share the seeds; 1 if not given
   --with=WORD     only seeds whose options contain the word, such as lost-majority or wipe
   --plant=WatermarkShowsAtEpochStart     with this planted bug: the run is expected to fail
@@ -51,6 +52,7 @@ struct Flags {
   uint64_t find_plants = 0;
   std::string plant;
   std::string with;
+  bool members = false;
   bool verbose = false;
   bool keep_going = false;
   bool hashes = false;
@@ -83,8 +85,10 @@ bool ParseFlag(absl::string_view argument, Flags* flags) {
   }
   if (absl::ConsumePrefix(&argument, "--with=")) {
     flags->with = std::string(argument.data(), argument.size());
-    return FindSeed(1, flags->with).has_value();
+    return FindSeed(1, flags->with).has_value() ||
+           FindSeed(kFirstMemberSeed, flags->with).has_value();
   }
+  if (argument == "--members") return flags->members = true;
   if (argument == "--verbose") return flags->verbose = true;
   if (argument == "--keep-going") return flags->keep_going = true;
   if (argument == "--hashes") return flags->hashes = true;
@@ -138,6 +142,11 @@ int Main(int argc, char** argv) {
   }
   if (flags.hashes && flags.jobs > 1) {
     std::cerr << "--hashes needs --jobs=1, because several processes print nothing\n";
+    return 2;
+  }
+  if (flags.members && flags.from < kFirstMemberSeed) flags.from += kFirstMemberSeed;
+  if (!flags.with.empty() && !FindSeed(flags.from, flags.with).has_value()) {
+    std::cerr << "no seed of this kind has " << flags.with << "; add or remove --members\n";
     return 2;
   }
   BugsAreFatal() = true;

@@ -129,7 +129,8 @@ void ProducerOracle::Take(PartitionId partition, Model& model, const RecordBatch
     TakeBinding(partition, model, offset, batch.epoch(), binding);
   }
   for (auto it = model.producers.begin(); it != model.producers.end();) {
-    const bool expired = model.timestamp_ms - it->second.last_timestamp_ms >= expiry_ms_;
+    const bool expired =
+        !it->second.granted && model.timestamp_ms - it->second.last_timestamp_ms >= expiry_ms_;
     if (expired) {
       statistics_.Add(Counter::kProducersForgotten);
       ++model.forgotten[it->first];
@@ -191,8 +192,8 @@ void ProducerOracle::TakeBinding(PartitionId partition, Model& model, Offset off
                     binding.producer_id, ", which is not the next");
   }
   model.bindings.emplace(binding.name, binding.producer_id, binding.producer_epoch);
-  model.producers[binding.producer_id] =
-      Known{binding.producer_epoch, 0, model.timestamp_ms, binding.name};
+  model.producers[binding.producer_id] = Known{binding.producer_epoch, 0, model.timestamp_ms,
+                                               binding.name, binding.instance.has_value()};
 }
 
 void ProducerOracle::CheckMade(PartitionId partition, const RecordBatch& batch) {

@@ -82,6 +82,8 @@ class ProducerOracle {
     int64_t next_sequence = 0;
     int64_t last_timestamp_ms = 0;
     std::string name;
+    // A grant of Lead does not expire.
+    bool granted = false;
   };
   // The state of one partition's producers after its committed records.
   struct Model {

@@ -2,12 +2,14 @@
 
 #include <cstdlib>
 #include <iostream>
+#include <iterator>
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/plant.h"
 #include "tests/sim/child.h"
 #include "tests/sim/seed_run.h"
+#include "tests/sim/sim_options.h"
 
 namespace quorum::sim {
 namespace {
@@ -30,76 +32,85 @@ bool Passes(const std::string& plant, uint64_t seed) {
   return !failed;
 }
 
+constexpr KnownPlant kKnownPlants[] = {
+    {"VoteLeavesBeforeSync", 1},
+    {"LeaderLeadsOnAfterRestart", 1},
+    {"HalfIsAMajority", 1},
+    {"LeaderCountsUnsyncedTail", 1},
+    {"FetchLeavesBeforeSync", 1},
+    {"WatermarkShowsAtEpochStart", 1},
+    {"DivergingFetchMovesProgress", 1},
+    {"TruncationBelowWatermark", 201},
+    {"EpochIndexIsNotCut", 6},
+    {"ParkedFetchHangs", 6},
+    {"RefusalWithoutProof", 1},
+    {"CompletionOutlivesTruncation", 11},
+    {"LateReplicaTakesFirstVoters", 1},
+    {"LeftOutInsteadOfWithdrawn", 1},
+    {"FloorRisesBeforeSync", 29},
+    {"RecoveredTailCountsAsSynced", 6},
+    {"DuplicateIsToldBeforeCommit", 2},
+    {"LoggedAppendIsRefused", 3},
+    {"ProducersOutliveTruncation", 4},
+    {"ProducersExpireByLocalClock", 29},
+    {"ConditionIsJudgedAtWatermark", 1},
+    {"OldAnswerProvesARead", 1},
+    {"ConditionIsJudgedAtLogEnd", 1},
+    {"RestartForgetsProducers", 1},
+    {"ConditionIsJudgedBeforeRetry", 15},
+    {"AnyClaimIsBelieved", 9},
+    {"FirstAddressStays", 15},
+    {"FenceIsACounter", 10},
+    {"SlowSyncsCountAsSilence", 27},
+    {"ForwarderRepeatsUnknown", 79},
+    {"EmptyLogVotesAsEpochZero", 4},
+    {"StartRisesBeforeCommit", 1},
+    {"MinorityImageIsAdopted", 1},
+    {"FoldKeepsDeletedValue", 3},
+    {"FoldLooksAboveThePoint", 6},
+    {"PointStateIsTakenLate", 1},
+    {"InstallForgetsEndBound", 35},
+    {"ImageIsHeldBeforeSync", 1},
+    {"RefilledVotesByItsNewLog", 86},
+    {"RefilledCampaigns", 11},
+    {"ReadRoundCreditsNewVoter", 39},
+    {"ReaderSkipsTheImage", 1},
+    {"ReaderContinuesInAnotherImage", 35},
+    {"HalfReadCatalogBuries", 1},
+    {"RetentionTrustsOneClock", 9},
+    {"LateDownloadIsInstalled", 29},
+    {"TrimDeletesVoterSet", 1},
+    {"DamagedLogPromisesNothing", 3},
+    {"PointIsThinnedTooEarly", 1},
+    {"SecondChangeBeforeCommit", 11},
+    {"VotersChangeBeforeFirstCommit", 1},
+    {"TwoVotersChangeAtOnce", 7},
+    {"LeaderRemovesItself", 1},
+    {"ObserverGetsUncommittedRecords", 1},
+    {"ReturningReplicaForgetsPromise", 1},
+    {"ObserverRefusesPollsPermanently", 20},
+    {"AssignmentChangesWhileCreating", 1},
+    {"RetiredDirectoryRegistersAgain", 25},
+    {"OlderStartAcknowledges", 11},
+    {"ImagePassesByItsNonces", 51},
+    {"OldPlanIsFollowed", 242},
+    {"AdditionBeforeDeadVoterLeaves", 7},
+    {"GenerationIsNotCompared", 38},
+    {"RecoveredCatalogBuries", 620},
+    {"RecoveryRepeatsProducerEpochs", 29},
+    {"GrantLeavesBeforeCommit", kFirstMemberSeed + 2},
+    {"BindingIgnoresItsCondition", kFirstMemberSeed + 3},
+    {"ClaimIsBelievedUnchecked", kFirstMemberSeed + 1},
+    {"AliveWithoutReadRound", kFirstMemberSeed + 9},
+    {"LostRelayCountsAsClose", kFirstMemberSeed + 6},
+    {"NewCoordinatorDoesNotWait", kFirstMemberSeed + 16},
+};
+
 }  // namespace
 
 const std::vector<KnownPlant>& KnownPlants() {
-  static const std::vector<KnownPlant>& plants = *new std::vector<KnownPlant>{
-      {"VoteLeavesBeforeSync", 1},
-      {"LeaderLeadsOnAfterRestart", 1},
-      {"HalfIsAMajority", 1},
-      {"LeaderCountsUnsyncedTail", 1},
-      {"FetchLeavesBeforeSync", 1},
-      {"WatermarkShowsAtEpochStart", 1},
-      {"DivergingFetchMovesProgress", 1},
-      {"TruncationBelowWatermark", 201},
-      {"EpochIndexIsNotCut", 6},
-      {"ParkedFetchHangs", 6},
-      {"RefusalWithoutProof", 1},
-      {"CompletionOutlivesTruncation", 11},
-      {"LateReplicaTakesFirstVoters", 1},
-      {"LeftOutInsteadOfWithdrawn", 1},
-      {"FloorRisesBeforeSync", 29},
-      {"RecoveredTailCountsAsSynced", 6},
-      {"DuplicateIsToldBeforeCommit", 2},
-      {"LoggedAppendIsRefused", 3},
-      {"ProducersOutliveTruncation", 4},
-      {"ProducersExpireByLocalClock", 29},
-      {"ConditionIsJudgedAtWatermark", 1},
-      {"OldAnswerProvesARead", 1},
-      {"ConditionIsJudgedAtLogEnd", 1},
-      {"RestartForgetsProducers", 1},
-      {"ConditionIsJudgedBeforeRetry", 15},
-      {"AnyClaimIsBelieved", 9},
-      {"FirstAddressStays", 15},
-      {"FenceIsACounter", 10},
-      {"SlowSyncsCountAsSilence", 27},
-      {"ForwarderRepeatsUnknown", 79},
-      {"EmptyLogVotesAsEpochZero", 4},
-      {"StartRisesBeforeCommit", 1},
-      {"MinorityImageIsAdopted", 1},
-      {"FoldKeepsDeletedValue", 3},
-      {"FoldLooksAboveThePoint", 6},
-      {"PointStateIsTakenLate", 1},
-      {"InstallForgetsEndBound", 35},
-      {"ImageIsHeldBeforeSync", 1},
-      {"RefilledVotesByItsNewLog", 86},
-      {"RefilledCampaigns", 11},
-      {"ReadRoundCreditsNewVoter", 39},
-      {"ReaderSkipsTheImage", 1},
-      {"ReaderContinuesInAnotherImage", 35},
-      {"HalfReadCatalogBuries", 1},
-      {"RetentionTrustsOneClock", 9},
-      {"LateDownloadIsInstalled", 29},
-      {"TrimDeletesVoterSet", 1},
-      {"DamagedLogPromisesNothing", 3},
-      {"PointIsThinnedTooEarly", 1},
-      {"SecondChangeBeforeCommit", 11},
-      {"VotersChangeBeforeFirstCommit", 1},
-      {"TwoVotersChangeAtOnce", 7},
-      {"LeaderRemovesItself", 1},
-      {"ObserverGetsUncommittedRecords", 1},
-      {"ReturningReplicaForgetsPromise", 1},
-      {"ObserverRefusesPollsPermanently", 20},
-      {"AssignmentChangesWhileCreating", 1},
-      {"RetiredDirectoryRegistersAgain", 25},
-      {"OlderStartAcknowledges", 11},
-      {"ImagePassesByItsNonces", 51},
-      {"OldPlanIsFollowed", 242},
-      {"AdditionBeforeDeadVoterLeaves", 7},
-      {"GenerationIsNotCompared", 38},
-      {"RecoveredCatalogBuries", 620},
-      {"RecoveryRepeatsProducerEpochs", 29},
-  };
+  static const auto& plants =
+      *new std::vector<KnownPlant>(std::begin(kKnownPlants), std::end(kKnownPlants));
   return plants;
 }
 
@@ -117,10 +128,13 @@ int FindPlants(uint64_t from, uint64_t seeds, const std::string& only) {
   int missing = 0;
   for (const KnownPlant& plant : KnownPlants()) {
     if (!only.empty() && only != plant.name) continue;
-    const std::optional<uint64_t> seed = FindPlant(plant.name, from, seeds);
+    // Only seeds with members can find a bug of Lead.
+    const uint64_t first =
+        plant.seed >= kFirstMemberSeed && from < kFirstMemberSeed ? from + kFirstMemberSeed : from;
+    const std::optional<uint64_t> seed = FindPlant(plant.name, first, seeds);
     if (seed.has_value()) {
-      std::cout << plant.name << ": found after " << *seed - from + 1 << " seeds, by seed " << *seed
-                << std::endl;
+      std::cout << plant.name << ": found after " << *seed - first + 1 << " seeds, by seed "
+                << *seed << std::endl;
     } else {
       ++missing;
       std::cout << plant.name << ": not found in " << seeds << " seeds" << std::endl;

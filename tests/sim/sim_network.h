@@ -106,6 +106,7 @@ class SimNetwork {
   // times needs as many calls of Mend.
   void Cut(NodeId from, NodeId to) { ++cuts_[{from, to}]; }
   void Mend(NodeId from, NodeId to);
+  bool IsCut(NodeId from, NodeId to) const;
   // Ends all faults of the network: cuts, losses, duplicates, slow messages, thin lines and broken
   // connections.
   void Heal();
@@ -154,7 +155,6 @@ class SimNetwork {
     std::function<void(Outcome)> done;
   };
 
-  bool IsCut(NodeId from, NodeId to) const;
   bool Refuses(NodeId from, NodeId to) const;
   Duration DrawDelay();
   // Puts the answer on the line to the node. Returns how long it takes until its last byte is

@@ -93,6 +93,7 @@ class SimNode : public NetworkHost,
   void CrashInWrite(bool power_cut, std::function<void()> crashed);
   // Stops all threads of the process for a while.
   void Pause(Duration length);
+  bool paused() const { return paused_until_ > world_.queue.now(); }
   // Stops only the thread of the controller, for `length` or until WakeController.
   void StallController(Duration length);
   void WakeController();

@@ -18,6 +18,7 @@
 
 #include "service/base/peer_lines.h"
 #include "service/base/time.h"
+#include "service/lead/values.h"
 #include "service/raft/config.h"
 #include "service/shard/api/shard_config.h"
 
@@ -212,6 +213,26 @@ struct VoterOptions {
   bool moves() const { return command_every != Duration::zero(); }
 };
 
+// The seeds from here on have members of Lead, under the same faults as all others. They have one
+// topic and fewer other clients, and end earlier, so that they are cheap.
+inline constexpr uint64_t kFirstMemberSeed = 1'000'000'000'000'000'000;
+
+struct LeadOptions {
+  // Zero: the run does not use Lead.
+  int members = 0;
+  int groups = 1;
+  lead::Settings settings;
+  // The longest time of a call that commits, while there are no faults.
+  Duration round_trip = Duration::zero();
+  // The mean time between two faults of members; zero if only nodes have faults.
+  Duration fault_every = Duration::zero();
+  // How often a member lies about its claims, and how often it answers no standby and no revoke.
+  uint64_t liar_ppm = 0;
+  uint64_t stubborn_ppm = 0;
+  // How often a binding is on its way for up to two timeouts.
+  uint64_t late_bind_ppm = 0;
+};
+
 struct SimOptions {
   uint64_t seed = 0;
   // The nodes that found the cluster. They are the first voters of `__metadata`.
@@ -249,6 +270,7 @@ struct SimOptions {
   ProducerOptions producers;
   SnapshotOptions snapshots;
   VoterOptions voters;
+  LeadOptions lead;
   // The mean time between two faults of a kind; zero switches the kind off.
   std::array<Duration, kFaultKinds> fault_every{};
   // The longest time that a fault lasts.

@@ -154,6 +154,26 @@ constexpr CounterName kNames[] = {
     {"seeds without a trim before their last step", kOptional},
     {"seeds that ended with a lost majority", kOptional},
     {"seeds run twice for their hash", kOptional},
+    {"seeds with members"},
+    {"coordinators"},
+    {"new coordinators of groups at rest"},
+    {"grants"},
+    {"grants to a ready standby"},
+    {"grants revoked"},
+    {"grants taken"},
+    {"claims kept"},
+    {"claims refused"},
+    {"false claims"},
+    {"bindings whose condition failed"},
+    {"bindings committed after their deadline"},
+    {"relays lost"},
+    {"streams closed by members"},
+    {"silent members dropped"},
+    {"members replaced"},
+    {"members that left"},
+    {"batches of owners"},
+    {"owners fenced"},
+    {"leases checked"},
 };
 static_assert(std::size(kNames) == static_cast<size_t>(Counter::kCount));
 
@@ -227,7 +247,10 @@ void Statistics::Print(std::ostream& out) const {
 
 std::vector<const char*> Statistics::Missing(uint64_t seeds) const {
   std::vector<const char*> missing;
+  // Seeds with members have less of everything else, so each kind of run has its own counters.
+  const bool of_members = Get(Counter::kMemberSeeds) >= seeds;
   for (size_t i = 0; i < values_.size(); ++i) {
+    if (of_members != (i >= static_cast<size_t>(Counter::kMemberSeeds))) continue;
     if (seeds >= kNames[i].seen_within && values_[i] == 0) missing.push_back(kNames[i].name);
   }
   return missing;

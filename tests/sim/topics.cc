@@ -39,7 +39,9 @@ Topics::Topics(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes,
   constexpr int kPartitionsMax = 4;
   int left = world_.options.topics.partitions;
   while (left > 0) {
-    const int partitions = static_cast<int>(prng_.Between(1, std::min(left, kPartitionsMax)));
+    const int most = std::min(left, kPartitionsMax);
+    const int partitions =
+        world_.options.lead.members > 0 ? most : static_cast<int>(prng_.Between(1, most));
     Topic& topic = Add(static_cast<uint32_t>(partitions));
     // The first topic always exists from the beginning.
     topic.late = topics_.size() > 1 && left <= world_.options.topics.late_partitions;
