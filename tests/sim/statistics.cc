@@ -165,7 +165,7 @@ constexpr CounterName kNames[] = {
     {"claims refused"},
     {"false claims"},
     {"bindings whose condition failed"},
-    {"bindings committed after their deadline"},
+    {"bindings committed after their deadline", kSeedsThatSeeAll},
     {"relays lost"},
     {"streams closed by members"},
     {"silent members dropped"},
