@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "service/transport/common/peer_channels.h"
 #include "service/transport/lead/lead_relay.h"
 #include "service/transport/lead/lead_requests.h"
 #include "service/transport/log/bindings.h"
@@ -31,8 +32,11 @@ constexpr Duration kOwnersAttemptMax = std::chrono::seconds(2);
 class CoordinatorSearch : public RoutedCall {
  protected:
   CoordinatorSearch(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers,
-                    const CallOptions& options, std::string topic, std::optional<TopicId> id)
-      : RoutedCall(parts, options, {/*may_wait=*/options.may_forward, /*may_repeat=*/true}),
+                    const CallOptions& options, std::string topic, std::optional<TopicId> id,
+                    ChannelUse channel_use)
+      : RoutedCall(parts, options,
+                   {/*may_wait=*/options.may_forward, /*may_repeat=*/true, /*any_replica=*/false,
+                    channel_use}),
         drivers_(std::move(drivers)),
         topic_(std::move(topic)),
         topic_id_(id) {}
@@ -95,7 +99,8 @@ class OwnersQuestion final : public CoordinatorSearch {
   OwnersQuestion(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers,
                  const v1::DescribeOwnersRequest& request, const CallOptions& options,
                  OwnersDone done)
-      : CoordinatorSearch(parts, std::move(drivers), options, request.topic(), TopicIdIn(request)),
+      : CoordinatorSearch(parts, std::move(drivers), options, request.topic(), TopicIdIn(request),
+                          ChannelUse::kForward),
         request_(request),
         done_(std::move(done)) {}
 
@@ -129,12 +134,15 @@ class StreamSearch final : public CoordinatorSearch {
  public:
   StreamSearch(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers, const Request& request,
                const CallOptions& options, std::shared_ptr<ClientStream> stream)
-      : CoordinatorSearch(parts, std::move(drivers), options, request.topic(), TopicIdIn(request)),
+      : CoordinatorSearch(parts, std::move(drivers), options, request.topic(), TopicIdIn(request),
+                          kChannelUse),
         request_(request),
         stream_(std::move(stream)) {}
 
  private:
   static constexpr bool kIsMember = std::is_same_v<Request, v1::LeadRequest::Join>;
+  // Watchers can use all streams of a connection, and members must not wait behind them.
+  static constexpr ChannelUse kChannelUse = kIsMember ? ChannelUse::kForward : ChannelUse::kTails;
 
   static auto FirstMessage(Request request) {
     if constexpr (kIsMember) {
