@@ -2,14 +2,13 @@
 
 #include <chrono>
 
-#include "client/retry_policy.h"
-
 namespace quorum::client {
 namespace {
 
 constexpr int64_t kMuxHeartbeatSeconds = 2;
 constexpr Duration kMuxSilenceMax = std::chrono::seconds(3 * kMuxHeartbeatSeconds);
-constexpr Duration kAddAgainPause = std::chrono::milliseconds(200);
+// Slower than for a call, because thousands of tails may fail together at a node that is too busy.
+constexpr RetrySettings kMuxRetry{std::chrono::milliseconds(200), std::chrono::seconds(3), 0};
 // A partition without a leader is stalled at every node, and must not keep the others from reading.
 constexpr Duration kStayMin = std::chrono::seconds(2);
 // A node refuses a request with more than 20,000 entries.
@@ -26,7 +25,7 @@ void MuxedTail::NoteReplayEnd(Offset end) {
 void TailMux::Add(const TailPointer& tail) {
   tails_.insert(tail);
   due_.insert(tail);
-  flow_ == nullptr ? OpenStream() : FlushAfter(Duration(0));
+  flow_ == nullptr ? OpenStream() : FlushSoon();
 }
 
 void TailMux::Remove(const TailPointer& tail) {
@@ -54,13 +53,12 @@ void TailMux::TakeOffStream(MuxedTail* tail) {
   if (tail->id == 0) return;
   unsent_.add_remove(tail->id);
   by_id_.erase(std::exchange(tail->id, 0));
-  FlushAfter(Duration(0));
+  FlushSoon();
 }
 
-void TailMux::FlushAfter(Duration delay) {
-  if (flush_.has_value() && flush_->first <= core_.loop.Now() + delay) return;
-  if (flush_.has_value()) core_.loop.CancelTimer(*flush_);
-  flush_ = core_.loop.RunAfter(delay, [this] {
+void TailMux::FlushSoon() {
+  if (flush_.has_value()) return;
+  flush_ = core_.loop.RunAfter(Duration(0), [this] {
     flush_.reset();
     if (flow_ != nullptr) Flush();
   });
@@ -133,7 +131,10 @@ void TailMux::OnMessage(v1::TailManyResponse& message) {
 }
 
 void TailMux::OnResponse(const TailPointer& tail, v1::TailResponse response) {
-  tail->failing_since.reset();
+  if (!response.progress().has_stalled()) {
+    tail->failing_since.reset();
+    tail->retry.reset();
+  }
   const size_t bytes = response.SpaceUsedLong();
   const auto on_room = [self = shared_from_this(), weak = std::weak_ptr(tail)] {
     self->core_.loop.Post([self, weak] { self->NoteRoom(weak.lock()); });
@@ -160,23 +161,25 @@ void TailMux::NoteRoom(const TailPointer& tail) {
 }
 
 void TailMux::OnTailEnd(const TailPointer& tail, const google::rpc::Status& status) {
-  if (status.code() == google::rpc::OK) {
-    tail->cursor.StreamEnded();
-    if (tail->cursor.done()) return Conclude(tail, nullptr);
-  } else {
-    const Error error = ErrorFromStatus(status);
-    const MonoTime now = core_.loop.Now();
-    // A tail outlasts any time without a leader.
-    if (IsStall(error) || !tail->failing_since.has_value()) tail->failing_since = now;
-    const bool mends = error.reason == v1::ERROR_REASON_RECORDS_LOST
-                           ? tail->cursor.StepBack()
-                           : RetryPolicy::MayRepeat(CallKind::kRead, error);
-    if (!mends || now - *tail->failing_since >= options_.timeout) return Conclude(tail, &error);
-    if (IsStall(error) && now - opened_ >= kStayMin) flow_->Leave(error);
-    if (tail->ended) return;
+  if (status.code() == google::rpc::OK) tail->cursor.StreamEnded();
+  if (tail->cursor.done()) return Conclude(tail, nullptr);
+  const Error error = status.code() == google::rpc::OK
+                          ? ClientError(google::rpc::UNAVAILABLE, "the tail ended too early")
+                          : ErrorFromStatus(status);
+  if (error.reason == v1::ERROR_REASON_RECORDS_LOST && tail->cursor.StepBack()) return Add(tail);
+  const MonoTime now = core_.loop.Now();
+  if (!tail->retry.has_value()) {
+    tail->retry.emplace(CallKind::kRead, kMuxRetry, core_.prng.Fork("tail"));
   }
-  due_.insert(tail);
-  FlushAfter(kAddAgainPause);
+  // A tail outlasts any time without a leader.
+  if (IsStall(error) || !tail->failing_since.has_value()) tail->failing_since = now;
+  const std::optional<Duration> delay =
+      tail->retry->AfterFailure(error, options_.timeout - (now - *tail->failing_since));
+  if (!delay.has_value()) return Conclude(tail, &error);
+  core_.loop.RunAfter(*delay, [self = shared_from_this(), tail] {
+    if (!tail->ended && tail->id == 0) self->Add(tail);
+  });
+  if (IsStall(error) && now - opened_ >= kStayMin) flow_->Leave(error);
 }
 
 void TailMux::Conclude(const TailPointer& tail, const Error* error) {

@@ -1,8 +1,8 @@
 // TailMux: serves many tails over one TailMany, each as a TailFlow would.
 //
-// A tail that ends with a passing error is added again at the position of its TailCursor, and so
-// are all tails on a new stream. The stream opens with the first tail. It is not read while the
-// receiver of any tail has no room.
+// A tail that ends with a passing error is added again after a back-off, at the position of its
+// TailCursor. So are all tails on a new stream. The stream opens with the first tail. It is not
+// read while the receiver of any tail has no room.
 //
 // Lifecycle: Stop it before it is destroyed, unless the client has ended. Thread: the event loop's;
 // the constructors run on any.
@@ -20,6 +20,7 @@
 
 #include "client/client_core.h"
 #include "client/duplex_flow.h"
+#include "client/retry_policy.h"
 #include "client/tail_cursor.h"
 #include "quorum/v1/log.pb.h"
 
@@ -46,8 +47,9 @@ class MuxedTail {
   // On the current stream; 0 while it is not on it.
   uint64_t id = 0;
   std::optional<Offset> min_offset;
-  // Since when no node has served it.
+  // Both are empty while a node serves it.
   std::optional<MonoTime> failing_since;
+  std::optional<RetryPolicy> retry;
   bool ended = false;
 
  private:
@@ -82,7 +84,7 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   void Conclude(const TailPointer& tail, const Error* error);
   void NoteRoom(const TailPointer& tail);
   void TakeOffStream(MuxedTail* tail);
-  void FlushAfter(Duration delay);
+  void FlushSoon();
   // Sends the removals, and adds the tails of `due_`.
   void Flush();
 
