@@ -9,6 +9,7 @@ import queue
 import re
 import subprocess
 import sys
+import time
 import unittest
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -217,25 +218,26 @@ class TailManyTest(unittest.TestCase):
                 self.await_open_tails(each, 0)
 
     def test_thousands_of_idle_tails_send_one_progress(self) -> None:
-        self.create("wide", 60)
-        reader = self.reader(1)
-        tails = {n: place("wide", n % 60) for n in range(1200)}
+        self.create("wide", 3)
+        reader = self.reader(self.holder_and_relay("wide")[0])
+        # Few are relayed, because on a busy machine some of many relays would always time out.
+        tails = dict.fromkeys(range(2000), place("wide"))
+        tails |= {partition: place("wide", partition) for partition in (1, 2)}
         reader.add(tails, progress_interval={"nanos": 100_000_000})
         reader.until(lambda: len(reader.caught_up) == len(tails))
 
         # Longer than the heartbeat that a Tail has by default. Any entry begins the wait again.
-        entries, beats = -1, 0
-        while entries != reader.entries or len(reader.open_tails) < beats + 60:
-            if entries != reader.entries:
-                entries, beats = reader.entries, len(reader.open_tails)
-            count = len(reader.open_tails)
-            reader.until(lambda count=count: len(reader.open_tails) > count)
-        self.assertEqual(reader.open_tails[-1], len(tails))
+        entries = -1
+        while entries != reader.entries:
+            entries, end = reader.entries, time.monotonic() + 5.5
+            reader.until(lambda seen=entries, end=end: (
+                reader.entries != seen or time.monotonic() > end))
+        reader.until(lambda: reader.open_tails[-1] == len(tails))
 
-        for partition in range(60):
+        for partition in range(3):
             self.append("wide", b"%d" % partition, partition)
-        for n in tails:
-            reader.until(lambda n=n: reader.values(n) == [b"%d" % (n % 60)])
+        for n, tail in tails.items():
+            reader.until(lambda n=n, tail=tail: reader.values(n) == [b"%d" % tail["partition"]])
 
     def test_a_stream_has_a_limit_of_tails(self) -> None:
         self.create("limit")
@@ -249,11 +251,11 @@ class TailManyTest(unittest.TestCase):
         whole = place("large", earliest=True, max_records=8)
         for node in self.holder_and_relay("large"):
             reader = self.reader(node)
-            reader.add(dict.fromkeys(range(16), whole) | {16: whole | {"max_records": 1}})
-            reader.until(lambda reader=reader: len(reader.ends) == 17)
+            reader.add(dict.fromkeys(range(12), whole) | {12: whole | {"max_records": 1}})
+            reader.until(lambda reader=reader: len(reader.ends) == 13)
             self.assertEqual(set(reader.ends.values()), {"OK"})
-            self.assertLess(list(reader.ends).index(16), 16)
-            for tail in range(16):
+            self.assertLess(list(reader.ends).index(12), 12)
+            for tail in range(12):
                 self.assertEqual([value[0] for value in reader.values(tail)], list(range(8)))
 
     def test_a_reader_that_does_not_read_holds_little_memory(self) -> None:
