@@ -56,7 +56,7 @@ inline constexpr size_t kProducerNameMax = 255;
 struct ProducerBinding {
   std::string name;
   // kNamedProducerIds plus the offset of the record that first bound the name. So no two names of a
-  // partition share an id.
+  // partition share an id. A grant adds a number that depends on the topic (calls/grants.cc).
   int64_t producer_id = 0;
   int32_t producer_epoch = 0;
   // Present in a grant (grant.h), which is a kind of its own in the log.

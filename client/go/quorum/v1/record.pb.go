@@ -732,7 +732,8 @@ type ProducerBinding struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The id: 2^62 plus the offset of the record that first bound the name to it. So the id of a name
 	// is never used again on the partition, and is never an id that the controller gives out, because
-	// those are below 2^62. After its last epoch, the name gets a new id in the same way.
+	// those are below 2^62. After its last epoch, the name gets a new id in the same way. A `grant`
+	// adds a number that depends on the topic's id, so a new topic of the same name has other ids.
 	ProducerId *int64 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
 	// The epoch: 0 when the id is bound for the first time, and one more each time after that.
 	ProducerEpoch *int32 `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
