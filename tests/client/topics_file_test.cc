@@ -62,6 +62,17 @@ TEST(TopicsFileTest, AFault_IsNamedWithItsPlace) {
   }
 }
 
+TEST(TopicsFileTest, TheGraceOfLead_IsJudgedByTheTimeoutOfThePresentTopic) {
+  const TopicSpec spec = TopicsIn(FileOfTopic(R"("config":{"lead.grace.ms":"20s"})")).value().at(0);
+  EXPECT_FALSE(PlanTopicStep(spec, std::nullopt, 2).ok());
+  Topic topic;
+  (*topic.mutable_config())["lead.timeout.ms"] = "30000";
+  EXPECT_EQ(PlanTopicStep(spec, topic, 2).value(), TopicStep::kAlter);
+  EXPECT_FALSE(PlanTopicStep(spec, topic, 1).ok());
+  (*topic.mutable_config())["lead.grace.ms"] = "20000";
+  EXPECT_EQ(PlanTopicStep(spec, topic, 2).value(), TopicStep::kKeep);
+}
+
 TEST(TopicsFileTest, TheStep_DependsOnThePresentTopic) {
   Topic topic;
   topic.set_partition_count(1);
