@@ -18,7 +18,8 @@ MODULE = "github.com/quorum-log/quorum/client/go"
 
 def pack(proxy: Path) -> str:
     source = ROOT / "client" / "go"
-    version = "v" + re.findall(r'kVersion\[\] = "(.*)"', (ROOT / "client/version.h").read_text())[0]
+    header = (ROOT / "client/version.h").read_text()
+    version: str = "v" + re.findall(r'kVersion\[\] = "(.*)"', header)[0]
     folder = proxy / MODULE / "@v"
     folder.mkdir(parents=True, exist_ok=True)
     # Go adds the repository's licence to a module that it gets from git.
