@@ -236,6 +236,7 @@ class MonitoringTest(unittest.TestCase):
         wait("node 3 reaches node 1",
              lambda: self.panel("Links", "instance", "peer").get("node3 1"))
         self.await_below("Links", 1, ("instance", "peer"), {"node1 3", "node2 3", "node4 3"})
+        wait("the tile counts the links", lambda: self.panel("Links down") == {"": 3})
         self.await_alarm("QuorumLinkCut", 1, shipped=False)
 
     def test_8_a_lost_majority(self) -> None:
@@ -245,6 +246,7 @@ class MonitoringTest(unittest.TestCase):
         self.await_alarm("QuorumNodeDown", 2, shipped=False)
         wait("the panel shows no leader",
              lambda: set(self.panel("Leader by partition", "topic", "partition").values()) == {-1})
+        wait("a node that is down is no cut link", lambda: self.panel("Links down") == {"": 0})
         # A replica follows its lost leader again between two polls. The gauge must stay up.
         gauge = 'quorum_leaderless_partitions{instance="node1"}[5s]'
         wait("the gauge is steady", self.prometheus.query,
