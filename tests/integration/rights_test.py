@@ -62,6 +62,7 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("DescribeTopic", {"name": "orders"}, DESCRIBERS),
     ("DescribeQuorum", LISTED, DESCRIBERS),
     ("DescribeQuorum", {"topics": [{"topic": "__metadata"}]}, {*CLUSTER_ROLES}),
+    ("DescribeNode", {"with_details": True}, {*CLUSTER_ROLES}),
     ("ListOffsets", LISTED, DESCRIBERS),
     ("Tail", {**PLACE, "earliest": True}, {"read", *MANAGERS}),
     ("TailMany", {"add": [{"tail": {**PLACE, "offset": 0, "end_offset": 0}}]}, {"read", *MANAGERS}),

@@ -1,0 +1,358 @@
+// Diagnose on surveys that are made by hand. Each case spoils a healthy cluster of three nodes.
+
+#include "client/quorumctl/findings.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <string>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "client/quorumctl/doctor_report.h"
+#include "client/quorumctl/latencies.h"
+#include "tests/main/goldens.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+class FindingsTest : public testing::Test {
+ protected:
+  using Report = v1::DescribeNodeResponse;
+  using Lines = std::vector<std::string>;
+  static constexpr int64_t kNow = 1'900'000'000;
+  static constexpr int64_t kDay = 86400;
+  static constexpr uint64_t kGiB = uint64_t{1} << 30;
+
+  FindingsTest() {
+    survey_.taken_ms = 1000 * kNow;
+    survey_.cluster.set_cluster_id("shop");
+    survey_.cluster.set_controller_id(1);
+    survey_.cluster.set_format_level(2);
+    Grow(3);
+    AddPartition("orders", {1, 2, 3});
+  }
+
+  void Grow(int32_t count) {
+    survey_.nodes.assign(static_cast<size_t>(count), SurveyedNode());
+    for (int32_t id = 1; id <= count; ++id) {
+      Node(id).entry.set_node_id(id);
+      Node(id).entry.set_format_level_max(2);
+      Node(id).entry.set_software_version("0.2.0");
+      Node(id).address = absl::StrCat("host", id, ":7101");
+      Report& report = Node(id).report.emplace();
+      report.set_node_id(id);
+      report.set_software_version("0.2.0");
+      Disk(id).set_room(Report::ROOM_PLENTY);
+      Disk(id).set_size_bytes(100 * kGiB);
+      Disk(id).set_free_bytes(50 * kGiB);
+      Disk(id).set_low_water_bytes(kGiB);
+      SetSyncs(id, 1, 20);
+      for (int32_t other = 1; other <= count; ++other) {
+        if (other == id) continue;
+        report.add_peers()->set_node_id(other);
+        report.mutable_peers()->rbegin()->set_reached(true);
+      }
+      report.add_certificates()->set_file("/tls/tls.crt");
+      SetEnd(id, 30 * kDay);
+    }
+  }
+
+  SurveyedNode& Node(int32_t id) { return survey_.nodes[static_cast<size_t>(id - 1)]; }
+  Report::Disk& Disk(int32_t id) { return *Node(id).report->mutable_disk(); }
+
+  void SetEnd(int32_t id, int64_t left) {
+    Node(id).report->mutable_certificates(0)->mutable_expire_time()->set_seconds(kNow + left);
+  }
+
+  // All recent syncs take about so long.
+  void SetSyncs(int32_t id, double ms, uint64_t count) {
+    v1::DurationHistogram& times = *Disk(id).mutable_recent_sync_times();
+    times.Clear();
+    for (const double bound : {0.99 * ms, ms}) times.add_bound_seconds(bound / 1000);
+    for (const uint64_t each : {uint64_t{0}, count, uint64_t{0}}) times.add_counts(each);
+  }
+
+  void Cut(int32_t caller, int32_t callee) {
+    if (!Node(caller).report.has_value()) return;
+    for (Report::Peer& peer : *Node(caller).report->mutable_peers()) {
+      if (peer.node_id() == callee) peer.set_reached(false);
+    }
+  }
+
+  void FailCall(int32_t id, const Error& error) {
+    Node(id).report.reset();
+    Node(id).error = error;
+  }
+
+  void Stop(int32_t id) {
+    FailCall(id, NotSentError("no node could be reached"));
+    for (const SurveyedNode& node : survey_.nodes) Cut(node.entry.node_id(), id);
+  }
+
+  StatusRow& AddPartition(const std::string& topic, const std::vector<int32_t>& nodes) {
+    StatusRow& row = survey_.partitions.emplace_back();
+    row.partition = {topic, 0};
+    for (const int32_t node : nodes) {
+      row.quorum.add_target_replicas()->set_node_id(node);
+      row.quorum.add_current_voters()->set_node_id(node);
+      row.quorum.mutable_current_voters()->rbegin()->set_soundness(v1::SOUNDNESS_SOUND);
+    }
+    return row;
+  }
+
+  void SetRacks(const std::string& racks) {
+    for (size_t i = 0; i < racks.size(); ++i) survey_.nodes[i].entry.set_rack(racks.substr(i, 1));
+  }
+
+  // "SEVERITY CHECK NODES" for each finding. Also checks what must hold for every finding.
+  Lines Found() const {
+    static const std::string* const page = new std::string(ReadGolden(kTroubleshootingPage));
+    Lines lines;
+    for (const Finding& finding : Diagnose(survey_)) {
+      lines.push_back(absl::StrCat(SeverityName(finding.severity), " ", finding.check,
+                                   finding.nodes.empty() ? "" : " ",
+                                   absl::StrJoin(finding.nodes, ",")));
+      EXPECT_NE(finding.advice, "") << finding.summary;
+      EXPECT_EQ(std::count(std::begin(kChecks), std::end(kChecks), finding.check), 1);
+      EXPECT_TRUE(finding.heading.empty() ||
+                  absl::StrContains(*page, absl::StrCat("## ", finding.heading, "\n")))
+          << finding.heading;
+    }
+    return lines;
+  }
+
+  Finding First() const { return Diagnose(survey_).at(0); }
+  ExitCode Code() const { return DoctorExitCode(Diagnose(survey_)); }
+
+  Survey survey_;
+};
+
+TEST_F(FindingsTest, AHealthyClusterHasNone) {
+  EXPECT_EQ(Found(), Lines{});
+  EXPECT_EQ(Code(), ExitCode::kDone);
+}
+
+TEST_F(FindingsTest, ADiskIsSlowBesideTheOthersOrAtAll) {
+  SetSyncs(2, 30, 20);
+  EXPECT_EQ(Found(), Lines{});
+  SetSyncs(2, 50, 20);
+  EXPECT_EQ(Found(), Lines{"warning syncs 2"});
+  EXPECT_EQ(Code(), ExitCode::kUnhealthy);
+  for (const int32_t id : {1, 3}) SetSyncs(id, 40, 20);
+  EXPECT_EQ(Found(), Lines{});
+  for (const int32_t id : {1, 2, 3}) SetSyncs(id, 200, 20);
+  EXPECT_EQ(Found(), (Lines{"warning syncs 1", "warning syncs 2", "warning syncs 3"}));
+}
+
+TEST_F(FindingsTest, AFewSyncsProveNothingUnlessOneHangs) {
+  SetSyncs(2, 500, 3);
+  EXPECT_EQ(Found(), Lines{});
+  Disk(2).mutable_sync_outstanding()->set_seconds(5);
+  EXPECT_EQ(Found(), Lines{"critical syncs 2"});
+}
+
+TEST_F(FindingsTest, RoomGetsWorseInSteps) {
+  Disk(3).set_free_bytes(9 * kGiB);
+  EXPECT_EQ(Found(), Lines{"note room 3"});
+  EXPECT_EQ(Code(), ExitCode::kDone);
+  Disk(3).set_free_bytes(3 * kGiB / 2);
+  EXPECT_EQ(Found(), Lines{"warning room 3"});
+  for (const Report::Room room : {Report::ROOM_LOW, Report::ROOM_NONE}) {
+    Disk(3).set_room(room);
+    Node(3).report->add_not_ready_reasons("an effect of the full disk");
+    EXPECT_EQ(Found(), Lines{"critical room 3"});
+  }
+}
+
+TEST_F(FindingsTest, ACutLinkIsNamedOnceWithItsDirection) {
+  Cut(3, 1);
+  EXPECT_EQ(Found(), Lines{"warning links 3,1"});
+  EXPECT_EQ(First().summary, "node 3 does not reach node 1, although that one reaches it");
+  Cut(1, 3);
+  EXPECT_EQ(Found(), Lines{"warning links 1,3"});
+  EXPECT_EQ(First().summary, "nodes 1 and 3 do not reach each other");
+}
+
+TEST_F(FindingsTest, ANodeWithAllLinksCutIsBlamedAlone) {
+  for (const int32_t other : {1, 3}) Cut(other, 2);
+  EXPECT_EQ(Found(), Lines{"warning links 2"});
+  EXPECT_EQ(First().summary, "no other node reaches node 2, although it runs");
+  for (const int32_t other : {1, 3}) Cut(2, other);
+  EXPECT_EQ(Found(), Lines{"warning links 2"});
+  EXPECT_EQ(First().summary, "node 2 runs, but is cut off from all other nodes");
+  Grow(3);
+  for (const int32_t other : {1, 3}) Cut(2, other);
+  EXPECT_EQ(Found(), Lines{"warning links 2"});
+  EXPECT_EQ(First().summary, "node 2 reaches no other node");
+}
+
+TEST_F(FindingsTest, ASplitNetworkDoesNotFloodTheOutput) {
+  Grow(20);
+  for (int32_t left = 1; left <= 10; ++left) {
+    for (int32_t right = 11; right <= 20; ++right) {
+      Cut(left, right);
+      Cut(right, left);
+    }
+  }
+  EXPECT_EQ(Found().size(), 11u);
+  EXPECT_EQ(Diagnose(survey_).back().summary, "further links that are cut: 90");
+}
+
+TEST_F(FindingsTest, ANodeThatIsDownIsNoCutLink) {
+  Stop(3);
+  EXPECT_EQ(Found(), Lines{"warning nodes 3"});
+  EXPECT_EQ(First().heading, "A process has died");
+  Node(3).entry.set_drained(true);
+  EXPECT_EQ(Found(), Lines{});
+}
+
+TEST_F(FindingsTest, ANodeThatOnlyThisMachineMissesIsNotDown) {
+  FailCall(3, NotSentError("no node could be reached"));
+  EXPECT_EQ(Found(), Lines{"warning nodes 3"});
+  EXPECT_EQ(First().heading, "A node is not reached");
+}
+
+TEST_F(FindingsTest, NodesWithoutAReportAreUnchecked) {
+  FailCall(2, ErrorFromStatus(google::rpc::UNIMPLEMENTED, "", ""));
+  Node(3).report.reset();
+  Node(3).address.clear();
+  EXPECT_EQ(Found(), (Lines{"unchecked nodes 2", "unchecked nodes 3"}));
+  EXPECT_EQ(Code(), ExitCode::kIncomplete);
+  Node(2).entry.set_software_version("0.1.0");
+  EXPECT_EQ(First().summary, "the versions differ: 0.1.0 on node 2; 0.2.0 on nodes 1, 3");
+  EXPECT_EQ(Code(), ExitCode::kUnhealthy);
+}
+
+TEST_F(FindingsTest, AnUnfinishedUpgradeIsANote) {
+  survey_.cluster.set_format_level(1);
+  EXPECT_EQ(Found(), Lines{"note versions"});
+  Node(2).entry.set_format_level_max(1);
+  EXPECT_EQ(Found(), Lines{});
+}
+
+TEST_F(FindingsTest, TheClockThatDiffersFromMostIsWrong) {
+  Node(1).clock_offset = seconds(-5);
+  EXPECT_EQ(Found(), Lines{"warning clocks 1"});
+  EXPECT_EQ(First().summary, "node 1: its clock is 5.0 s behind the others");
+  Node(1).clock_offset = seconds(700);
+  EXPECT_EQ(Found(), Lines{"critical clocks 1"});
+  for (const int32_t id : {2, 3}) Node(id).clock_offset = seconds(700);
+  EXPECT_EQ(Found(), Lines{"note clocks"});
+}
+
+TEST_F(FindingsTest, ASlowAnswerIsNoWrongClock) {
+  Node(1).clock_offset = seconds(2);
+  Node(1).clock_doubt = seconds(2);
+  EXPECT_EQ(Found(), Lines{});
+}
+
+TEST_F(FindingsTest, CertificatesWarnAWeekBeforeTheirEnd) {
+  SetEnd(1, 8 * kDay);
+  SetEnd(2, 6 * kDay);
+  SetEnd(3, kDay);
+  Node(1).report->set_credentials_stale(true);
+  survey_.own_certificate = {"me/tls.crt", 1000 * (kNow + 60)};
+  EXPECT_EQ(Found(), (Lines{"critical certificates 3", "warning certificates 1",
+                            "warning certificates 2", "note certificates"}));
+}
+
+TEST_F(FindingsTest, PartitionsBlameTheirMissingNodes) {
+  Stop(3);
+  survey_.partitions[0].state = StatusRow::State::kAtLastMajority;
+  AddPartition("lonely", {3}).state = StatusRow::State::kLeaderless;
+  StatusRow& weak = AddPartition("weak", {1, 2});
+  weak.state = StatusRow::State::kShortOfVoters;
+  weak.quorum.mutable_current_voters(1)->set_soundness(v1::SOUNDNESS_STALLED);
+  AddPartition("stuck", {1}).state = StatusRow::State::kAlarm;
+  AddPartition("moves", {1}).state = StatusRow::State::kMoving;
+  AddPartition("busy", {1}).state = StatusRow::State::kBehind;
+  EXPECT_EQ(Found(), (Lines{"critical partitions 3", "critical partitions 3", "warning nodes 3",
+                            "warning partitions 2", "warning partitions", "note partitions"}));
+  EXPECT_EQ(First().summary, "no leader in 1 partition (lonely:0)");
+}
+
+TEST_F(FindingsTest, WithoutTheListTheNodesStillTellOfLostLeaders) {
+  survey_.partitions.clear();
+  survey_.partitions_error = NotSentError("no catalog");
+  EXPECT_EQ(Found(), Lines{"unchecked partitions"});
+  Node(1).report->set_leaderless_replica_count(4);
+  EXPECT_EQ(Found(), (Lines{"critical partitions", "unchecked partitions"}));
+}
+
+TEST_F(FindingsTest, ARackWithAMajorityIsAWarningIfAnotherCouldHelp) {
+  Grow(4);
+  SetRacks("abca");
+  EXPECT_EQ(Found(), Lines{});
+  SetRacks("aabc");
+  EXPECT_EQ(Found(), Lines{"warning racks"});
+  EXPECT_EQ(First().command, "quorumctl quorum alter orders:0 --nodes=1,3,4");
+  Node(4).entry.set_draining(true);
+  EXPECT_EQ(Found(), Lines{"note racks"});
+  Grow(3);
+  SetRacks("ab");
+  EXPECT_EQ(Found(), Lines{"note racks 3"});
+}
+
+TEST_F(FindingsTest, FaultsOfANodeItselfAreNamed) {
+  Node(1).report->add_not_ready_reasons("it catches up");
+  Node(2).report->add_not_ready_reasons("orders:0 is quarantined here");
+  Node(2).report->set_quarantined_replica_count(1);
+  Node(3).report->set_suspected_bug_count(1);
+  EXPECT_EQ(Found(), (Lines{"critical nodes 2", "warning nodes 1", "warning nodes 3"}));
+}
+
+TEST_F(FindingsTest, TheTextShowsNodesAndFindingsAndEscapesThem) {
+  Node(1).entry.set_rack("\033[2J");
+  Node(2).entry.set_rack("b");
+  Node(3).entry.set_rack("c");
+  SetSyncs(2, 300, 20);
+  EXPECT_EQ(DoctorText(survey_, Diagnose(survey_), /*has_colour=*/false),
+            R"(cluster shop: 3 nodes, 1 partition
+
+NODE  ADDRESS     VERSION  RACK     CLOCK    SYNC      FREE  REACHES  CERTIFICATE
+   1  host1:7101  0.2.0    \x1b[2J   same  1.0 ms  50.0 GiB   2 of 2      30 days
+   2  host2:7101  0.2.0    b         same  299 ms  50.0 GiB   2 of 2      30 days
+   3  host3:7101  0.2.0    c         same  1.0 ms  50.0 GiB   2 of 2      30 days
+
+warning: node 2: its disk is slow: recent syncs take about 299 ms, and on the other nodes 1.0 ms
+  do:  look for other programs on that disk and for a used-up quota, or move the replicas away
+  run: quorumctl node drain 2
+  see: docs/operations/troubleshooting.md, "A disk is slow"
+)"
+            "\n1 problem\n");
+}
+
+TEST(QuantileOfTest, InterpolatesAndRefusesMalformedHistograms) {
+  v1::DurationHistogram times;
+  for (const double bound : {1.0, 2.0}) times.add_bound_seconds(bound);
+  for (const uint64_t count : {2u, 6u}) times.add_counts(count);
+  EXPECT_EQ(QuantileOf(times, 0.5), std::nullopt);
+  times.add_counts(2);
+  EXPECT_EQ(QuantileOf(times, 0.1), 0.5);
+  EXPECT_EQ(QuantileOf(times, 0.5), 1.5);
+  EXPECT_EQ(QuantileOf(times, 0.99), 2.0);
+}
+
+TEST(LatenciesTest, PercentilesAreAtMostOnePercentTooHigh) {
+  Latencies latencies;
+  EXPECT_EQ(latencies.Milliseconds(0.5), 0);
+  for (int i = 1; i <= 1000; ++i) latencies.Add(milliseconds(i) + microseconds(1));
+  EXPECT_EQ(latencies.Milliseconds(0.001), 1.01);
+  EXPECT_EQ(latencies.Milliseconds(0.5), 501);
+  EXPECT_EQ(latencies.Milliseconds(0.99), 991);
+  EXPECT_EQ(latencies.Milliseconds(1), 1010);
+}
+
+}  // namespace
+}  // namespace quorum::client::quorumctl
