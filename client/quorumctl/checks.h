@@ -38,6 +38,8 @@ void CheckRacks(const Survey& survey, Findings* found);
 // True if the node has answered this process, another node or the controller, or if none of them
 // has asked it.
 bool SeemsToRun(const Survey& survey, const SurveyedNode& node);
+// The ids of all such nodes.
+std::set<int32_t> RunningNodes(const Survey& survey);
 
 // The time that three quarters of the node's recent syncs have not exceeded, in seconds. Empty if
 // there are too few.

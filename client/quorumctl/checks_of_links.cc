@@ -19,10 +19,7 @@ constexpr size_t kNamedLinksMax = 10;
 using LinkStates = std::map<std::pair<int32_t, int32_t>, bool>;
 
 LinkStates LinksBetweenRunningNodes(const Survey& survey) {
-  std::set<int32_t> running;
-  for (const SurveyedNode& node : survey.nodes) {
-    if (SeemsToRun(survey, node)) running.insert(node.entry.node_id());
-  }
+  const std::set<int32_t> running = RunningNodes(survey);
   LinkStates links;
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;
@@ -128,6 +125,14 @@ bool SeemsToRun(const Survey& survey, const SurveyedNode& node) {
   // The entry is old if no node has described the cluster.
   if (node.entry.has_live() && !survey.cluster_error.has_value()) return node.entry.live();
   return !missed && node.address.empty();
+}
+
+std::set<int32_t> RunningNodes(const Survey& survey) {
+  std::set<int32_t> running;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (SeemsToRun(survey, node)) running.insert(node.entry.node_id());
+  }
+  return running;
 }
 
 void CheckAnswers(const Survey& survey, Findings* found) {

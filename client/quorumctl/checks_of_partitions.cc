@@ -36,10 +36,7 @@ void AddMissingNodes(const StatusRow& row, const std::set<int32_t>& running,
 
 // Returns a finding without texts about the partitions in this state, or null if there are none.
 Finding* AddPartitionsIn(const Survey& survey, RowState state, Severity severity, Findings* found) {
-  std::set<int32_t> running;
-  for (const SurveyedNode& node : survey.nodes) {
-    if (SeemsToRun(survey, node)) running.insert(node.entry.node_id());
-  }
+  const std::set<int32_t> running = RunningNodes(survey);
   Finding finding;
   std::set<int32_t> nodes;
   for (const StatusRow& row : survey.partitions) {
@@ -59,6 +56,19 @@ Finding* AddPartitionsIn(const Survey& survey, RowState state, Severity severity
   finding.summary = PartitionsNamed(finding.partitions);
   finding.command = "quorumctl status";
   return &found->emplace_back(std::move(finding));
+}
+
+// Only a replica can describe a quorum. If none runs, the catalog still names their nodes.
+std::string CommandForLeaderless(const Survey& survey) {
+  const StatusRow& row =
+      *std::find_if(survey.partitions.begin(), survey.partitions.end(),
+                    [](const StatusRow& each) { return each.state == RowState::kLeaderless; });
+  std::set<int32_t> missing;
+  AddMissingNodes(row, RunningNodes(survey), &missing);
+  if (!missing.empty() && static_cast<int>(missing.size()) == row.quorum.target_replicas_size()) {
+    return "quorumctl topic describe " + row.partition.topic;
+  }
+  return absl::StrCat("quorumctl quorum describe ", row.partition.ToString(), " --stale-ok");
 }
 
 std::string NodesOfFinding(const Finding& finding) {
@@ -126,8 +136,7 @@ void CheckPartitions(const Survey& survey, Findings* found) {
     f->advice = f->nodes.empty() ? "mend the links and the disks of their voters"
                                  : absl::StrCat("start ", NodesOfFinding(*f),
                                                 "; if the disks are lost, recover");
-    f->command =
-        absl::StrCat("quorumctl quorum describe ", f->partitions.front().ToString(), " --stale-ok");
+    f->command = CommandForLeaderless(survey);
     f->heading = "A partition has no leader";
   }
   for (const bool last : {true, false}) {

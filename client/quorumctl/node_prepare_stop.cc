@@ -7,13 +7,13 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/assignments.h"
 #include "client/quorumctl/handshake.h"
 #include "client/quorumctl/node_views.h"
 #include "client/quorumctl/probes.h"
@@ -27,25 +27,6 @@ namespace {
 
 // A node that gives no answer for this long carries no majority.
 constexpr Duration kStopSilenceMax = std::chrono::seconds(10);
-
-// Only a leader describes its quorum, so the catalog must name the replicas of the others.
-std::optional<Error> AddAssignments(const Admin& admin, const CallOptions& call,
-                                    std::vector<StatusRow>* rows) {
-  std::map<std::string, Topic> topics;
-  for (StatusRow& row : *rows) {
-    if (row.state != StatusRow::State::kLeaderless) continue;
-    const auto [topic, is_new] = topics.try_emplace(row.partition.topic);
-    if (is_new) {
-      const Result<Topic> described = admin.DescribeTopic(row.partition.topic, call);
-      if (!described.ok()) return described.error();
-      topic->second = described.value();
-    }
-    const auto index = static_cast<int>(row.partition.index);
-    if (index >= topic->second.partitions_size()) continue;
-    *row.quorum.mutable_target_replicas() = topic->second.partitions(index).replicas();
-  }
-  return std::nullopt;
-}
 
 class StopPreparation {
  public:
@@ -117,7 +98,8 @@ class StopPreparation {
     }
     Result<std::vector<StatusRow>> rows = ReadRows(session_.admin, {}, waiting_.Call());
     if (!rows.ok()) return Failed(rows.error());
-    if (const auto error = AddAssignments(session_.admin, waiting_.Call(), &rows.value())) {
+    if (const auto error =
+            AddAssignments(session_.admin, waiting_.Call(), SIZE_MAX, &rows.value())) {
       return Failed(*error);
     }
     const auto judge = [&] {

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/calls.h"
+#include "client/quorumctl/assignments.h"
 #include "client/quorumctl/node_views.h"
 #include "client/waiter.h"
 #include "service/base/system_clock.h"
@@ -19,6 +20,8 @@ namespace {
 
 // Each further node that is asked for the partitions may take seconds.
 constexpr size_t kViewsOfPartitionsMax = 5;
+// Each topic takes a call, and so many are enough to find the nodes at fault.
+constexpr size_t kLeaderlessTopicsMax = 50;
 // A node that hangs must leave time for the next one.
 constexpr Duration kSurveyAttemptTime = std::chrono::seconds(3);
 constexpr Duration kSurveyConnectTime = std::chrono::seconds(5);
@@ -204,6 +207,8 @@ void Surveyor::AskPartitions(const SurveyOptions& options, Survey* survey) {
     Result<std::vector<StatusRow>> read = ReadRows(Admin(client), {}, SurveyCall(options));
     if (read.ok() && rows.empty()) {
       rows = std::move(read.value());
+      // A failure only leaves the nodes at fault unnamed.
+      AddAssignments(Admin(client), SurveyCall(options), kLeaderlessTopicsMax, &rows);
       survey->partitions_error.reset();
     } else if (read.ok()) {
       AddLeaders(std::move(read.value()), &rows);

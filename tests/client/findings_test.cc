@@ -280,6 +280,9 @@ TEST_F(FindingsTest, PartitionsBlameTheirMissingNodes) {
   EXPECT_EQ(Found(), (Lines{"critical partitions 3", "critical partitions 3", "warning nodes 3",
                             "warning partitions 2", "warning partitions", "note partitions"}));
   EXPECT_EQ(First().summary, "no leader in 1 partition (lonely:0)");
+  EXPECT_EQ(First().command, "quorumctl topic describe lonely");
+  survey_.partitions[1].quorum.add_target_replicas()->set_node_id(1);
+  EXPECT_EQ(First().command, "quorumctl quorum describe lonely:0 --stale-ok");
 }
 
 TEST_F(FindingsTest, WithoutTheListTheNodesStillTellOfLostLeaders) {
