@@ -226,6 +226,15 @@ tests:
     promql_expr_test:
       - {eval_time: 2m, expr: &ConnectionsDropped 'count by (job, instance) (ALERTS{alertname="QuorumConnectionsDropped",alertstate="firing"})'}
       - {eval_time: 3m, expr: *ConnectionsDropped, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumPartitionsWithoutOwner
+    interval: 1m
+    input_series:
+      - {series: 'quorum_lead_partitions{job="quorum",instance="bad",state="unowned"}', values: 1+0x40}
+      - {series: 'quorum_lead_partitions{job="quorum",instance="good",state="unowned"}', values: 0+0x40}
+      - {series: 'quorum_lead_partitions{job="quorum",instance="good",state="owned"}', values: 8+0x40}
+    promql_expr_test:
+      - {eval_time: 14m, expr: &WithoutOwner 'count by (job, instance) (ALERTS{alertname="QuorumPartitionsWithoutOwner",alertstate="firing"})'}
+      - {eval_time: 15m, expr: *WithoutOwner, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
   - name: QuorumCertificateEndsSoon
     interval: 1m
     input_series:

@@ -222,6 +222,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has too few files for its clients."
           runbook: docs/operations/troubleshooting.md, "Clients are disconnected at once"
+      - alert: QuorumPartitionsWithoutOwner
+        expr: quorum_lead_partitions{job=~".*quorum.*", state="unowned"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions that {{ $labels.instance }} coordinates have no owner, although their groups have members."
+          runbook: docs/operations/troubleshooting.md, "A partition has no owner"
   - name: quorum-security
     rules:
       - alert: QuorumCertificateEndsSoon
