@@ -44,6 +44,13 @@ class AlarmsTest(unittest.TestCase):
             for target in panel.get("targets", []):
                 self.assertNotRegex(target["expr"], METRIC + r'(?!\{job="\$job")')
 
+    def test_a_tile_without_data_is_neither_red_nor_green(self) -> None:
+        # Grafana gives such a tile the colour of the first step.
+        for panel in json.loads(DASHBOARD.read_text())["panels"]:
+            if panel["type"] == "stat":
+                steps = panel["fieldConfig"]["defaults"]["thresholds"]["steps"]
+                self.assertEqual(steps[0]["color"], "transparent", panel["title"])
+
     def test_no_panel_covers_another(self) -> None:
         panels = json.loads(DASHBOARD.read_text())["panels"]
         cells = [(x, y) for place in (panel["gridPos"] for panel in panels)
