@@ -159,6 +159,7 @@ void CheckAnswers(const Survey& survey, Findings* found) {
     finding.summary = absl::StrCat("clocks, syncs, room, links and certificates of ",
                                    NodesNamed(nodes), " were not checked: ", why);
     finding.advice = "read /readyz and /metrics there instead";
+    finding.command = "quorumctl cluster describe";
     finding.heading = "Doctor leaves checks out";
   }
 }

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/checks.h"
+#include "client/quorumctl/roles.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/tls_files.h"
 
@@ -59,6 +60,33 @@ Finding& AddAbout(const SurveyedNode& node, Severity severity, const char* check
   return finding;
 }
 
+bool HasReplicaOn(const StatusRow& row, const SurveyedNode& node) {
+  const auto& replicas = row.quorum.target_replicas();
+  return std::any_of(replicas.begin(), replicas.end(), [&node](const v1::ReplicaName& replica) {
+    return replica.node_id() == node.entry.node_id();
+  });
+}
+
+// The cluster refuses a drain if the other nodes cannot hold all replicas.
+bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
+  const auto others =
+      std::count_if(survey.nodes.begin(), survey.nodes.end(), [&](const SurveyedNode& other) {
+        return &other != &node && !other.entry.draining() && SeemsToRun(survey, other);
+      });
+  const auto fits = [&](const StatusRow& row) {
+    return !HasReplicaOn(row, node) || row.quorum.target_replicas_size() <= others;
+  };
+  return !survey.partitions.empty() &&
+         std::all_of(survey.partitions.begin(), survey.partitions.end(), fits);
+}
+
+// Replaces the command of a finding about a disk, if a drain would work.
+void OfferDrain(const Survey& survey, const SurveyedNode& node, Finding* finding) {
+  if (!OthersCanTakeOver(survey, node)) return;
+  finding->advice += "; or move its replicas to the other nodes";
+  finding->command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
+}
+
 std::optional<Finding> JudgeCertificate(const std::string& file, int64_t end_ms, int64_t now_ms) {
   const double left = static_cast<double>(end_ms - now_ms) / 1000;
   if (left >= kCertificateEndsSoonSeconds) return std::nullopt;
@@ -69,6 +97,7 @@ std::optional<Finding> JudgeCertificate(const std::string& file, int64_t end_ms,
                                  left > 0 ? " ends in " + RoughTime(left) + "," : " has ended",
                                  " at ", tls::ShownTime(end_ms));
   finding.advice = "replace the file, because new connections fail after its end";
+  finding.command = "openssl x509 -noout -subject -enddate -in " + ShellWord(file);
   finding.heading = "A certificate ends";
   return finding;
 }
@@ -90,7 +119,8 @@ void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* fou
   if (!node.report->credentials_stale()) return;
   Finding& stale = AddAbout(node, Severity::kWarning, "certificates",
                             "it has refused new TLS or JWKS files, and uses the old ones", found);
-  stale.advice = "correct the file that its log names, or the node will not start again";
+  stale.advice = "correct the file that its log and a bundle name, or it will not start again";
+  stale.command = "quorumctl doctor --bundle=quorum-bundle.json";
   stale.heading = "New credentials are not used";
 }
 
@@ -120,6 +150,7 @@ void CheckVersions(const Survey& survey, Findings* found) {
     };
     finding.summary = "the versions differ: " + absl::StrJoin(by_version, "; ", name);
     finding.advice = "install one version on all nodes, one node at a time";
+    finding.command = "quorumctl cluster describe";
     found->push_back(finding);
   } else if (level_of_all.value_or(0) > survey.cluster.format_level() &&
              survey.cluster.has_controller_id()) {
@@ -149,7 +180,8 @@ void CheckClocks(const Survey& survey, Findings* found) {
     Finding& finding = AddAbout(
         node, at_least > kClockFarApartSeconds ? Severity::kCritical : Severity::kWarning, "clocks",
         absl::StrCat("its clock is ", AheadOrBehind(apart), " the others"), found);
-    finding.advice = "synchronise it: times of records, retention and tokens depend on it";
+    finding.advice = "synchronise its machine: times of records, retention and tokens depend on it";
+    finding.command = "timedatectl status";
     finding.heading = "A clock is wrong";
   }
   if (std::abs(InSeconds(middle)) - InSeconds(doubt) <= kClockApartSeconds) return;
@@ -159,6 +191,7 @@ void CheckClocks(const Survey& survey, Findings* found) {
   own.summary = absl::StrCat("the clock of this machine is ", AheadOrBehind(-InSeconds(middle)),
                              " the nodes");
   own.advice = "find out which side is wrong, and synchronise it";
+  own.command = "timedatectl status";
   own.heading = "A clock is wrong";
 }
 
@@ -188,10 +221,10 @@ void CheckSyncs(const Survey& survey, Findings* found) {
     } else {
       continue;
     }
-    found->back().advice =
-        "look for other programs on that disk and for a used-up quota, or move the replicas away";
-    found->back().command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
+    found->back().advice = "on its machine, look for other users of the disk and a used-up quota";
+    found->back().command = "iostat -dx 1 5";
     found->back().heading = "A disk is slow";
+    OfferDrain(survey, node, &found->back());
   }
 }
 
@@ -217,10 +250,10 @@ void CheckRoom(const Survey& survey, Findings* found) {
     } else {
       continue;
     }
-    found->back().advice =
-        "enlarge the disk, delete or trim topics, or move the replicas to nodes with room";
-    found->back().command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
+    found->back().advice = "enlarge the disk, or delete or trim topics";
+    found->back().command = "quorumctl topic list";
     found->back().heading = "STORAGE_FULL";
+    OfferDrain(survey, node, &found->back());
   }
 }
 

@@ -83,8 +83,12 @@ void CheckWithoutList(const Survey& survey, Findings* found) {
   unchecked.summary =
       "the partitions and their racks were not checked: " + survey.partitions_error->ToString();
   unchecked.advice = "start the nodes that are down, because the list needs the catalog";
+  unchecked.command = "quorumctl cluster describe";
   unchecked.heading = "Doctor leaves checks out";
-  if (IsDenial(*survey.partitions_error)) unchecked.advice = "get the role observe";
+  if (IsDenial(*survey.partitions_error)) {
+    unchecked.advice = "get the role observe";
+    unchecked.command = "quorumctl access whoami";
+  }
   std::set<int32_t> nodes;
   uint64_t most = 0;
   for (const SurveyedNode& node : survey.nodes) {
@@ -99,6 +103,7 @@ void CheckWithoutList(const Survey& survey, Findings* found) {
   finding.summary =
       absl::StrCat("no leader of ", Counted(most, "partition"), " is heard by ", NodesNamed(nodes));
   finding.advice = "start the voters that are down; if their disks are lost, recover";
+  finding.command = "quorumctl cluster describe";
   finding.heading = "A partition has no leader";
 }
 

@@ -13,6 +13,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/assignments.h"
 #include "client/quorumctl/console/server.h"
 #include "client/quorumctl/findings.h"
 #include "client/quorumctl/moves.h"
@@ -137,6 +138,7 @@ std::string ConsolePartition(console::Query query, const Admin& admin, const Cal
   if (row.state == StatusRow::State::kLeaderless) {
     const auto old = admin.DescribeQuorum(*name, View::kAnyNode, call);
     if (old.ok()) row.quorum = old.value();
+    if (row.quorum.target_replicas().empty()) AddAssignments(admin, call, 1, &rows);
     row.quorum.clear_error();
     row.quorum.set_stale(true);
   }

@@ -124,6 +124,8 @@ class FindingsTest : public testing::Test {
                                    finding.nodes.empty() ? "" : " ",
                                    absl::StrJoin(finding.nodes, ",")));
       EXPECT_NE(finding.advice, "") << finding.summary;
+      EXPECT_TRUE(finding.severity == Severity::kNote || !finding.command.empty())
+          << finding.summary;
       EXPECT_EQ(std::count(std::begin(kChecks), std::end(kChecks), finding.check), 1);
       EXPECT_TRUE(finding.heading.empty() ||
                   absl::StrContains(*page, absl::StrCat("## ", finding.heading, "\n")))
@@ -173,6 +175,14 @@ TEST_F(FindingsTest, RoomGetsWorseInSteps) {
     Node(3).report->add_not_ready_reasons("an effect of the full disk");
     EXPECT_EQ(Found(), Lines{"critical room 3"});
   }
+}
+
+TEST_F(FindingsTest, ADrainIsOfferedOnlyIfOtherNodesCanTakeTheReplicas) {
+  Grow(4);
+  Disk(3).set_room(Report::ROOM_NONE);
+  EXPECT_EQ(First().command, "quorumctl node drain 3");
+  Node(4).entry.set_draining(true);
+  EXPECT_EQ(First().command, "quorumctl topic list");
 }
 
 TEST_F(FindingsTest, ACutLinkIsNamedOnceWithItsDirection) {
@@ -329,8 +339,8 @@ NODE  ADDRESS     VERSION  RACK     CLOCK    SYNC      FREE  REACHES  CERTIFICAT
    3  host3:7101  0.2.0    c         same  1.0 ms  50.0 GiB   2 of 2      30 days
 
 warning: node 2: its disk is slow: recent syncs take about 299 ms, and on the other nodes 1.0 ms
-  do:  look for other programs on that disk and for a used-up quota, or move the replicas away
-  run: quorumctl node drain 2
+  do:  on its machine, look for other users of the disk and a used-up quota
+  run: iostat -dx 1 5
   see: docs/operations/troubleshooting.md, "A disk is slow"
 )"
             "\n1 problem\n");
