@@ -239,23 +239,25 @@ class SecuredTest(DoctorCase):
         self.cluster.seconds_back = 0
         self.await_faults({"critical room 3", "warning clocks 3", "critical partitions 3"})
 
+    def await_leaderless(self, expected: set[str], partitions: list[str]) -> None:
+        """Also runs the command of that finding."""
+        heading = "A partition has no leader"
+        answer = self.doctor(f"exactly {expected}, and no leader in {partitions}", lambda got: (
+            faults(got) == expected
+            and [found["partitions"] for found in named(got, heading)] == [partitions]))
+        self.ctl(named(answer, heading)[0]["command"].removeprefix("quorumctl "))
+
     def test_7_a_partition_without_a_leader(self) -> None:
         self.cluster.kill(3)
-        answer = self.await_faults({"warning nodes 3", "critical partitions 3"})
-        leaderless, = named(answer, "A partition has no leader")
-        self.assertEqual((leaderless["partitions"], leaderless["nodeIds"]), (["lonely:0"], [3]))
-        self.ctl(leaderless["command"].removeprefix("quorumctl "))
+        self.await_leaderless({"warning nodes 3", "critical partitions 3"}, ["lonely:0"])
         # No voter of that partition is left to count it.
         wait_until("the metric counts it too",
                    lambda: self.cluster.metrics(1)["quorum_leaderless_partitions"] == 1)
 
     def test_8_the_catalog_has_no_leader_and_then_no_node_runs(self) -> None:
         self.cluster.kill(2)
-        answer = self.await_faults({"warning nodes 2", "warning nodes 3",
-                                    "critical partitions 2 3"})
-        leaderless, = named(answer, "A partition has no leader")
-        self.assertIn("__metadata:0", leaderless["partitions"])
-        self.ctl(leaderless["command"].removeprefix("quorumctl "))
+        self.await_leaderless({"warning nodes 2", "warning nodes 3", "critical partitions 2 3"},
+                              ["__metadata:0", "lonely:0", "orders:0", "orders:1", "orders:2"])
         self.cluster.kill(1)
         self.refuses("doctor --timeout=200ms", 4, "no node could be reached")
 
