@@ -296,8 +296,8 @@ class ConsoleTest(QuorumctlCase):
         wait_until("the problem has a link", lambda: self.page.run(f"""{{
             const link = document.querySelector('#problems a[href="#{lost}"]');
             link?.click(); link !== null }}"""), PAGE_SECONDS, 0.2)
-        self.see("#partition", f"^{lost} no leader No leader answers"
-                 r".* quorumctl topic describe single --tls-dir=\S+/admin Copy")
+        self.see("#partition", f"^{lost} no leader No leader answers. Its replicas are on node "
+                 rf"{victim}.* quorumctl topic describe single --tls-dir=\S+/admin Copy")
         # The leader keeps a live voter that the majority needs, so this move waits.
         self.insist(f"quorum alter orders:1 --nodes={first},{victim}")
         self.see("#moves", rf"orders:1 [\d,]{{5}} → {first},{victim} \w.* · \w")
