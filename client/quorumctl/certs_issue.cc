@@ -107,8 +107,9 @@ class Issuing {
     tls::Names names = old->front().names;
     names.uris.clear();
     absl::StatusOr<std::vector<std::string>> hosts = ParseHosts(AlternativeNames(names));
-    if (hosts.ok()) holder->hosts = *std::move(hosts);
-    return hosts.status();
+    if (!hosts.ok()) return hosts.status();
+    holder->hosts = *std::move(hosts);
+    return absl::OkStatus();
   }
 
   // A node that reads the folder in between finds that key and certificate differ, and waits.
