@@ -34,8 +34,13 @@ TopicSpec BenchTopic(const Bench& command, const ClusterDescription& cluster) {
                  command.partitions, command.replicas};
   // A long run must not fill the disks, and a killed one must not leave its records for long.
   if (cluster.format_level() > 0) {
-    spec.config = {
-        {"cleanup.policy", "delete"}, {"retention.bytes", "67108864"}, {"retention.ms", "600000"}};
+    constexpr uint64_t kMebibyte = 1 << 20;
+    const std::string bytes =
+        absl::StrCat(std::min<uint64_t>(512 * kMebibyte / command.partitions, 64 * kMebibyte));
+    spec.config = {{"cleanup.policy", "delete"},
+                   {"retention.bytes", bytes},
+                   {"retention.ms", "600000"},
+                   {"segment.bytes", bytes}};
   }
   return spec;
 }

@@ -117,13 +117,16 @@ class SecuredTest(DoctorCase):
     def test_1_a_loaded_cluster_is_healthy_and_ctrl_c_removes_the_topic_of_the_bench(self) -> None:
         # A shell starts its background jobs with this signal ignored, which a child inherits.
         signal.signal(signal.SIGINT, signal.default_int_handler)
-        bench = self.spawn("bench --duration=1h --rate=200 -o json")
+        bench = self.spawn("bench --duration=1h --rate=200 --partitions=16 -o json")
         self.await_load()
+        [name] = self.topics() - {"orders"}
+        config = json.loads(self.ctl(f"topic describe {name} -o json").stdout)["config"]
+        self.assertEqual(int(config["retention.bytes"]) + int(config["segment.bytes"]), 2**30 / 16)
         answer = self.await_faults(set())
         for node in answer["nodes"]:
             self.assertEqual([peer["reached"] for peer in node["report"]["peers"]], [True, True])
             self.assertNotIn("details", node["report"])
-        self.assertRegex(self.ctl("doctor", None).stdout, r"^cluster test: 3 nodes, 7 partitions\n")
+        self.assertRegex(self.ctl("doctor", None).stdout, r"^cluster test: 3 nodes, 20 partitions\n")
         bench.send_signal(signal.SIGINT)
         printed, _ = bench.communicate(timeout=PATIENCE)
         self.assertEqual(bench.returncode, -signal.SIGINT)
