@@ -192,6 +192,7 @@ void LeadTroupe::CheckRest(TopicId topic) {
   const Duration timeout = options_.settings.timeout;
   // A coordinator whose clock runs fast shortens the timeout.
   const bool wrong_clocks = world_.options.Has(FaultKind::kClock);
+  oracle_.EndRestIfDisturbed();
   if (oracle_.rests_since().has_value() ||
       (wrong_clocks && (!healed_at_.has_value() || now < *healed_at_ + timeout))) {
     return;

@@ -169,14 +169,19 @@ void LeadOracle::EndRest(const std::string& why) {
   resting_.clear();
 }
 
-void LeadOracle::OnMove(const LeadPlace& place, const char* what) {
-  if (!rests_since_.has_value() || place.first.topic != resting_.front().place.first.topic) return;
+void LeadOracle::EndRestIfDisturbed() {
+  if (!rests_since_.has_value()) return;
   // Such a binding is from InitProducer, or was sent before the rest.
   const bool fenced = std::any_of(resting_.begin(), resting_.end(), [this](const Held& held) {
     return !IsNewest(held.place, held.grant);
   });
   if (fenced) return EndRest("a late binding");
-  if (is_excused_()) return EndRest("a member has not returned in time");
+  if (is_excused_()) EndRest("a member has not returned in time");
+}
+
+void LeadOracle::OnMove(const LeadPlace& place, const char* what) {
+  EndRestIfDisturbed();
+  if (!rests_since_.has_value() || place.first.topic != resting_.front().place.first.topic) return;
   world_.failure.Report("L4", PlaceText(place), ": a coordinator ", what,
                         ", although all members have been in touch");
 }

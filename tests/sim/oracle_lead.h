@@ -64,6 +64,8 @@ class LeadOracle {
   void BeginRest(std::vector<Held> holdings, std::function<bool()> is_excused);
   // Something has happened after which partitions may move.
   void EndRest(const std::string& why);
+  // Ends the rest if a member has lost its lease, or a grant is no longer the newest binding.
+  void EndRestIfDisturbed();
   // Since when the groups are at rest; absent if they are not.
   std::optional<WorldTime> rests_since() const { return rests_since_; }
 
