@@ -34,8 +34,8 @@ class Browser:
     def __init__(self, folder: Path) -> None:
         theirs_in, self._out = os.pipe()
         self._in, theirs_out = os.pipe()
-        # Chromium has no sandbox for root.
-        flags = [*_FLAGS, f"--user-data-dir={folder}", *(["--no-sandbox"] * (os.geteuid() == 0))]
+        # Chromium has no sandbox for root or in most containers, and loads only our own page.
+        flags = [*_FLAGS, f"--user-data-dir={folder}", "--no-sandbox"]
         self._process = subprocess.Popen(
             ["sh", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >&2', "sh", *flags],
             stdin=theirs_in, stdout=theirs_out, stderr=subprocess.DEVNULL, start_new_session=True,
