@@ -126,7 +126,8 @@ class SecuredTest(DoctorCase):
         for node in answer["nodes"]:
             self.assertEqual([peer["reached"] for peer in node["report"]["peers"]], [True, True])
             self.assertNotIn("details", node["report"])
-        self.assertRegex(self.ctl("doctor", None).stdout, r"^cluster test: 3 nodes, 20 partitions\n")
+        self.assertRegex(self.ctl("doctor", None).stdout,
+                         r"^cluster test: 3 nodes, 20 partitions\n")
         bench.send_signal(signal.SIGINT)
         printed, _ = bench.communicate(timeout=PATIENCE)
         self.assertEqual(bench.returncode, -signal.SIGINT)
