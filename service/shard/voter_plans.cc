@@ -24,6 +24,8 @@ constexpr int kHandOversMax = 10;
 constexpr int kHandOverPause = 2;
 constexpr int kStuckPause = 30;
 constexpr int kReachLife = 3;
+// In fetch timeouts: from when on a plan believes a voter that says it lacks the image.
+constexpr int kLackIsBelieved = 10;
 
 bool RestsOnRestoredImage(const HostedReplica& hosted) {
   const PointState* point = hosted.points().Newest();
@@ -89,7 +91,8 @@ void VoterPlans::Look(const HostedReplica& hosted, Steps& steps) {
 // A voter may have been added before it had loaded the newest image, because its log was caught up.
 // If it then led and removed the others, their burial would delete the last copies of that image.
 // So a leader without the image keeps each voter that it can still load the image from.
-// After a recovery from a lost majority nobody may have it, so a voter that lacks it too may go.
+// Nobody may have it after a recovery, or after its last holder was removed while it was silent. So
+// a voter that lacks it too may go. Without a recovery that waits, because it may be loading.
 bool VoterPlans::NeedsImageFrom(const HostedReplica& hosted, const VoterSet& next) const {
   const PointState* point = hosted.points().Newest();
   if (point == nullptr || !point->adopted.image.IsStored()) return false;
@@ -97,7 +100,13 @@ bool VoterPlans::NeedsImageFrom(const HostedReplica& hosted, const VoterSet& nex
   for (raft::ReplicaDescription& row : hosted.replica.Describe(context_.now)) {
     if (!row.voter || next.Contains(row.key)) continue;
     const bool recovered = GenerationOf(hosted.replica.election().epoch) > 0;
-    if (recovered && shelf_.PeerLacks(hosted.id, point->adopted.image, row.key)) return false;
+    const auto effort = efforts_.find(hosted.id);
+    const bool waited =
+        effort != efforts_.end() &&
+        context_.now - effort->second.since > kLackIsBelieved * context_.config.raft.fetch_timeout;
+    if ((recovered || waited) && shelf_.PeerLacks(hosted.id, point->adopted.image, row.key)) {
+      return false;
+    }
     sessions_.Complete(hosted, &row);
     return row.last_fetch > context_.now - context_.config.raft.fetch_timeout;
   }
