@@ -54,6 +54,12 @@ void LeadDesks::Heal() {
   calls_.Heal();
 }
 
+WorldTime LeadDesks::disturbed_at() const {
+  const WorldTime now = world_.queue.now();
+  if (!slow_at_.empty() && *slow_at_.begin() < now) return now;
+  return std::max(disturbed_at_, calls_.failed_at());
+}
+
 void LeadDesks::Watch() {
   for (Desk& desk : desks_) {
     if (desk.coordinator != nullptr) Watch(desk);
@@ -172,12 +178,16 @@ void LeadDesks::Perform(Desk& desk, const lead::EndStream& end) {
 
 void LeadDesks::Perform(Desk& desk, const lead::ProveLeadership& prove) {
   const shard::DescribeCall call{{desk.topic, 0}, nullptr, true, prove.deadline};
+  // An answer that was lost before the healing can stall a fetch session for seconds (ADR 0011).
+  const auto slow_at =
+      slow_at_.insert(world_.queue.now() + world_.options.lead.settings.timeout / 4);
   rounds_.Post<shard::PartitionDescription>(
-      *desk.node, call, [this, &desk, round = prove.round](const auto* description) {
+      *desk.node, call, [this, &desk, slow_at, round = prove.round](const auto* description) {
         const bool proved = description != nullptr &&
                             description->error == raft::RaftError::kNone &&
                             description->hint.epoch == desk.epoch;
-        if (!proved) disturbed_at_ = world_.queue.now();
+        if (!proved || *slow_at < world_.queue.now()) disturbed_at_ = world_.queue.now();
+        slow_at_.erase(slow_at);
         Deliver(desk, lead::RoundEnded{round, proved});
       });
 }

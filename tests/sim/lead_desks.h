@@ -66,8 +66,9 @@ class LeadDesks {
   // has anything on its way. Otherwise null.
   const lead::Coordinator* SoleCoordinator(TopicId topic,
                                            const std::set<lead::StreamId>& ids) const;
-  // The last moment at which the cluster has failed a coordinator, or has changed it.
-  WorldTime disturbed_at() const { return std::max(disturbed_at_, calls_.failed_at()); }
+  // The last moment at which the cluster has failed a coordinator, has kept it waiting for a read
+  // round, or has changed it.
+  WorldTime disturbed_at() const;
   // The calls that wait in a shard.
   size_t pending() const { return calls_.pending() + rounds_.size(); }
 
@@ -146,6 +147,8 @@ class LeadDesks {
   Prng prng_;
   LeadCalls calls_;
   OpenCalls rounds_;
+  // When each open round becomes slow.
+  std::multiset<WorldTime> slow_at_;
   bool healed_ = false;
   WorldTime disturbed_at_ = WorldTime::zero();
   // Neither gives up an element, so that events of the queue may point to them.

@@ -124,7 +124,10 @@ Workload::Workload(World* world, const std::vector<std::unique_ptr<SimNode>>* no
       routed_(world, nodes, Prng(world->options.seed).Fork("routed appends")) {}
 
 size_t Workload::calls_max() const {
-  return static_cast<size_t>(world_.options.workload.clients) *
+  const auto probes = std::count_if(appends_.begin(), appends_.end(),
+                                    [](const auto& open) { return open.second.client == kProbe; });
+  return static_cast<size_t>(probes) +
+         static_cast<size_t>(world_.options.workload.clients) *
              static_cast<size_t>(world_.options.workload.pipeline) +
          static_cast<size_t>(world_.options.topics.partitions) +
          WaitingReaders::CountOf(world_.options);
