@@ -144,8 +144,13 @@ std::string SimCluster::WhatStartMisses(PartitionId partition, SimNode& node) co
   }
   if (start.point().offset != now.adopted.start || start.image != now.adopted.image) {
     // All holders of the image were moved away before another voter had loaded it. The voters keep
-    // their longer logs until the next image (docs/guarantees.md).
-    const std::vector<ReplicaKey>& voters = catalog_.Fact(partition).voters;
+    // their longer logs until the next image (docs/guarantees.md). A holder that was buried may
+    // have returned without the image.
+    std::vector<ReplicaKey> voters;
+    const auto& views = oracle_.partitions().at(partition).replicas;
+    for (const ReplicaKey& voter : catalog_.Fact(partition).voters) {
+      if (views.count(voter) > 0 && views.at(voter).given_up.empty()) voters.push_back(voter);
+    }
     const ImageId& image = now.adopted.image;
     if (image.IsStored() && !world_.snapshots.HasHeld(partition, image, voters)) return "";
     return absl::StrCat("has the start ", start.point().offset.value(), " of ",

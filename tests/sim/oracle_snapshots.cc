@@ -108,10 +108,6 @@ void SnapshotOracle::OnSubmit(const ReplicaKey& key, const storage::WriteSet& se
   for (const storage::Write& write : set.writes) {
     if (const auto* put = std::get_if<storage::PutFormatLevel>(&write)) stored = put->level;
     if (NeedsPoints(write)) writes_.push_back(write);
-    // A buried replica may be born again under the same key, without its images.
-    if (const auto* bury = std::get_if<storage::BuryReplica>(&write)) {
-      for (auto& [image, held] : histories_[bury->partition].images) held.holders.erase(key);
-    }
   }
   if (stored > committed_level || (writes_.size() > before && stored < kLevelOfPoints)) {
     failure_.Report("format level", ToText(key),
