@@ -215,8 +215,12 @@ void LeadDesks::Perform(Desk& desk, const lead::Bind& bind) {
     if (wanted.replaces.has_value()) {
       wish.replaces = BoundProducer{wanted.replaces->id, wanted.replaces->epoch};
     }
-    const auto done = [this, &desk, group = bind.group, call = bind.call,
+    const auto slow_at =
+        slow_at_.insert(world_.queue.now() + world_.options.lead.settings.timeout / 4);
+    const auto done = [this, &desk, slow_at, group = bind.group, call = bind.call,
                        partition = wanted.partition](const BindingReport& report) {
+      if (*slow_at < world_.queue.now()) disturbed_at_ = world_.queue.now();
+      slow_at_.erase(slow_at);
       lead::BindEnded::Entry entry{partition, std::nullopt, report.data_end};
       if (report.outcome == BindingReport::Outcome::kBound) {
         entry.committed = ToLeadBinding(report.holder.value());

@@ -325,7 +325,14 @@ void SimCluster::CheckLiveness() {
     // The troupe has a tighter limit, which begins again whenever a call of a coordinator fails.
     // A lost binding may be awaited for 8 s.
     return RunUntil(limit + 10 * options_.lead.settings.timeout + std::chrono::seconds(8),
-                    "members not at rest", [this] { return troupe_->WhatIsMissing(); });
+                    "members not at rest", [this]() -> std::string {
+                      // The members use the oldest topic. It may be lost, or a recovery may not
+                      // have found its partition 0.
+                      const auto oldest = catalog_.partitions().upper_bound(kMetadataPartition);
+                      if (oldest == catalog_.partitions().end() || oldest->first.index != 0)
+                        return "";
+                      return faults_->IsLost(oldest->first.topic) ? "" : troupe_->WhatIsMissing();
+                    });
   }
   if (!failure_.over()) CheckIdle();
   if (!failure_.over() && prng_.Chance(200'000)) CheckIsolation();

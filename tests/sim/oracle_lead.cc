@@ -41,6 +41,16 @@ void LeadOracle::Advance(PartitionId partition) {
         bindings.rbegin()->second.leader_epoch == grant.leader_epoch) {
       continue;
     }
+    // A recovery may commit the binding of a replaced leader, with the producer of a lost grant.
+    // That binding is granted to nobody, so there is still one writer.
+    if (!bindings.empty() && world_.oracle.IsBeforeRecovery(partition, grant.leader_epoch)) {
+      const auto& [token, newest] = *bindings.rbegin();
+      if (granted_.count({place, newest.leader_epoch, token}) == 0 &&
+          newest.binding.producer_id == batch.producer()->id &&
+          newest.binding.producer_epoch == batch.producer()->epoch) {
+        continue;
+      }
+    }
     world_.failure.Report("L1", PlaceText(place), ": a record of the grant ", grant.token.value(),
                           " lies at ", batch.base_offset().value(), ", under another binding");
   }
