@@ -24,10 +24,10 @@ import case_report
 import generated_stubs
 import go_client_cases
 import lead_scenarios
+import python_client_cases
 import scripted_log
 from controller_scenario import ControllerScenario
 from local_cluster import WAIT_SECONDS, LocalCluster
-from python_client_cases import PythonClientTest  # noqa: F401 (case_report runs it)
 from secure_cluster import SecureCluster
 
 QUORUMD, GRPCURL, BUF, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:5])
@@ -409,6 +409,10 @@ class CommandLineTest(unittest.TestCase):
             words += ["--data", request]
             return run(shlex.join([*words, f"http://{address}/quorum.v1.LogService/{method}"]))
         self.append_and_read(call)
+
+
+class PythonClientTest(python_client_cases.PythonClientTest):
+    """A class of another module would make unittest end this module's cluster in between."""
 
 
 if __name__ == "__main__":
