@@ -28,7 +28,7 @@ async function decide(key, value) {
 const start = await decide('controller', 'node');
 const state = new Map();
 for await (const [offset, record] of follow(log, topic, partition)) {
-  state.set(record.key.toString(), record.value.toString());
+  if (record.key) state.set(record.key.toString(), String(record.value ?? ""));
   if (offset === start) break;
 }
 console.log('in charge, knows', state.size - 1, 'decisions');
