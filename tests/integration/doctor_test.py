@@ -271,9 +271,11 @@ class CutLinkTest(DoctorCase):
         with CutCluster(QUORUMD, str(self.folder)) as cluster:
             cluster.flags = {node: [*QUICK, "--shards=1"] for node in cluster.addresses}
             cluster.start()
+            bootstrap = f"--bootstrap={cluster.addresses[1]}"
+            # A node becomes ready for the first time only while its partitions can spare a node.
+            self.await_faults(set(), bootstrap)
             cluster.cut_off(1)
-            answer = self.await_faults({"warning links 1", "critical partitions 1"},
-                                       f"--bootstrap={cluster.addresses[1]}")
+            answer = self.await_faults({"warning links 1", "critical partitions 1"}, bootstrap)
             self.assertEqual(named(answer, "A partition has no leader"), [])
 
 

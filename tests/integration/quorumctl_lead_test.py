@@ -115,10 +115,12 @@ class LeadTest(LeadCase):
         self.assertEqual((done.base_offset, done.leader_epoch),
                          (grant["TOKEN"] + 1, grant["EPOCH"]))
 
-        script = "cat; ls /proc/$$/fd; grep SigBlk /proc/$$/status"
-        second = self.lead("", "sh", "-c", script)
+        second = self.lead("", "sh", "-c", "cat; ls /proc/$$/fd")
         self.assertEqual(second.wait(WAIT_SECONDS), 0)
-        self.assertEqual(self.ends(second, 0)[0].split(), ["0", "1", "2", "SigBlk:", "0" * 16])
+        self.assertEqual(self.ends(second, 0)[0].split(), ["0", "1", "2"])
+        # No shell is in between, because a shell changes its signal mask when it forks.
+        third = self.lead("", "grep", "SigBlk", "/proc/self/status")
+        self.assertEqual(self.ends(third, 0)[0].split(), ["SigBlk:", "0" * 16])
         append.producer.base_sequence = 1
         with self.assertRaises(grpc.RpcError) as refusal:
             log.Append(append, timeout=WAIT_SECONDS)
