@@ -29,7 +29,7 @@ class CoreTag final : public grpc::internal::CompletionQueueTag {
 
 grpc_byte_buffer* BufferOf(const v1::AppendBatchRequest& request) {
   grpc_slice bytes = grpc_slice_malloc(request.ByteSizeLong());
-  request.SerializeWithCachedSizesToArray(GRPC_SLICE_START_PTR(bytes));
+  (void)request.SerializeWithCachedSizesToArray(GRPC_SLICE_START_PTR(bytes));
   grpc_byte_buffer* const buffer = grpc_raw_byte_buffer_create(&bytes, 1);
   grpc_slice_unref(bytes);
   return buffer;

@@ -13,11 +13,13 @@
 
 namespace quorum {
 
-// Adds a field of bytes without copying them.
+// Adds a field of bytes.
 inline void AddUnknownBytes(google::protobuf::UnknownFieldSet* fields, int number,
                             std::string bytes) {
 #if GOOGLE_PROTOBUF_VERSION >= 5029000
-  fields->AddLengthDelimited(number, std::move(bytes));
+  // The overload that moves is a template, and clang does not find it under the name that GCC has
+  // given it in Debian's library.
+  fields->AddLengthDelimited(number, absl::string_view(bytes));
 #else
   *fields->AddLengthDelimited(number) = std::move(bytes);
 #endif
