@@ -20,6 +20,22 @@ tests:
     promql_expr_test:
       - {eval_time: 4m, expr: &NodeDown 'count by (job, instance) (ALERTS{alertname="QuorumNodeDown",alertstate="firing"})'}
       - {eval_time: 5m, expr: *NodeDown, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumNodeMissing
+    interval: 1m
+    input_series:
+      - {series: 'quorum_peer_reachable{job="quorum",instance="bad",peer="3"}', values: 0+0x9}
+      - {series: 'quorum_partitions_short_of_voters{job="quorum",instance="bad"}', values: 1+0x9}
+      - {series: 'quorum_peer_reachable{job="quorum",instance="cut",peer="2"}', values: 0+0x9}
+      - {series: 'quorum_partitions_short_of_voters{job="quorum",instance="cut"}', values: 1+0x9}
+      - {series: 'quorum_node_info{job="quorum",instance="good",node_id="2"}', values: 1+0x9}
+      - {series: 'quorum_peer_reachable{job="quorum-drained",instance="good",peer="4"}', values: 0+0x9}
+      - {series: 'quorum_partitions_short_of_voters{job="quorum-drained",instance="good"}', values: 0+0x9}
+      - {series: 'quorum_peer_reachable{job="quorum-down",instance="good",peer="3"}', values: 0+0x9}
+      - {series: 'quorum_partitions_short_of_voters{job="quorum-down",instance="good"}', values: 1+0x9}
+      - {series: 'up{job="quorum-down",instance="down"}', values: 0+0x9}
+    promql_expr_test:
+      - {eval_time: 4m, expr: &NodeMissing 'count by (job, instance) (ALERTS{alertname="QuorumNodeMissing",alertstate="firing"})'}
+      - {eval_time: 5m, expr: *NodeMissing, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
   - name: QuorumNodeNotReady
     interval: 1m
     input_series:

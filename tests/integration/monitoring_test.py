@@ -251,6 +251,10 @@ class MonitoringTest(unittest.TestCase):
         gauge = 'quorum_leaderless_partitions{instance="node1"}[5s]'
         wait("the gauge is steady", self.prometheus.query,
              f"min_over_time({gauge}) == max_over_time({gauge}) > 0")
+        # Prometheus forgets a pod that has lost its address.
+        self.prometheus.watch({1: self.cluster.http_addresses[1]})
+        self.await_alarm("QuorumNodeMissing", 1, shipped=False)
+        wait("the tile counts the missing nodes", lambda: self.panel("Nodes down") == {"": 3})
         self.assertEqual(self.prometheus.rule_errors(), [])
 
     def test_9_each_line_of_the_logs_is_json(self) -> None:

@@ -17,6 +17,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook: docs/operations/troubleshooting.md, "A process has died"
+      # A pod without an address is no target of Prometheus. A drained node holds no voter, so it may stay away.
+      - alert: QuorumNodeMissing
+        expr: |-
+          quorum_peer_reachable{job=~".*quorum.*"} == 0
+          and on (job, instance) quorum_partitions_short_of_voters{job=~".*quorum.*"} > 0
+          unless on (job, peer) label_replace(quorum_node_info{job=~".*quorum.*"}, "peer", "$1", "node_id", "(.*)")
+          unless on (job) up{job=~".*quorum.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach node {{ $labels.peer }}, and Prometheus has no address of that node."
+          runbook: docs/operations/troubleshooting.md, "A process has died"
       - alert: QuorumNodeNotReady
         expr: quorum_ready{job=~".*quorum.*"} == 0
         for: 30m
