@@ -111,6 +111,8 @@ void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* fou
     finding->summary.insert(0, absl::StrCat("node ", node.entry.node_id(), ": "));
     finding->advice += "; the node needs no restart";
     if (absl::EndsWith(certificate.file(), tls::kCertificateFile)) {
+      finding->advice +=
+          "; if the nodes share it, as in the chart, give --shared in place of the id";
       finding->command =
           absl::StrCat("quorumctl certs node ", node.entry.node_id(), " --dir=pki --renew");
     }

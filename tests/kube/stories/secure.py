@@ -24,8 +24,10 @@ def tell(story: Story) -> None:
         load = story.start_load(has_client=True)
     with story.step("only grants open the client port"):
         check_grants(story)
-    with story.step("helm test"):
+    with story.step("helm test, doctor"):
         space.follow("Check the cluster")
+        printed = space.follow("Secure a new cluster", 1)
+        expect("not checked" not in printed, f"doctor has not asked all nodes:\n{printed}")
     with story.step("renew the certificate"):
         renew(story)
     with story.step("lose the founder's volume"):
