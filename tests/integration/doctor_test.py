@@ -106,19 +106,22 @@ class SecuredTest(DoctorCase):
         wait_until(f"the topics are {names}", lambda: self.topics() == set(names))
 
     def await_load(self) -> None:
-        """Waits until the nodes take more records."""
+        """Waits until a bench has measured an append: it has 16 partitions and 64 writers."""
         def appended() -> float:
             return sum(self.cluster.metrics(node)["quorum_appended_records_total"]
                        for node in self.cluster.addresses)
 
         before = appended()
-        wait_until("the bench appends", lambda: appended() > before + 10, PATIENCE, 0.1)
+        wait_until("the bench appends", lambda: appended() > before + 16 + 64, PATIENCE, 0.1)
 
     def test_1_a_loaded_cluster_is_healthy_and_ctrl_c_removes_the_topic_of_the_bench(self) -> None:
         # A shell starts its background jobs with this signal ignored, which a child inherits.
         signal.signal(signal.SIGINT, signal.default_int_handler)
         bench = self.spawn("bench --duration=1h --rate=200 --partitions=16 -o json")
         self.await_load()
+        for address in self.cluster.addresses.values():
+            wait_until(f"{address} knows the topic", lambda at=address: len(
+                self.ctl(f"topic list -o raw --direct --bootstrap={at}").stdout.split()) == 2)
         [name] = self.topics() - {"orders"}
         config = json.loads(self.ctl(f"topic describe {name} -o json").stdout)["config"]
         self.assertEqual(int(config["retention.bytes"]) + int(config["segment.bytes"]), 2**30 / 16)

@@ -102,12 +102,11 @@ class Cases(unittest.TestCase):
         group.create(2, HASTY)
         a, b = counting(group, "a", "b")
         a.process.send_signal(signal.SIGSTOP)
-        group.shared_by(b)
+        taken = group.shared_by(b)
         group.progress()
-        taken = b.owned()
         a.process.send_signal(signal.SIGCONT)
         group.wait("a has new grants", lambda: any(
-            token > taken.get(partition, token) for partition, token in a.owned().items()))
+            token > taken[partition] for partition, token in a.owned().items()))
         group.shared_by(a, b)
         group.progress()
         group.check_log()
@@ -124,7 +123,8 @@ class Cases(unittest.TestCase):
     @in_each_language
     def test_a_fenced_writer_gets_a_new_grant(self, group: Group) -> None:
         # The coordinator checks its grants once per timeout, so the writer itself must report.
-        group.create(2, {"lead.timeout.ms": "300000"})
+        # One replica has no elections, after which a partition could stay reserved for that long.
+        group.create(2, {"lead.timeout.ms": "300000"}, replicas=1)
         (a,) = counting(group, "a")
         before = a.owned()
         group.fence(1)

@@ -40,10 +40,11 @@ HOUR_MS = 3_600_000
 # Far more than the default grace. A test sleeps so long only to show that nothing happens.
 PAST_THE_GRACE = 0.8
 NUMBERS = itertools.count()
-# A member in a process of its own. Its arguments are an address and a `join` in hexadecimal.
+# A member in a process of its own. Its arguments are an address, a `join` and a heartbeat.
 OWNER = """
-import grpc, itertools, sys
-requests = itertools.chain([bytes.fromhex(sys.argv[2])], sys.stdin.buffer)
+import grpc, itertools, sys, time
+join, beat = map(bytes.fromhex, sys.argv[2:])
+requests = itertools.chain([join], iter(lambda: time.sleep(0.5) or beat, None))
 channel = grpc.insecure_channel(sys.argv[1])
 for _ in channel.stream_stream("/quorum.v1.LeadService/Lead")(requests):
     pass
@@ -168,8 +169,9 @@ class PlainTest(GroupCase):
             self.create()
             address = self.cluster.addresses[self.away if relayed else self.home]
             first = METHODS["Lead"][1](**join(self.topic, "owner")).SerializeToString()
+            beat = METHODS["Lead"][1](heartbeat={}).SerializeToString()
             owner = self.enterContext(subprocess.Popen(
-                [sys.executable, "-c", OWNER, address, first.hex()], stdin=subprocess.PIPE))
+                [sys.executable, "-c", OWNER, address, first.hex(), beat.hex()]))
             self.addCleanup(owner.kill)
             wait_until("the owner has its partition", lambda: not self.owners().unowned)
             successor = self.member("successor", self.away)
