@@ -1,13 +1,14 @@
 // The Go client in the run `lead` of ./dev bench.
 //
 //	lead_member HOST:PORT,... TOPIC create PARTITIONS MEGABYTES
-//	lead_member HOST:PORT,... TOPIC (idle | once | busy) NAME...
+//	lead_member HOST:PORT,... TOPIC (bare | idle | once | busy) NAME...
 //
 // The second form runs one member for each name, with a client of its own, until SIGTERM. A member
 // appends nothing, one record to each shard, or one record after the other. It prints
 // "own NAME PARTITION NANOSECONDS" at a shard's first commit, and later the same line with "end"
-// and the time of its last commit. An idle member prints the time of the grant in both. A busy one
-// also prints "joined NAME" when the coordinator knows it.
+// and the time of its last commit. An idle member prints the time of the grant in both. So does a
+// bare one, which also keeps no tables. A busy one also prints "joined NAME" when the coordinator
+// knows it.
 package main
 
 import (
@@ -64,7 +65,7 @@ func create(nodes, topic string, partitions uint32, megabytes int) {
 func work(ctx context.Context, shard *quorum.Shard, manner, name string) error {
 	var last time.Time
 	for ctx.Err() == nil && (last.IsZero() || manner == "busy") {
-		if manner != "idle" {
+		if manner == "once" || manner == "busy" {
 			// Put would also wait for the table. The append in hand is finished after a revoke.
 			record, patient := quorum.Record{Key: []byte("k"), Value: []byte(name)}, context.Background()
 			if _, err := shard.Send(patient, record).Wait(patient); err != nil {
@@ -108,7 +109,8 @@ func main() {
 			if manner == "busy" {
 				go reportJoin(client, topic, name)
 			}
-			must(0, client.LeadWith(ctx, topic, &quorum.LeadOptions{Member: name},
+			options := &quorum.LeadOptions{Member: name, NoTable: manner == "bare"}
+			must(0, client.LeadWith(ctx, topic, options,
 				func(ctx context.Context, s *quorum.Shard) error { return work(ctx, s, manner, name) }))
 		})
 	}

@@ -194,11 +194,15 @@ class Bench:
         self.note("restart", shards=group.shards, members=10, moved=len(group.ends))
         group.close()
 
-    def idle(self, cluster: Quorum) -> None:
+    def idle_without_tables(self, cluster: Quorum) -> None:
+        self.idle(cluster, tables=False)
+
+    def idle(self, cluster: Quorum, tables: bool = True) -> None:
         options = self.session.options
         members = max(1, options.many // 100)
         group = self.create(cluster, "idle", options.many)
-        group.start(self.command(group, "idle"), *(f"m{n}" for n in range(members)))
+        command = self.command(group, "idle" if tables else "bare")
+        group.start(command, *(f"m{n}" for n in range(members)))
         group.wait(group.is_even)
         time.sleep(options.settle)
         group.forget()
@@ -207,7 +211,7 @@ class Bench:
         used = cluster.usage([]).since(before)
         group.read()
         self.note("idle", shards=group.shards, members=members, seconds=2 * options.settle,
-                  cpu_share=max(used["cpu_share_by_node"]), moved=len(group.ends),
+                  cpu_share=max(used["cpu_share_by_node"]), moved=len(group.ends), tables=tables,
                   written_bytes=round(used["written_bytes_per_second"] * 2 * options.settle))
 
 
@@ -215,7 +219,8 @@ def lead(session: Session) -> None:
     bench = Bench(session)
     if "quorum" in session.options.systems:
         bench.build()
-        for part in (bench.kill, bench.move, bench.join_and_restart, bench.idle):
+        for part in (bench.kill, bench.move, bench.join_and_restart, bench.idle_without_tables,
+                     bench.idle):
             with (session.attempt(f"lead, {part.__name__}"),
                   Quorum(session.sides[0], session.place) as cluster):
                 part(cluster)

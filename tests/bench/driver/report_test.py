@@ -54,7 +54,7 @@ class LeadTest(unittest.TestCase):
         self.assertEqual(self.verdicts("join", *joins), ["met", "MISSED"])
 
     def test_one_written_page_misses_the_aim_of_idle_members(self):
-        run = {"shards": 1, "members": 1, "seconds": 1, "moved": 0, "cpu_share": 0.02}
+        run = {"shards": 1, "members": 1, "seconds": 1, "moved": 0, "cpu_share": 0.02, "tables": 1}
         self.assertEqual(self.verdicts("idle", run | {"written_bytes": 4096}), ["MISSED", "met"])
 
 
