@@ -4,11 +4,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
 #include "client/quorumctl/arguments.h"
 #include "client/quorumctl/help.h"
 #include "client/quorumctl/marked_words.h"
@@ -28,6 +30,32 @@ class Formatter : public CLI::Formatter {
     const std::string value = option->get_default_str();
     return absl::StrReplaceAll(CLI::Formatter::make_option_opts(option),
                                {{absl::StrCat(" [", value, "] "), absl::StrCat("=", value)}});
+  }
+
+  // From 2.5 on, CLI11 refills all texts, which destroys examples and tables. It also has other
+  // headings and columns. The help has one layout with all versions.
+  std::string make_help(const CLI::App* app, std::string name,
+                        CLI::AppFormatMode mode) const override {
+    const std::string usage(absl::StripAsciiWhitespace(make_usage(app, std::move(name))));
+    const std::string lists =
+        absl::StrCat(make_positionals(app), make_groups(app, mode), make_subcommands(app, mode));
+    const std::string footer = app->get_footer();
+    return absl::StrCat(app->get_description(), "\nUsage: ", absl::StripPrefix(usage, "Usage: "),
+                        "\n",
+                        absl::StrReplaceAll(lists, {{"\nPOSITIONALS:\n", "\nPositionals:\n"},
+                                                    {"\nOPTIONS:\n", "\nOptions:\n"},
+                                                    {"\nSUBCOMMANDS:\n", "\nSubcommands:\n"}}),
+                        "\n", footer, footer.empty() ? "" : "\n");
+  }
+
+  std::string make_option(const CLI::Option* option, bool is_positional) const override {
+    const std::string left =
+        absl::StrCat("  ", make_option_name(option, is_positional), make_option_opts(option));
+    const std::string indent = "\n" + std::string(get_column_width(), ' ');
+    const std::string gap =
+        left.size() < get_column_width() ? indent.substr(left.size() + 1) : indent;
+    return absl::StrCat(left, gap, absl::StrReplaceAll(make_option_desc(option), {{"\n", indent}}),
+                        "\n");
   }
 
   std::string make_subcommand(const CLI::App* sub) const override {
