@@ -34,7 +34,7 @@ func Follow(
 		if Reason(err) == "RECORDS_LOST" && at.visited < at.offset {
 			// The lost records may all be the system's own, such as those of elections.
 			at.offset, at.lastEpoch = at.visited, at.visitedEpoch
-		} else if !(Passing(err) || at.heard && isUnauthenticated(err)) || ctx.Err() != nil {
+		} else if !(repeatable(err) || at.heard && isUnauthenticated(err)) || ctx.Err() != nil {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)

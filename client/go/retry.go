@@ -22,6 +22,15 @@ func Passing(err error) bool {
 	return false
 }
 
+// repeatable is Passing for a caller whose context has not ended. gRPC cancels a call that reaches
+// a node in the last moment of its stop. The calls of a closed connection have that code too.
+func repeatable(err error) bool {
+	if failure := status.Convert(err); failure.Code() == codes.Canceled {
+		return failure.Message() != "grpc: the client connection is closing"
+	}
+	return Passing(err)
+}
+
 // Reason returns the reason why a node refused a call, such as "PRODUCER_FENCED". docs/api.md has a
 // table of the reasons. It returns "" for errors that do not come from a node.
 func Reason(err error) string { return errorInfo(err).GetReason() }
@@ -45,7 +54,7 @@ func Retry[Request, Answer any](
 ) (*Answer, error) {
 	for {
 		answer, err := call(ctx, request)
-		if err == nil || !Passing(err) || ctx.Err() != nil {
+		if err == nil || !repeatable(err) || ctx.Err() != nil {
 			return answer, err
 		}
 		time.Sleep(100 * time.Millisecond)

@@ -116,7 +116,8 @@ def check_lost(case, words):
 def check_exhausted(case, words):
     """Runs a controller of client/examples. Its first append meets a full disk and its first Tail
     is throttled, so both must be repeated. The second Tail brings a message above gRPC's limit,
-    which has the same code, and must end the program."""
+    which has the same code, and must end the program. Its first InitProducer reaches a node that
+    stops, and must be repeated too."""
     from quorum.v1 import log_pb2
 
     reasons = []
@@ -126,6 +127,12 @@ def check_exhausted(case, words):
         if reasons.count(reason) == 1:
             refuse(context, grpc.StatusCode.RESOURCE_EXHAUSTED, reason)
 
+    def init(request, context):
+        if not reasons:
+            reasons.append("CANCELLED")
+            context.abort(grpc.StatusCode.CANCELLED, "CANCELLED")
+        return make_producer(request, context)
+
     def append(_request, context):
         refuse_once(context, "STORAGE_FULL")
         return log_pb2.AppendResponse(base_offset=9)
@@ -134,11 +141,11 @@ def check_exhausted(case, words):
         refuse_once(context, "THROTTLED")
         yield log_pb2.TailResponse(snapshot_piece={"data": bytes(5 << 20)})
 
-    with serve(InitProducer=make_producer, Append=append, Tail=tail) as address:
+    with serve(InitProducer=init, Append=append, Tail=tail) as address:
         done = subprocess.run(
             [*words, address, "orders", "3"], check=False, stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=WAIT_SECONDS,
         )
     case.assertNotEqual(done.returncode, 0, done.stdout)
     case.assertIn("4194304", done.stdout.decode())
-    case.assertEqual(reasons, ["STORAGE_FULL"] * 2 + ["THROTTLED"] * 2)
+    case.assertEqual(reasons, ["CANCELLED"] + ["STORAGE_FULL"] * 2 + ["THROTTLED"] * 2)

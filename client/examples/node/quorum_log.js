@@ -66,7 +66,9 @@ export function reason(error) {
 
 /** Waits if the same call may succeed a moment later. Throws every other error again. */
 export async function pause(error) {
-  const lost = [grpc.status.UNAVAILABLE, grpc.status.DEADLINE_EXCEEDED].includes(error.code);
+  // gRPC cancels a call that reaches a node in the last moment of its stop.
+  const { CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE } = grpc.status;
+  const lost = [CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE].includes(error.code);
   // A message that is too large has the same code as these, and stays too large.
   const busy = ['THROTTLED', 'STORAGE_FULL'].includes(reason(error));
   if (!lost && !busy) throw error;

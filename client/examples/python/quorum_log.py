@@ -31,6 +31,9 @@ def passing(error: grpc.RpcError) -> bool:
     if error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED:
         # A message that is too large has this code too, and stays too large.
         return reason(error) in ("THROTTLED", "STORAGE_FULL")
+    if error.code() == grpc.StatusCode.CANCELLED:
+        # gRPC cancels a call that reaches a node in the last moment of its stop.
+        return error.details() not in ("Channel closed!", "Locally cancelled by application!")
     return error.code() in PASSING
 
 

@@ -210,6 +210,10 @@ final class QuorumLog {
   static void pause(StatusRuntimeException error) throws InterruptedException {
     switch (error.getStatus().getCode()) {
       case UNAVAILABLE, DEADLINE_EXCEEDED -> {}
+      // gRPC cancels a call that reaches a node in the last moment of its stop.
+      case CANCELLED -> {
+        if (Context.current().isCancelled()) throw error;
+      }
       // A message that is too large has this code too, and stays too large.
       case RESOURCE_EXHAUSTED -> {
         if (!List.of("THROTTLED", "STORAGE_FULL").contains(reason(error))) throw error;
