@@ -121,9 +121,10 @@ class Usage:
         self.time = time.monotonic()
         self.cpu = [cpu_seconds(pid) for pid in servers]
         self.clients_cpu = sum(map(cpu_seconds, clients))
-        # The columns are: cpu user nice system idle iowait irq softirq.
+        # The columns are: cpu user nice system idle iowait irq softirq steal.
         ticks = Path("/proc/stat").read_text().split()
         self.machine_cpu = sum(int(ticks[i]) for i in (1, 2, 3, 6, 7)) / os.sysconf("SC_CLK_TCK")
+        self.stolen_cpu = int(ticks[8]) / os.sysconf("SC_CLK_TCK")
         folders = [Path(f"/proc/{pid}") for pid in servers]
         self.rss_mib = max(_fields(one / "status").get("VmRSS", 0) for one in folders) / 1024
         self.written = sum(_fields(one / "io").get("write_bytes", 0) for one in folders)
@@ -148,6 +149,7 @@ class Usage:
             "cpu_share_by_node": shares,
             "client_cpu_share": clients,
             "foreign_cpu_share": machine - clients - sum(shares),
+            "stolen_cpu_share": (self.stolen_cpu - before.stolen_cpu) / seconds,
             "switches_per_second": sum(switches) / seconds,
             "written_bytes_per_second": (self.written - before.written) / seconds,
             "rss_mib": self.rss_mib,

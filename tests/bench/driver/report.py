@@ -39,6 +39,7 @@ BEHIND = [("behind_p50_ms", "ms behind, p50", 0), ("behind_p99_ms", "p99", 0),
 # If other processes use more than this share of a core, the figures cannot be trusted. It leaves
 # room for the idle nodes of Kafka, and for the kernel's own threads.
 FOREIGN_CPU_MAX = 0.25
+STOLEN_CPU_MAX = 0.05
 Figures = Sequence[tuple[str, str, int]]
 
 
@@ -204,6 +205,10 @@ def _origin(runs: Sequence[Run]) -> Iterator[str]:
         yield (f"NOT QUIET: in {len(noisy)} of {len(loads)} loads, other processes used more than "
                f"{FOREIGN_CPU_MAX:.0%} of a core, and at most "
                f"{max(run['foreign_cpu_share'] for run in noisy):.0%}.")
+    stolen = [run for run in loads if "stolen_cpu_share" in run]
+    if stolen and (share := median(stolen, "stolen_cpu_share")) > STOLEN_CPU_MAX:
+        yield (f"NOT QUIET: the host of this virtual machine withheld {share:.0%} of a core, in "
+               "the median.")
     if kafka := [run for run in loads if run["system"] == "kafka"]:
         yield (f"The compilers of Kafka's JVMs still used "
                f"{median(kafka, 'compiler_cpu_share'):.0%} of a core.")

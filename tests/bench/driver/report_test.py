@@ -125,6 +125,7 @@ class LoadsTest(unittest.TestCase):
 
     def test_doubts_stand_below_the_table(self):
         self.assertNotIn("NOT QUIET", text_of([load("etcd", 1)]))
+        self.assertIn("30%", text_of([load("etcd", 1, stolen_cpu_share=0.3)]))
         text = " ".join(text_of([
             load("etcd", 1, foreign_cpu_share=0.8, errors=2, first_error="full",
                  facts=FACTS | {"missing": ["kafka"]})]).split())
