@@ -25,6 +25,7 @@ esac
 
 scratch="$(mktemp -d)"
 trap 'rm -rf "${scratch}"' EXIT
+test_jobs=()
 stage_names=()
 stage_rows=()
 all_passed=0
@@ -77,7 +78,7 @@ bazel_tests() {
   local tags="$1" started code=0 counts passed failed skipped
   shift
   started="$(date +%s)"
-  bazel test --nocache_test_results --keep_going --build_tests_only \
+  bazel test --nocache_test_results --keep_going --build_tests_only "${test_jobs[@]}" \
     --test_tag_filters="${tags}" -- "$@" || code=$?
   # Exit code 4 means that no test has these tags. That is an error, because a stage runs only if it
   # has tests.
@@ -95,7 +96,10 @@ unit() {
   bazel_tests "${tags}" //tests/... -//tests/tidy/... -//tests/layering/...
 }
 
+# These tests wait for much of their time, so more of them run than there are cores.
 integration() {
+  local jobs=$(($(nproc) + 1))
+  test_jobs=("--jobs=${jobs}" "--local_test_jobs=${jobs}")
   bazel_tests integration //tests/...
 }
 
