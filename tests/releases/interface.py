@@ -160,6 +160,18 @@ def await_calm(programs: Programs) -> None:
     wait_until("a calm cluster", calm, pause=0.1)
 
 
+def fold_catalog(programs: Programs) -> None:
+    """Lets the catalog grow until it has an image, because `status` then has more members."""
+    def folded() -> bool:
+        if "compactionHorizon" in programs.run("quorumctl status -o json").stdout:
+            return True
+        programs.insist("quorumctl topic create filler")
+        programs.insist("quorumctl topic delete filler")
+        return False
+
+    wait_until("the catalog is folded", folded, pause=0.1)
+
+
 def page_facts() -> list[str]:
     """The pages, and the names, types and labels of the metrics, of all nodes together."""
     facts = {f"{path} exists" for path in PAGES if get_page(1, path)[0] in (200, 503)}
@@ -177,6 +189,7 @@ def cluster_facts(programs: Programs, commands: list[str]) -> tuple[list[list[st
         cluster.found(programs)
         if programs.has_format_levels:
             programs.insist("quorumctl cluster upgrade")
+            fold_catalog(programs)
         results = []
         for command in commands:
             await_calm(programs)
