@@ -21,7 +21,7 @@ groups:
       - alert: QuorumNodeMissing
         expr: |-
           quorum_peer_reachable{job=~".*quorum.*"} == 0
-          and on (job, instance) quorum_partitions_short_of_voters{job=~".*quorum.*"} > 0
+          and on (job, instance) (quorum_partitions_short_of_voters{job=~".*quorum.*"} > 0 or quorum_leaderless_partitions{job=~".*quorum.*"} > 0)
           unless on (job, peer) label_replace(quorum_node_info{job=~".*quorum.*"}, "peer", "$1", "node_id", "(.*)")
           unless on (job) up{job=~".*quorum.*"} == 0
         for: 5m
