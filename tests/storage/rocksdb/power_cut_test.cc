@@ -124,11 +124,14 @@ TEST(PowerCut, APowerCutAtAnySyncLosesNothingThatCompleted) {
   MutexLock lock(&mutex);
   EXPECT_GT(cuts.size(), 100u);
   for (const Cut& cut : cuts) {
-    const auto store = OpenOrDie(MakeOptions(cut.directory));
+    auto store = OpenOrDie(MakeOptions(cut.directory));
     const RecoveredReplica* replica = FindReplica(store->recovered(), kPartition);
     const int64_t log_end = replica == nullptr ? 0 : replica->log_end.value();
     EXPECT_GE(log_end, cut.completed);
     EXPECT_NE(Fingerprint(store.get(), kPartition), "damaged");
+    // Each start takes a reserve of 128 MiB.
+    store.reset();
+    fs::remove_all(cut.directory);
   }
 }
 

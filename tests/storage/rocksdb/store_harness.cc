@@ -1,5 +1,6 @@
 #include "tests/storage/rocksdb/store_harness.h"
 
+#include <gtest/gtest.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,6 +11,7 @@
 #include <iterator>
 #include <sstream>
 #include <utility>
+#include <vector>
 
 #include "service/base/check.h"
 #include "service/base/mutex.h"
@@ -19,6 +21,36 @@ namespace quorum::storage {
 namespace {
 
 namespace fs = std::filesystem;
+
+// Removes the paths of a test at its end, because each data directory holds a reserve of 128 MiB.
+class PathRemover : public ::testing::EmptyTestEventListener {
+ public:
+  void Add(const std::string& path) {
+    MutexLock lock(&mutex_);
+    paths_.push_back(path);
+  }
+
+  // The paths so far are those of a whole suite.
+  void OnTestStart(const ::testing::TestInfo& /*test*/) override {
+    MutexLock lock(&mutex_);
+    paths_.clear();
+  }
+
+  void OnTestEnd(const ::testing::TestInfo& /*test*/) override {
+    MutexLock lock(&mutex_);
+    for (const std::string& path : paths_) fs::remove_all(path);
+  }
+
+ private:
+  Mutex mutex_;
+  std::vector<std::string> paths_ ABSL_GUARDED_BY(mutex_);
+};
+
+PathRemover* const kPathRemover = [] {
+  auto* const owned_by_gtest = new PathRemover;
+  ::testing::UnitTest::GetInstance()->listeners().Append(owned_by_gtest);
+  return owned_by_gtest;
+}();
 
 }  // namespace
 
@@ -52,6 +84,7 @@ std::string FreshPath(const std::string& name) {
   const std::string path =
       base + "/" + name + "-" + std::to_string(getpid()) + "-" + std::to_string(next++);
   fs::remove_all(path);
+  kPathRemover->Add(path);
   return path;
 }
 

@@ -29,7 +29,8 @@ const Clock* RealClock();
 // Checks the condition repeatedly, for at most 30 seconds. False if it was never true.
 bool AwaitTrue(const std::function<bool()>& condition);
 
-// A new path below the test's temporary directory. It does not exist yet.
+// A new path below the test's temporary directory. It does not exist yet, and is removed when the
+// running test ends.
 std::string FreshPath(const std::string& name);
 
 // The same as MakePlan, for Format.
