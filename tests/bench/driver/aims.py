@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from processes import Run
-from tables import best, load_name, median, of_kind, table
+from tables import best, load_name, median, of_kind, percentile, table
 
 # The aim for the rate of Quorum's best client, as a multiple of the best peer's, by the calls that
 # are outstanding and the records in a call.
@@ -91,7 +91,7 @@ def _of_other_programs(runs: Sequence[Run]) -> Iterator[Aim]:
         ("catchup", lambda side: median(side, "mib_per_second"), "MiB/s of a catch-up", 2, True, 0),
         ("ready", lambda side: median(side, "seconds"),
          "s until ready after `kill -9`, {partitions:,} partitions", 0.6, False, 2),
-        ("gap", lambda side: median(side, "next_commit_ms"),
+        ("gap", lambda side: percentile([run["next_commit_ms"] for run in side], 0.5),
          "ms from `kill -9` to the next commit", 1, False, 0),
         ("many", idle_percent, "% of a core a node, {partitions:,} idle partitions", 1, False, 2),
         ("many", replica_kib, "KiB an idle replica", 1, False, 1),

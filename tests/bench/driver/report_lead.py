@@ -46,7 +46,7 @@ def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
                    f"{run['moved']:,} shards moved", f"≤ {limit:,}", run["moved"] <= limit)
     for run in of_kind(runs, "lead_idle"):
         case = f"{run['shards']:,} shards and {run['members']} members, {run['seconds']:g} s idle"
-        case += ", with tables" if run["tables"] else ", without tables"
+        case += ", with tables" if run.get("tables", True) else ", without tables"
         percent = 100 * run["cpu_share"]
         yield _row(f"{case}: disks", f"{run['written_bytes']:,} bytes written", "0",
                    run["written_bytes"] == 0 == run["moved"])
