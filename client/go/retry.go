@@ -10,7 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Passing reports whether the same call may succeed a moment later. Every other error is final.
+// Passing reports whether the same call may succeed a moment later. Every other error is final,
+// except a Canceled that the caller has not caused. Only the caller can tell that; Retry does.
 func Passing(err error) bool {
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded:
