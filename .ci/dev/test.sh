@@ -99,7 +99,7 @@ unit() {
 # These tests wait for much of their time, so more of them run than there are cores.
 integration() {
   local jobs=$(($(nproc) + 1))
-  test_jobs=("--jobs=${jobs}" "--local_test_jobs=${jobs}")
+  local test_jobs=("--jobs=${jobs}" "--local_test_jobs=${jobs}")
   bazel_tests integration //tests/...
 }
 
@@ -174,6 +174,7 @@ simulate() {
   stage_passed=$((stage_passed + passed))
   stage_failed=$((stage_failed + failed))
   stage_skipped=$((stage_skipped + ${skipped:-0}))
+  [[ -z "${skipped}" ]] || grep '^[0-9]* skipped, ' "${log}" | sed "s/^/  seeds from ${first}: /"
   ((failed > 0)) || return 0
   { echo "--- seeds ${first} .. +${count} failed:"; tail -n 100 "${log}"; } >&2
 }
