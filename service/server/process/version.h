@@ -6,6 +6,6 @@
 
 namespace quorum::server {
 
-inline constexpr char kSoftwareVersion[] = "0.2.0";
+inline constexpr char kSoftwareVersion[] = "0.3.0";
 
 }  // namespace quorum::server
