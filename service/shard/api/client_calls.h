@@ -406,6 +406,8 @@ struct PartitionDescription {
   Epoch image_epoch = {};
   // Only from the leader: when its leadership began.
   std::optional<MonoTime> leads_since = std::nullopt;
+  // The latest time that a leader has given a batch of this log; 0 if there is none.
+  int64_t log_time_ms = 0;
 };
 
 // Describes the replica of this node.

@@ -297,6 +297,8 @@ struct LaneResponse {
   // The addresses of the leaders that the entries name. The transport writes and reads them, and
   // the shard does not use them.
   std::vector<KnownAddress> addresses{};
+  // The responder's clock. Only answers to Vote carry it.
+  std::optional<int64_t> wall_time_ms = std::nullopt;
 };
 
 // The bytes of records and snapshots in an answer; with `only`, those of that partition.
