@@ -1,0 +1,181 @@
+"""The driver of the fault suite for the Python library. README.md describes its protocol.
+
+usage: driver.py ROLE NODES TOPIC NAME [OPTION...]
+"""
+
+import asyncio
+import collections
+import contextlib
+import itertools
+import logging
+import sys
+
+from quorum_client import MemberReplacedError, QuorumError, RefusedError, aio
+
+ROLE, NODES, TOPIC, NAME = sys.argv[1:5]
+OPTIONS = {word: int(number or 1) for word, _, number in (o.partition("=") for o in sys.argv[5:])}
+PARTITIONS = OPTIONS.get("partitions", 1)
+# Each event is set by the command of its name.
+COMMANDS: dict[str, asyncio.Event] = collections.defaultdict(asyncio.Event)
+
+
+def say(*words: object) -> None:
+    print(" ".join(map(str, words)).replace("\n", " "), flush=True)
+
+
+def number(shard: aio.Shard) -> int:
+    return int(shard.table.get("n", b"0").split()[0])
+
+
+async def step(shard: aio.Shard) -> None:
+    if "poison" in shard.table:
+        raise ValueError("the table has the key poison")
+    try:
+        async with asyncio.timeout(OPTIONS["deadline"] / 1000 if "deadline" in OPTIONS else None):
+            await shard.put("n", f"{number(shard) + 1} {shard.token}")
+    except (QuorumError, TimeoutError) as error:
+        say("failed", shard.partition, shard.token, repr(error))
+        if "deadline" not in OPTIONS:
+            raise
+
+
+async def count(shard: aio.Shard) -> None:
+    await COMMANDS["count"].wait()
+    try:
+        while True:
+            await step(shard)
+            await asyncio.sleep(0 if "last-word" in OPTIONS else 0.05)
+    except asyncio.CancelledError:
+        if "last-word" in OPTIONS:
+            outcome = "failed"
+            with contextlib.suppress(QuorumError):
+                await step(shard)
+                outcome = "ok"
+            say("last", shard.partition, shard.token, outcome)
+        raise
+
+
+async def show_changes(shard: aio.Shard) -> None:
+    shown = None
+    while True:
+        if (job := shard.table.get("job")) not in (None, shown):
+            say("seen", shard.partition, (shown := job).decode())
+        await shard.changed()
+
+
+async def work(shard: aio.Shard) -> None:
+    say("own", shard.partition, shard.token, len(shard.table), number(shard))
+    try:
+        while "hang" in OPTIONS and not COMMANDS["return"].is_set():
+            with contextlib.suppress(asyncio.CancelledError):
+                await COMMANDS["return"].wait()
+        if "cancelled-child" in OPTIONS:
+            child = asyncio.create_task(asyncio.Event().wait())
+            child.cancel()
+            await child
+        if shard.active:
+            await (show_changes if "changes" in OPTIONS else count)(shard)
+    finally:
+        say("end", shard.partition, shard.token)
+
+
+def panic_at_key(partition: int, key: bytes, value: bytes | None) -> None:
+    if key == b"panic":
+        raise RuntimeError("a bug")
+
+
+async def member(client: aio.Client) -> None:
+    options = {
+        "restart": {"restart_on_error": True},
+        "leave-stuck": {"leave_when_stuck": True},
+        "panic": {"on_change": panic_at_key},
+    }
+    chosen = {key: value for word in OPTIONS for key, value in options.get(word, {}).items()}
+    await client.lead(TOPIC, work, member=NAME, address=f"at-{NAME}", **chosen)
+
+
+async def produce(client: aio.Client) -> None:
+    padding = " " + "x" * OPTIONS["pad"] if "pad" in OPTIONS else ""
+    await COMMANDS["count"].wait()
+    async with client.producer() as producer:
+        for i in itertools.count(1):
+            try:
+                value = f"{NAME} {i}{padding}"
+                done = await producer.append(TOPIC, value, partition=i % PARTITIONS)
+                say("acked", i, done.partition, done.offset)
+            except QuorumError as error:
+                say("refused" if isinstance(error, RefusedError) else "unknown", i, error)
+            await asyncio.sleep(0.01)
+
+
+def show_record(partition: int, offset: int, value: bytes | None) -> None:
+    if "panic" in OPTIONS:
+        raise RuntimeError("a bug")
+    say("record", partition, offset, (value or b"").decode())
+
+
+async def tail(client: aio.Client) -> None:
+    async for record in client.tail(TOPIC, 0):
+        show_record(0, record.offset, record.value)
+
+
+async def tail_many(client: aio.Client) -> None:
+    async for partition, record in client.tail_many(TOPIC, range(PARTITIONS)):
+        show_record(partition, record.offset, record.value)
+
+
+async def table(client: aio.Client) -> None:
+    async with client.table(TOPIC, 0) as rows:
+        shown = None
+        while True:
+            if syncs := COMMANDS["sync"].is_set():
+                COMMANDS["sync"].clear()
+                await rows.sync()
+            # No other task runs between the two reads, so they are one view.
+            view = [rows.get(key, b"-").decode() for key in "ab"]
+            if view != shown:
+                say("rows", *(shown := view))
+            if syncs:
+                say("synced", *view)
+            await asyncio.sleep(0.001)
+
+
+async def owners(client: aio.Client) -> None:
+    async for answer in client.watch_owners(TOPIC):
+        say("owners", len(answer.members), len(answer.unowned))
+
+
+async def play() -> None:
+    roles = {"member": member, "produce": produce, "tail": tail, "tail-many": tail_many,
+             "table": table, "owners": owners}
+    async with aio.connect(NODES, direct="direct" in OPTIONS) as client:
+        await roles[ROLE](client)
+
+
+async def obey(playing: asyncio.Task[None]) -> None:
+    lines = asyncio.StreamReader()
+    await asyncio.get_running_loop().connect_read_pipe(
+        lambda: asyncio.StreamReaderProtocol(lines), sys.stdin
+    )
+    async for line in lines:
+        COMMANDS[line.decode().strip()].set()
+    playing.cancel()
+
+
+async def main() -> str:
+    playing = asyncio.create_task(play())
+    obeying = asyncio.create_task(obey(playing))
+    try:
+        with contextlib.suppress(asyncio.CancelledError):
+            await playing
+    except MemberReplacedError:
+        return "replaced"
+    except (QuorumError, ValueError, RuntimeError, TimeoutError) as error:
+        return f"error {error}"
+    finally:
+        obeying.cancel()
+    return "ok"
+
+
+logging.basicConfig(level=logging.INFO)
+say("exit", asyncio.run(main()))
