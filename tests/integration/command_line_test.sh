@@ -156,8 +156,9 @@ run_grpcurl() {
   local read='{"topic":"orders","partition":0,"earliest":true,"untilHighWatermark":true}'
   local text='{"topic":"orders","partition":0,"textRecords":[{"key":"word","value":"test"}]}'
   local read_text="${read/earliest/asText\":true,\"earliest}"
-  # A user who forgets that JSON has bytes as base64 would type this.
-  local typed='{"topic":"orders","partition":0,"records":[{"value":"test"}]}'
+  # A user who forgets that JSON has bytes as base64 would type this. The record has no key, so
+  # it goes to the topic of docs/start.md that is not compacted.
+  local typed='{"topic":"events","partition":0,"records":[{"value":"test"}]}'
   for node in 0 1 2; do
     port=$((base_port + node))
     expect "append at node $((node + 1))" 0 '"baseOffset": "[0-9]+"' '"leaderEpoch": "[0-9]+"' \
