@@ -75,10 +75,26 @@ void Accept(const StartChain& accepted, DirectoryStarts* starts) {
 
 }  // namespace
 
-KnownStarts::KnownStarts(StoredStarts stored) : own_(std::move(stored.own)) {
+KnownStarts::KnownStarts(StoredStarts stored)
+    : own_(std::move(stored.own)),
+      is_refused_(!stored.refused_by.empty()),
+      refused_by_(std::move(stored.refused_by)) {
   for (auto& [directory, starts] : stored.others) {
     directories_[directory].starts = std::move(starts);
   }
+}
+
+std::set<ReplicaKey> KnownStarts::refused_by() const {
+  const MutexLock lock(&mutex_);
+  return refused_by_;
+}
+
+bool KnownStarts::SetRefusedBy(const ReplicaKey& voter, bool refuses) {
+  const MutexLock lock(&mutex_);
+  const bool changed = refuses ? refused_by_.insert(voter).second : refused_by_.erase(voter) > 0;
+  refused_by_unwritten_ = refused_by_unwritten_ || changed;
+  is_refused_.store(!refused_by_.empty(), std::memory_order_release);
+  return changed;
 }
 
 KnownStarts::Verdict KnownStarts::Hear(const DirectoryId& directory, const StartId& start,
@@ -122,10 +138,17 @@ DirectoryStarts KnownStarts::Find(const DirectoryId& directory) const {
   return found == directories_.end() ? DirectoryStarts() : found->second.starts;
 }
 
+bool KnownStarts::IsUnwritten(const DirectoryId& directory) const {
+  const MutexLock lock(&mutex_);
+  const auto found = directories_.find(directory);
+  return found != directories_.end() && found->second.unwritten;
+}
+
 KnownStarts::Unwritten KnownStarts::TakeUnwritten() {
   const MutexLock lock(&mutex_);
   Unwritten unwritten;
   unwritten.registered = std::exchange(registration_unwritten_, false);
+  if (std::exchange(refused_by_unwritten_, false)) unwritten.refused_by = refused_by_;
   unwritten.others.reserve(unwritten_.size());
   for (const DirectoryId& directory : unwritten_) {
     Entry& entry = directories_.at(directory);

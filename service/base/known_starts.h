@@ -13,7 +13,7 @@
 // nodes that start together can elect a leader. ADR 0010 has the full reasoning.
 //
 // This memory is in force at once, and is stored with the next write that is synced for another
-// reason. It never causes a write itself, because two idle nodes would then keep each other
+// reason. Hearing never causes a write itself, because two idle nodes would then keep each other
 // writing.
 //
 // The catalog also says which starts it accepts (Learn). That is stronger than an unregistered
@@ -21,6 +21,9 @@
 // another node. There are two exceptions. This node does not accept a start if it knows that the
 // start has forgotten writes. And a newer start that followed a known one stays, because the
 // catalog may accept an earlier start late.
+//
+// The class also holds the voters that have refused a start of this node with proof. That proof
+// stays true when the voter stops or this node restarts, so it is stored and never expires.
 //
 // Thread: any. Hear takes a short lock.
 
@@ -31,6 +34,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -62,6 +66,8 @@ struct StoredStarts {
   // True if this node has learned that the catalog has accepted its present start.
   bool own_registered = false;
   std::map<DirectoryId, DirectoryStarts> others;
+  // See KnownStarts::refused_by.
+  std::set<ReplicaKey> refused_by;
 };
 
 class KnownStarts {
@@ -98,6 +104,14 @@ class KnownStarts {
   MonoTime fenced_at() const { return fenced_at_.load(std::memory_order_acquire); }
   static constexpr MonoTime kNoTime = MonoTime::min();
 
+  // The voters that have proven that this directory has forgotten writes. The node must not vote
+  // while there is one.
+  std::set<ReplicaKey> refused_by() const;
+  // Whether there is such a voter. Takes no lock, because each round of a shard asks.
+  bool is_refused() const { return is_refused_.load(std::memory_order_acquire); }
+  // Adds or removes a voter. Returns true if that is a change, which the next synced write stores.
+  bool SetRefusedBy(const ReplicaKey& voter, bool refuses);
+
   // --- others
 
   // Tells whether a message counts that comes from `start` of `directory` and names `write` as its
@@ -114,6 +128,9 @@ class KnownStarts {
   // Returns the memory about a directory; empty if the directory is unknown.
   DirectoryStarts Find(const DirectoryId& directory) const;
 
+  // Whether a crash would lose a part of the memory about a directory.
+  bool IsUnwritten(const DirectoryId& directory) const;
+
   // --- for the log writer
 
   struct Unwritten {
@@ -121,6 +138,8 @@ class KnownStarts {
     // start.
     bool registered = false;
     std::vector<std::pair<DirectoryId, DirectoryStarts>> others;
+    // Present if it has changed.
+    std::optional<std::set<ReplicaKey>> refused_by;
   };
   Unwritten TakeUnwritten();
 
@@ -136,6 +155,7 @@ class KnownStarts {
   const StartChain own_;
   std::atomic<uint64_t> own_write_{0};
   std::atomic<MonoTime> fenced_at_{kNoTime};
+  std::atomic<bool> is_refused_;
 
   mutable Mutex mutex_;
   std::map<DirectoryId, Entry> directories_ ABSL_GUARDED_BY(mutex_);
@@ -143,6 +163,8 @@ class KnownStarts {
   std::vector<DirectoryId> unwritten_ ABSL_GUARDED_BY(mutex_);
   bool registered_ ABSL_GUARDED_BY(mutex_) = false;
   bool registration_unwritten_ ABSL_GUARDED_BY(mutex_) = false;
+  std::set<ReplicaKey> refused_by_ ABSL_GUARDED_BY(mutex_);
+  bool refused_by_unwritten_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace quorum

@@ -158,6 +158,12 @@ enum class Plant {
   kLostRelayCountsAsClose,
   // A new coordinator gives away bound partitions before their owners could claim them.
   kNewCoordinatorDoesNotWait,
+  // A replica with damaged voter sets is refilled by the rule for two voters.
+  kRefillTrustsDamagedVoters,
+  // The refusal of a start expires when the refusing voter is silent.
+  kRefusalExpires,
+  // A restart forgets the refusal of a start.
+  kRestartForgetsRefusal,
 };
 
 #ifdef QUORUM_PLANTS

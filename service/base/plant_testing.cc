@@ -88,6 +88,9 @@ constexpr NamedPlant kPlants[] = {
     {"AliveWithoutReadRound", Plant::kAliveWithoutReadRound},
     {"LostRelayCountsAsClose", Plant::kLostRelayCountsAsClose},
     {"NewCoordinatorDoesNotWait", Plant::kNewCoordinatorDoesNotWait},
+    {"RefillTrustsDamagedVoters", Plant::kRefillTrustsDamagedVoters},
+    {"RefusalExpires", Plant::kRefusalExpires},
+    {"RestartForgetsRefusal", Plant::kRestartForgetsRefusal},
 };
 
 }  // namespace

@@ -45,6 +45,8 @@ struct RecoveredState {
   const char* damage = nullptr;
   // With `damage`: it lies below the end of the log, so `log_end` is right.
   bool end_is_sound = false;
+  // With `damage`: it may have hidden sets of `voters`.
+  bool voters_unknown = false;
   // Only for a partition that has just been created: how long this replica waits before it first
   // campaigns. The replicas wait for different times, in the order in which the catalog lists them,
   // so that the first one leads without a competition.

@@ -129,6 +129,8 @@ struct State {
   // The end of the log was damaged when the process started, so it may have been longer than `log`
   // says.
   bool end_unknown = false;
+  // The voter sets were damaged when the process started, so `voters` may lack any of them.
+  bool voters_unknown = false;
   // While quarantined: the leader that the last answer has named.
   std::optional<ReplicaKey> refill_hint;
   // While nobody leads: the quarantined voters that have asked this replica for a refill, and when.

@@ -78,6 +78,9 @@ struct RecoveredReplica {
   // The damage lies below a sound end of the log. So the replica has acknowledged nothing above
   // log_end.
   bool end_is_sound = false;
+  // The damage may have hidden voter sets. So `voters` may lack any set, and its latest one may be
+  // outdated.
+  bool voters_unknown = false;
 };
 
 struct RecoveredStore {

@@ -163,8 +163,11 @@ struct WriteSet {
   // set then counts as durable only after the acked floor was raised to it and synced
   // (docs/internals/architecture.md, "The acked floor").
   bool exact_floor = false;
+  // True if the set must be synced even without `writes`. Each synced write stores the changes of
+  // KnownStarts (service/base/known_starts.h), and some of them cannot wait for the next one.
+  bool stores_starts = false;
 
-  bool empty() const { return writes.empty(); }
+  bool empty() const { return writes.empty() && !stores_starts; }
 };
 
 }  // namespace quorum::storage

@@ -35,6 +35,8 @@ class RoundWriter {
   // Adds a write that must never be forgotten once it has had an effect: an epoch, a vote, or the
   // creation or deletion of a replica (WriteSet::exact_floor in storage/api/write_set.h).
   void AddExact(storage::Write write);
+  // Makes this round store the changes of KnownStarts, even if it has no other write.
+  void StoreStarts() { writes_.stores_starts = writes_.exact_floor = true; }
 
   // Stores a higher format level of the directory, before anything of that level is added. Nodes
   // write something new only after the catalog has committed its level. So a record from a leader

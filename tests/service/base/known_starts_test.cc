@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
 #include <utility>
 
 namespace quorum {
@@ -245,6 +246,23 @@ TEST(KnownStartsTest, TheNumberOfUnknownDirectoriesIsLimited) {
     EXPECT_EQ(node.Hear(DirectoryId{i, i}, start, {}, 1), Verdict::kCounts);
   }
   EXPECT_EQ(node.TakeUnwritten().others.size(), KnownStarts::kStrangersMax);
+}
+
+TEST(KnownStartsTest, EachChangeOfTheRefusingVotersIsWrittenOnce) {
+  const ReplicaKey voter{NodeId(2), DirectoryId{2, 2}};
+  KnownStarts node(Blank());
+  EXPECT_FALSE(node.SetRefusedBy(voter, false));
+  EXPECT_FALSE(node.TakeUnwritten().refused_by.has_value());
+
+  EXPECT_TRUE(node.SetRefusedBy(voter, true));
+  EXPECT_TRUE(node.is_refused());
+  EXPECT_EQ(node.TakeUnwritten().refused_by, std::set<ReplicaKey>{voter});
+  EXPECT_FALSE(node.SetRefusedBy(voter, true));
+  EXPECT_FALSE(node.TakeUnwritten().refused_by.has_value());
+
+  EXPECT_TRUE(node.SetRefusedBy(voter, false));
+  EXPECT_FALSE(node.is_refused());
+  EXPECT_EQ(node.TakeUnwritten().refused_by, std::set<ReplicaKey>());
 }
 
 TEST(KnownStartsTest, TheOwnRegistrationIsWrittenOnce) {
