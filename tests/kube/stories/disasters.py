@@ -6,7 +6,7 @@ import time
 import history
 import manual
 from load import Load
-from namespace import expect, wait_until
+from namespace import expect
 from story import Story
 
 # Far below the ten minutes after which Kubernetes kills a pod.
@@ -24,7 +24,7 @@ def tell(story: Story) -> None:
     with story.step("uninstall, and install again", may_pause=True):
         directories = nodes.directories()
         space.follow("Uninstall")
-        wait_until("the pods are gone", lambda: not nodes.pods())
+        expect(not nodes.pods(), "the commands have returned before the pods were gone")
         space.follow("Install")
         nodes.await_whole(3)
         expect(nodes.directories() == directories, "a node has a new directory")

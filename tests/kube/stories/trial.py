@@ -40,8 +40,8 @@ def tell(story: Story) -> None:
     with story.step("check the whole history"):
         story.finish_load()
     with story.step("founding=never: a lost namespace stays empty"):
-        space.run("""helm uninstall quorum --cascade=foreground --wait
-                     kubectl delete persistentvolumeclaim data-quorum-{1,2,3}
+        space.follow("Uninstall")
+        space.run("""kubectl delete persistentvolumeclaim data-quorum-{1,2,3}
                      kubectl delete configmap quorum-founded
                      helm install quorum deploy/chart -f values.yaml \
                        --set profile=small,founding=never""")
@@ -50,8 +50,8 @@ def tell(story: Story) -> None:
         expect(not first.ready(), "a pod is ready")
     with story.step("begin again, with the command of the README"):
         (install,) = re.findall(r"^helm install .*", (ROOT / "README.md").read_text(), re.MULTILINE)
+        space.follow("Uninstall")
         # The values name the apiserver, because this cluster has no kube-proxy.
-        space.run(f"""helm uninstall quorum --cascade=foreground --wait
-                      kubectl delete persistentvolumeclaim data-quorum-{{1,2,3}}
+        space.run(f"""kubectl delete persistentvolumeclaim data-quorum-{{1,2,3}}
                       {install} -f values.yaml""")
         first.await_whole(3)
