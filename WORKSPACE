@@ -1,9 +1,9 @@
-# All repositories are directories on this machine: Debian's packages, and three small folders in
-# third_party. So a build downloads nothing. docs/internals/dependencies.md has the reason for each library.
+# The compiler and the libraries come from the locked toolchain (third_party/toolchain), which `./dev bazel` puts into PATH.
+# So Bazel downloads nothing. docs/internals/dependencies.md has the reason for each library.
 workspace(name = "quorum")
 
-load("//third_party:workspace.bzl", "debian_bazel_rules", "quorum_dependencies")
+load("//third_party:workspace.bzl", "offline_bazel_rules", "quorum_dependencies")
 
 quorum_dependencies()
 
-debian_bazel_rules()
+offline_bazel_rules()

@@ -6,5 +6,6 @@ set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
-install_packages git python3
-exec /usr/bin/python3 -B tests/bench/driver/main.py "$@"
+use_bazel
+use go python
+exec python3 -B tests/bench/driver/main.py "$@"

@@ -4,7 +4,7 @@ set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
-ensure_packages "${BUILD_PACKAGES[@]}"
+use_bazel
 
 flags=()
 targets=()
@@ -15,7 +15,4 @@ for argument in "$@"; do
   esac
 done
 ((${#targets[@]})) || targets=(//...)
-if [[ " ${flags[*]} " =~ \ --config=(asan|tsan)\  ]]; then
-  ensure_packages "${BUILD_PACKAGES[@]}" "libclang-rt-$(clang -dumpversion | cut -d. -f1)-dev"
-fi
 build_with_progress "${flags[@]}" -- "${targets[@]}"

@@ -18,7 +18,7 @@ check_mypy() {
   local tools file code=0
   tools="$(.ci/dev/install_python_tools.sh)" || return 1
   for file in "$@"; do
-    PYTHONPATH="${tools}" /usr/bin/python3 -B -m mypy --cache-dir="${tools}/cache" --strict \
+    PYTHONPATH="${tools}" python3 -B -m mypy --cache-dir="${tools}/cache" --strict \
       --allow-untyped-calls --follow-imports=silent --ignore-missing-imports "${file}" || code=1
   done
   return "${code}"
@@ -29,7 +29,7 @@ check_python_client() {
   local tools python
   tools="$(.ci/dev/install_python_tools.sh)" || return 1
   python="$(.ci/dev/install_python_client_tools.sh)" || return 1
-  PYTHONPATH="${tools}" /usr/bin/python3 -B -m mypy --cache-dir="${tools}/cache-client" \
+  PYTHONPATH="${tools}" python3 -B -m mypy --cache-dir="${tools}/cache-client" \
     --config-file=client/python/pyproject.toml --python-executable="${python}" \
     client/python/quorum_client client/python/generate.py
 }
@@ -68,7 +68,7 @@ go_findings() {
 
 check_go() {
   local staticcheck file code=0
-  use_current_go || return 1
+  use go
   staticcheck="$(.ci/dev/install_staticcheck.sh)" || return 1
   for file in "$@"; do
     go_findings "${file}" go vet || code=1
@@ -130,10 +130,10 @@ clang_tidy_subjects() {
   return "${code}"
 }
 
+# Needs a current compile_commands.json.
 check_clang_tidy() {
   local file subject group
   local -A groups=()
-  .ci/dev/compile-commands.sh || return 1
   CLANG_TIDY_VERSION="$(clang-tidy --version)"
   export QUORUM_TOOLS CLANG_TIDY_VERSION
   export -f clang_tidy_stamp clang_tidy_run clang_tidy_subjects

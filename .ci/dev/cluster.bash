@@ -135,11 +135,15 @@ alive() { node_pid "$1" >/dev/null; }
 # Prints the process that listens on a port, like 'nginx (pid 42)'. Prints nothing if the port is
 # free.
 listener_of() {
-  local line
-  line="$(ss -ltnpH "sport = :$1" | head -n 1)"
-  [[ -n "${line}" ]] || return 0
-  if [[ "${line}" =~ \(\(\"([^\"]*)\",pid=([0-9]+) ]]; then
-    echo "${BASH_REMATCH[1]} (pid ${BASH_REMATCH[2]})"
+  local inode link pid
+  # 0A is the state LISTEN. A machine without IPv6 has no second file.
+  inode="$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null |
+    awk -v port="$(printf ':%04X$' "$1")" '$4 == "0A" && $2 ~ port && !n++ { print $10 }')" || true
+  [[ -n "${inode}" ]] || return 0
+  link="$(find /proc/[0-9]*/fd -lname "socket:\[${inode}\]" -print -quit 2>/dev/null)" || true
+  pid="$(cut -d/ -f3 <<<"${link}")"
+  if [[ -n "${pid}" ]]; then
+    echo "$(cat "/proc/${pid}/comm") (pid ${pid})"
   else
     echo "a process of another user"
   fi
@@ -169,15 +173,15 @@ require_ports() {
 }
 
 build_programs() {
-  local targets=(//service/server:quorumd) cores
-  ! has_target client/quorumctl quorumctl || targets+=(//client/quorumctl:quorumctl)
+  local targets=(//service/server:quorumd //client/quorumctl:quorumctl) cores
+  use_bazel
   cores="$(nproc)"
   if [[ -x "${QUORUMD}" ]]; then
     echo "dev: building; some seconds when little has changed" >&2
-  elif [[ -n "$(ls -A ~/.cache/quorum-bazel 2>/dev/null)" ]]; then
+  elif [[ -n "$(ls -A "${QUORUM_TOOLS%/*}/quorum-bazel" 2>/dev/null)" ]]; then
     echo "dev: building; about a minute or two, from the cache" >&2
   else
-    echo "dev: building for the first time; about $(((10 + cores - 1) / cores)) minutes on" \
+    echo "dev: building for the first time; about $(((20 + cores - 1) / cores)) minutes on" \
       "${cores} cores" >&2
   fi
   build_with_progress --ui_event_filters=-info -- "${targets[@]}" ||

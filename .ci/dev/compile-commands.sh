@@ -10,7 +10,8 @@ if (($# > 0)); then
   echo "usage: ./dev compile-commands" >&2
   exit 2
 fi
-ensure_packages "${BUILD_PACKAGES[@]}" python3
+use_bazel
+use python
 
 quiet=(--noshow_progress "--ui_event_filters=-info")
 # Sources include the headers that protoc generates, so these must exist.

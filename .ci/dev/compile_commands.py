@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """Turns the JSON of `bazel aquery` on standard input into a compilation database.
 
 usage: compile_commands.py EXECUTION_ROOT OUTPUT_BASE FILE

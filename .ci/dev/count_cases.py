@@ -1,10 +1,10 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """Counts the test cases of Bazel test targets: count_cases.py --since=TIME [--tags=EXPR] PATTERN...
 
 Prints "PASSED FAILED SKIPPED", the numbers of cases. Prints each failed target, and each skipped
 case with its reason, to standard error. Patterns and tags are those of Bazel. If the test.xml of a
 target is older than TIME, the target did not run, for example because it did not build. It counts
-as one failed case.
+as one failed case. With --list instead of --since, prints the labels of the targets.
 """
 
 import argparse
@@ -55,7 +55,8 @@ def count_file(path):
 
 def count_target(label, since):
     """Returns (passed, failed, skipped) for one target with all its shards."""
-    folder = os.path.join("bazel-testlogs", label.lstrip("/").replace(":", "/"))
+    logs = os.environ.get("QUORUM_TEST_LOGS", "bazel-testlogs")
+    folder = os.path.join(logs, label.lstrip("/").replace(":", "/"))
     reports = glob.glob(os.path.join(folder, "test.xml"))
     reports += glob.glob(os.path.join(folder, "shard_*", "test.xml"))
     fresh = [path for path in reports if os.path.getmtime(path) >= since]
@@ -67,12 +68,17 @@ def count_target(label, since):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--since", type=float, required=True)
+    mode = parser.add_mutually_exclusive_group(required=True)
+    mode.add_argument("--since", type=float)
+    mode.add_argument("--list", action="store_true")
     parser.add_argument("--tags", default="")
     parser.add_argument("patterns", nargs="+")
     options, rest = parser.parse_known_args()
     # argparse does not know the patterns that begin with a minus, which exclude targets.
     patterns = options.patterns + [argument for argument in rest if argument != "--"]
+    if options.list:
+        print(*targets(patterns, options.tags), sep="\n")
+        return 0
     total = [0, 0, 0]
     for label in targets(patterns, options.tags):
         counts = count_target(label, options.since)

@@ -7,10 +7,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 # shellcheck source=.ci/dev/cluster.bash
 source "${QUORUM_ROOT}/.ci/dev/cluster.bash"
 
-if [[ ! -x "${QUORUMCTL}" ]]; then
-  ensure_packages "${BUILD_PACKAGES[@]}"
-  build_programs
-fi
+[[ -x "${QUORUMCTL}" ]] || build_programs
 if [[ -z "${QUORUM_CONTEXT:-}" ]] && load_cluster; then
   QUORUM_BOOTSTRAP="${QUORUM_BOOTSTRAP:-$(bootstrap_list)}"
   export QUORUM_BOOTSTRAP

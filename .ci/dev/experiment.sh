@@ -4,6 +4,6 @@ set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
-ensure_packages "${BUILD_PACKAGES[@]}"
+use_bazel
 bazel build --ui_event_filters=-info //tests/sim/experiments:quorum_experiment >&2
 exec bazel-bin/tests/sim/experiments/quorum_experiment "$@"

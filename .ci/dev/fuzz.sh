@@ -39,8 +39,9 @@ for argument in "$@"; do
 done
 ((${#targets[@]})) || targets=("${known[@]}")
 
-# LLVM has the program that turns the addresses of a stack into lines of sources.
-ensure_packages "${BUILD_PACKAGES[@]}" libclang-rt-dev llvm
+use_bazel
+# For llvm-symbolizer, which turns the addresses of a stack into source lines.
+use lint
 labels=()
 for target in "${targets[@]}"; do labels+=("//tests/fuzz:${target}_fuzzer"); done
 bazel build --config=fuzz --ui_event_filters=-info "${labels[@]}" >&2

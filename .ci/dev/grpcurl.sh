@@ -1,5 +1,5 @@
 #!/bin/bash
-# ./dev grpcurl ARGUMENTS: runs grpcurl in the caller's folder. The first use builds it. A node
+# ./dev grpcurl ARGUMENTS: runs grpcurl in the caller's folder. The first use installs it. A node
 # of ./dev up --secure is called as cn:admin, unless the arguments say how to connect.
 set -euo pipefail
 caller="${PWD}"
@@ -8,7 +8,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 # shellcheck source=.ci/dev/cluster.bash
 source "${QUORUM_ROOT}/.ci/dev/cluster.bash"
 
-grpcurl="$("${QUORUM_ROOT}/.ci/dev/install_grpcurl.sh")"
+grpcurl="$(toolchain grpcurl)/bin/grpcurl"
 tls=()
 if load_cluster && "${secure}" && names_a_node "$@" &&
   [[ ! " $* " =~ \ --?(plaintext|insecure|cacert)[\ =] ]]; then

@@ -1,5 +1,5 @@
 #!/bin/bash
-# ./dev install --prefix=DIR: builds quorumd and quorumctl, and copies them into DIR/bin.
+# ./dev install --prefix=DIR: builds quorumd and quorumctl, and installs them.
 set -euo pipefail
 caller="${PWD}"
 # shellcheck source=.ci/dev/common.bash
@@ -9,8 +9,8 @@ usage() {
   cat <<'TEXT'
 usage: ./dev install --prefix=DIR
 
-Builds quorumd and quorumctl, and copies them into DIR/bin. They load this machine's libraries, and
-do not need the clone. ./dev release makes programs for other machines.
+Builds quorumd and quorumctl, and installs them as DIR/bin/quorumd and DIR/bin/quorumctl. These are
+links into DIR/lib/quorum, which has their libraries. They need neither the clone nor the toolchain.
 TEXT
 }
 
@@ -30,10 +30,7 @@ if ! mkdir -p "${bin}" || [[ ! -w "${bin}" ]]; then
 fi
 
 .ci/dev/build.sh //service/server:quorumd //client/quorumctl
-for program in bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl; do
-  # A rename leaves the old program whole if the disk is full, and lets a running one go on.
-  install -m 755 "${program}" "${bin}/.${program##*/}.new"
-  mv -fT "${bin}/.${program##*/}.new" "${bin}/${program##*/}"
-  echo "installed ${bin}/${program##*/}"
-done
+use python
+.ci/release/install.py bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl \
+  "${bin%/*}/"
 [[ ":${PATH}:" == *":${bin}:"* ]] || echo "${bin} is not in your PATH"

@@ -7,8 +7,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 tools="${QUORUM_TOOLS}/$(sha256sum .ci/package-lock.json | cut -c1-16)"
 if [[ ! -f "${tools}/complete" ]]; then
-  # shellcheck disable=SC2046 # One word a package.
-  ensure_packages $(npm_packages) >&2
+  command -v npm >/dev/null || install_packages npm
   echo "dev: installing npm tools into ${tools}" >&2
   rm -rf "${tools}"
   mkdir -p "${tools}"

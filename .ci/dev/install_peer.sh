@@ -16,7 +16,7 @@ hash="$(find "${sources}" -type f | LC_ALL=C sort | xargs cat | sha256sum | cut 
 folder="${QUORUM_TOOLS}/bench-$1-${hash}"
 
 build_go() {
-  command -v go >/dev/null || ensure_packages ca-certificates golang-go
+  use go
   cd "${sources}"
   export CGO_ENABLED=0 GOFLAGS=-buildvcs=false
   # From 1.21 on, Go gets the version that go.mod names by itself.
@@ -27,8 +27,8 @@ build_go() {
 }
 
 build_kafka() {
-  command -v javac >/dev/null || ensure_packages default-jdk-headless
-  command -v mvn >/dev/null || ensure_packages maven
+  command -v javac >/dev/null || install_packages default-jdk-headless
+  command -v mvn >/dev/null || install_packages maven
   mvn --batch-mode --quiet --strict-checksums --file "${sources}/pom.xml" \
     org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies \
     -DoutputDirectory="${new}"

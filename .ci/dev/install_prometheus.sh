@@ -11,8 +11,10 @@ mkdir -p "${QUORUM_TOOLS}"
 (
   flock 9
   [[ ! -d "${folder}" ]] || exit 0
-  command -v apt-get >/dev/null ||
-    die "this system has no apt-get; put prometheus and promtool into ${folder}/usr/bin"
+  if ! command -v apt-get >/dev/null; then
+    echo "dev: this system has no apt-get; put prometheus and promtool into ${folder}/usr/bin" >&2
+    exit "${CANNOT_RUN}"
+  fi
   echo "dev: unpacking prometheus into ${folder}" >&2
   new="$(mktemp -d "${folder}.XXXXXX")"
   trap 'rm -rf "${new}"' EXIT

@@ -5,16 +5,16 @@ set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
+use python
 requirements=client/python/requirements.txt
-key="$({ /usr/bin/python3 --version && cat "${requirements}"; } | sha256sum | cut -c1-16)"
+key="$({ command -v python3 && cat "${requirements}"; } | sha256sum | cut -c1-16)"
 tools="${QUORUM_TOOLS}/python-client-${key}"
 if [[ ! -d "${tools}" ]]; then
-  ensure_packages python3-venv ca-certificates >&2
   echo "dev: installing the packages of the Python client into ${tools}" >&2
   mkdir -p "${QUORUM_TOOLS}"
   new="$(mktemp -d "${tools}.XXXXXX")"
   trap 'rm -rf "${new}"' EXIT
-  /usr/bin/python3 -m venv "${new}/venv" >&2
+  python3 -m venv "${new}/venv" >&2
   "${new}/venv/bin/python" -m pip install --quiet --disable-pip-version-check --no-deps \
     --only-binary=:all: --requirement="${requirements}" >&2 ||
     die "pip could not install ${requirements}"

@@ -5,16 +5,16 @@ set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
+use python
 # mypy is compiled for one version of Python.
-key="$({ /usr/bin/python3 --version && cat .ci/requirements.txt; } | sha256sum | cut -c1-16)"
+key="$({ python3 --version && cat .ci/requirements.txt; } | sha256sum | cut -c1-16)"
 tools="${QUORUM_TOOLS}/python-${key}"
 if [[ ! -d "${tools}" ]]; then
-  ensure_packages python3-pip ca-certificates >&2
   echo "dev: installing ruff and mypy into ${tools}" >&2
   mkdir -p "${QUORUM_TOOLS}"
   new="$(mktemp -d "${tools}.XXXXXX")"
   trap 'rm -rf "${new}"' EXIT
-  /usr/bin/python3 -m pip install --quiet --disable-pip-version-check --root-user-action=ignore \
+  python3 -m pip install --quiet --disable-pip-version-check --root-user-action=ignore \
     --no-deps --only-binary=:all: --target="${new}/packages" --requirement=.ci/requirements.txt \
     >&2 || die "pip could not install ruff and mypy"
   # Move the complete folder in one step, so that no other process sees a part of it.

@@ -5,7 +5,7 @@ set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
-use_current_go
+use go
 go_version="$(go env GOVERSION | cut -d. -f1,2)"
 version=v0.8.2
 folder="${QUORUM_TOOLS}/staticcheck-${version}-${go_version}"

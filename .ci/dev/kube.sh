@@ -5,8 +5,6 @@ set -euo pipefail
 caller="${PWD}"
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
-# shellcheck source=.ci/dev/conda.bash
-source "${QUORUM_ROOT}/.ci/dev/conda.bash"
 # shellcheck source=tests/kube/cluster/image.bash
 source "${QUORUM_ROOT}/tests/kube/cluster/image.bash"
 
@@ -16,7 +14,7 @@ usage: ./dev kube [--image=FILE | --build] [--dns-cache=SECONDS] [--old-programs
                   [--story=NAME...] [-- COMMAND...]
 
 Starts a Kubernetes of one machine in namespaces of its own, installs the chart, and walks through
-the life of a cluster while a pod writes and reads. It needs root, cgroup v1 and micromamba.
+the life of a cluster while a pod writes and reads. It needs root, cgroup v1 and apt.
 
   --image=FILE         the image; default: that of ./dev release in dist/, or else as with --build
   --build              build the programs of this tree, and make an image of them
@@ -72,15 +70,6 @@ skip() {
   finish
 }
 
-# add_tools WHAT SCRIPT: puts the programs that the script installs into PATH, or skips WHAT.
-add_tools() {
-  local folders code=0
-  folders="$("$2")" || code=$?
-  ((code != CANNOT_RUN)) || skip "$1" "${folders}"
-  ((code == 0)) || die "$2 has failed (above)"
-  PATH="${folders}:${PATH}"
-}
-
 # Runs a test, and adds the counts of its last line. A failure without a count is one failed case.
 count() {
   local code=0 failed_before="${failed}"
@@ -100,6 +89,8 @@ obstacle() {
     echo "the image is for x86-64"
   elif ((EUID != 0)); then
     echo "a kubelet needs root's rights"
+  elif ! command -v apt-get >/dev/null; then
+    echo "containerd and runc come from apt"
   elif [[ ! -w /sys/fs/cgroup/memory ]]; then
     echo "the cluster's confinement needs a writable cgroup v1 in /sys/fs/cgroup"
   elif ! unshare --net --mount --pid --ipc --uts --cgroup --fork true 2>/dev/null; then
@@ -116,7 +107,7 @@ choose_image() {
   fi
   [[ -z "${image}" ]] || return 0
   image="${scratch}/image.tar"
-  ensure_packages "${BUILD_PACKAGES[@]}"
+  use_bazel
   bazel build --ui_event_filters=-info //service/server:quorumd //client/quorumctl >&2 ||
     die "the build failed (above)"
   .ci/release/image.py --quorumd=bazel-bin/service/server/quorumd \
@@ -125,33 +116,35 @@ choose_image() {
 
 # The manual runs quorumctl on the user's machine too. The old manifests run scripts in their pods.
 derive_from_image() {
-  local root="${scratch}/root"
-  unpack_image "${image}" "${root}" || die "${image} is not an image of ./dev release"
-  install -D /dev/stdin "${scratch}/bin/quorumctl" <<END
-#!/bin/sh
-exec "${root}/${LOADER}" --library-path "${root}/${LIBRARIES}" \\
-  "${root}/usr/local/bin/quorumctl" "\$@"
-END
+  local root="${scratch}/old" program
+  mkdir -m 755 "${root}"
+  unpack_image "${image}" "${root}/image" || die "${image} is not an image of ./dev release"
+  launcher_of "${root}/image" quorumctl | install -D /dev/stdin "${scratch}/bin/quorumctl"
   PATH="${scratch}/bin:${PATH}"
   echo "dev: the image has $(quorumctl --version)" >&2
+  add_programs "${root}" sh bash cat cut getent sed sleep sort timeout
   if [[ -n "${old}" ]]; then
-    root="${scratch}/old"
     add_programs "${root}" "${old}/quorumd" "${old}/quorumctl"
+  else
+    cp -a "${root}"/image/{etc,tmp,var} "${root}/"
+    for program in quorumd quorumctl; do
+      launcher_of /image "${program}" | install -D /dev/stdin "${root}/usr/local/bin/${program}"
+    done
   fi
-  add_programs "${root}" bash cat cut getent sed sleep sort timeout
   pack_image localhost/old:1 "${root}" '["quorumd"]' >"${scratch}/old.tar"
 }
 
-install_packages python3 python3-yaml
-add_tools "the tests of the chart" .ci/dev/install_helm.sh
+use helm python
 if ((${#stories[@]} + ${#command[@]} == 0)); then
-  count env PYTHONPATH=tests/integration /usr/bin/python3 -B tests/kube/chart_test.py
+  count env PYTHONPATH=tests/integration python3 -B tests/kube/chart_test.py
 fi
 
 reason="$(obstacle)"
 [[ -z "${reason}" ]] || skip "the walk on Kubernetes" "${reason}"
-add_tools "the walk on Kubernetes" .ci/dev/install_kubernetes.sh
-install_packages iproute2 libseccomp2 openssl
+runtime="$(.ci/dev/install_container_runtime.sh)"
+PATH="${runtime}:${PATH}"
+use kubernetes python
+install_packages iproute2 libseccomp2
 choose_image
 derive_from_image
 # The images get the names that the chart and the old manifests use by default.
@@ -163,6 +156,6 @@ cluster=(setpriv --pdeathsig TERM tests/kube/cluster/run.sh "${dns_cache}"
 if ((${#command[@]})); then
   "${cluster[@]}" "${command[@]}"
 else
-  count "${cluster[@]}" /usr/bin/python3 -B tests/kube/walk.py "${stories[@]}"
+  count "${cluster[@]}" python3 -B tests/kube/walk.py "${stories[@]}"
   finish
 fi

@@ -2,9 +2,6 @@
 # ./dev lint [--fix]: checks formats, shell scripts, tidy rules and layering.
 # New files also get the usual checkers of their language (checkers.bash).
 # The compiler's checks of locks and of includes are a part of every build instead.
-#
-# ./dev test sets QUORUM_LINT_RESULTS to a file, to which this script writes "PASSED FAILED", the
-# numbers of checks.
 set -euo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -21,8 +18,9 @@ case "${1:-}" in
     ;;
 esac
 
-# shellcheck disable=SC2046 # One word a package.
-ensure_packages "${BUILD_PACKAGES[@]}" "${LINT_PACKAGES[@]}" $(npm_packages) $(checker_packages)
+use_bazel
+# lint has a newer clang-format, which format must hide.
+use lint format python
 passed=0
 failed=0
 
@@ -140,6 +138,9 @@ bazel_checks() {
 }
 
 tools="$(.ci/dev/install_npm_tools.sh)"
+# Bazel runs one command at a time. These come first, so that it is free for other stages.
+bazel_checks //tests/tidy/... //tests/layering/...
+check "compile commands" .ci/dev/compile-commands.sh
 check "clang-format" clang_format
 check "buildifier" buildifier
 check "buf format" buf_format
@@ -148,9 +149,8 @@ for sources in tests/releases/*/source.tar.gz; do
   check "buf breaking, against $(basename "${sources%/*}")" buf_breaking "${sources}"
 done
 check "shellcheck" shell_check
+check "actionlint" actionlint
 check_new_files
-bazel_checks //tests/tidy/... //tests/layering/...
 
 echo "lint: ${passed} passed, ${failed} failed"
-[[ -z "${QUORUM_LINT_RESULTS:-}" ]] || echo "${passed} ${failed}" >"${QUORUM_LINT_RESULTS}"
 ((failed == 0))

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """Prints the files of the present clone that git does not trace to a file of an old commit.
 
 usage: new_files.py COMMIT

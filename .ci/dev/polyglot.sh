@@ -18,12 +18,16 @@ case "${1:-}" in
     ;;
 esac
 
-# shellcheck disable=SC2046 # One word a package.
-ensure_packages "${BUILD_PACKAGES[@]}" "${TEST_PACKAGES[@]}" "${POLYGLOT_PACKAGES[@]}" \
-  $(npm_packages) $(grpcurl_packages) $(polyglot_packages)
+# Users build their programs with the compilers and libraries of their distribution, so these come
+# from Debian. The build of the server does not see them.
+packages=(cmake g++ git pkg-config protobuf-compiler-grpc-java-plugin "${CLIENT_PACKAGES[@]}")
+command -v javac >/dev/null || packages+=(default-jdk-headless)
+command -v mvn >/dev/null || packages+=(maven)
+install_packages "${packages[@]}"
 tools="$(.ci/dev/install_npm_tools.sh)"
-grpcurl="$(.ci/dev/install_grpcurl.sh)"
-use_current_go
+grpcurl="$(toolchain grpcurl)/bin/grpcurl"
+use_bazel
+use go python
 if [[ -z "${bin}" ]]; then
   bin="${QUORUM_ROOT}/bazel-bin"
   bazel build --ui_event_filters=-info //service/server:quorumd //client/quorumctl >&2 ||
@@ -31,5 +35,5 @@ if [[ -z "${bin}" ]]; then
 fi
 # Otherwise Go asks git for the present commit, which fails if the clone belongs to another user.
 export GOFLAGS="-buildvcs=false"
-exec /usr/bin/python3 -B tests/integration/polyglot_test.py "${bin}/service/server/quorumd" \
+exec python3 -B tests/integration/polyglot_test.py "${bin}/service/server/quorumd" \
   "${grpcurl}" "${tools}/node_modules/.bin/buf" "${bin}/client/quorumctl/quorumctl"

@@ -13,7 +13,7 @@ if (($# < 1 || $# > 2)) || [[ "$1" == -* || "${2---programs=.}" != --programs=?*
   exit 2
 fi
 
-ensure_packages git protobuf-compiler protobuf-compiler-grpc "${TEST_PACKAGES[@]}"
+use go python
 commit="$(find_commit "$1")"
 if (($# == 2)); then
   programs="$(cd "${started_in}" && realpath -m -- "${2#*=}")"

@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 # The programs of each commit that was built. You may delete this folder at any time.
-QUORUM_RELEASES="${XDG_CACHE_HOME:-${HOME}/.cache}/quorum-releases"
+QUORUM_RELEASES="${XDG_CACHE_HOME:-${HOME}/.cache}/quorum-programs"
 
 # Prints the full hash of a commit.
 find_commit() {
@@ -14,6 +14,23 @@ find_commit() {
 # Ends the command unless the folder has both programs.
 require_programs() {
   [[ -x "$1/quorumd" && -x "$1/quorumctl" ]] || die "$1 does not have quorumd and quorumctl"
+}
+
+# Unpacks the tarball that a commit's ./dev release makes. A plain build of 0.2.0 has the RocksDB of
+# Debian 12, which refuses the files of today's. Its release needs root.
+build_release() {
+  ./dev release && mkdir -p programs &&
+    tar -xf dist/quorum-*-linux-x86_64.tar.gz -C programs --strip-components=1 &&
+    ln -sf bin/quorumd bin/quorumctl programs/
+  [[ -x programs/quorumd ]] || return 1
+  [[ ! -e bazel-out ]] || ./dev bazel clean --expunge
+}
+
+# For commits without ./dev release, which build with Debian's packages.
+build_plain() {
+  ./dev build //service/server:quorumd //client/quorumctl &&
+    install -D -t programs bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl &&
+    bazel clean --expunge --ui_event_filters=-info
 }
 
 # build_commit HASH: builds quorumd and quorumctl of a commit into ${QUORUM_RELEASES}/HASH, unless
@@ -28,15 +45,15 @@ build_commit() {
     cd "${folder}.source" || exit 1
     flock 9
     [[ ! -d "${folder}" ]] || exit 0
-    git -C "${QUORUM_ROOT}" -c safe.directory="*" archive "$1" | tar -x
-    # That commit's own script knows the packages that it needs. Bazel's server must not keep the
-    # lock, so it does not get the descriptor.
-    export QUORUM_COMMIT="${1:0:7}"
-    ./dev build //service/server:quorumd //client/quorumctl 9>&- >&2 ||
+    git init --quiet
+    git -c safe.directory="*" fetch --quiet "${QUORUM_ROOT}" "$1"
+    git checkout --quiet --force FETCH_HEAD
+    # That commit's own script knows the tools that it needs. Bazel's server must not keep the lock,
+    # so it does not get the descriptor.
+    export PATH="${QUORUM_SYSTEM_PATH}"
+    if [[ -x .ci/dev/release.sh ]]; then build_release; else build_plain; fi 9>&- >&2 ||
       die "the build of $1 failed (above)"
-    install -D -t programs bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl
     mv programs "${folder}"
-    bazel clean --expunge --ui_event_filters=-info 9>&- >&2
   ) 9>"${folder}.lock"
   rm -rf "${folder}.source" "${folder}.lock"
 }

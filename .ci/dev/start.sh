@@ -14,7 +14,6 @@ if (($# != 1)); then
   echo "usage: ./dev start N" >&2
   exit 2
 fi
-ensure_packages "${BUILD_PACKAGES[@]}" iproute2
 require_node "$1"
 ! alive "$1" || die "node $1 runs already (pid $(node_pid "$1"))"
 require_node_ports "$1"

@@ -1,230 +1,173 @@
 #!/bin/bash
-# ./dev test [--fast]: runs the tests of CI in stages. A stage also runs if an earlier one has
+# ./dev test [--fast | --all]: runs the tests in stages. A stage also runs if an earlier one has
 # failed. At the end there is a table of the stages, and the last line is "N passed, N failed".
-# --fast leaves out the stages for lint and integration, most seeds of the simulator, and the tests
-# with the tag "disk", which damage real files thousands of times.
 set -uo pipefail
 # shellcheck source=.ci/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+# shellcheck source=.ci/dev/stages.bash
+source "${QUORUM_ROOT}/.ci/dev/stages.bash"
 
-fast=false
-fresh_seeds=500
-member_seeds=200
-case "${1:-}" in
+usage() {
+  cat <<'TEXT'
+usage: ./dev test [--fast | --all [--without-default]]
+
+Runs the unit tests, fixed seeds of the simulator, the data of the releases, and a real cluster that
+loses its leader. That needs only the toolchain: no root, no namespaces and no browser.
+
+  --fast             only the unit tests and a few seeds
+  --all              also lint, more seeds, damaged files, all tests with real processes, the
+                     manual's commands, the packages, the clients in five languages, and Kubernetes.
+                     These need Debian packages, namespaces or root; a stage that lacks them is
+                     skipped, with the reason
+  --without-default  with --all: leave out what ./dev test has run
+TEXT
+}
+
+default=true fast=false rest=false
+case "$*" in
   "") ;;
-  --fast)
-    fast=true
-    fresh_seeds=20
-    member_seeds=10
-    ;;
-  *)
-    echo "usage: ./dev test [--fast]" >&2
-    exit 2
-    ;;
+  --fast) fast=true ;;
+  --all) rest=true ;;
+  "--all --without-default") default=false rest=true ;;
+  -h | --help) usage && exit 0 ;;
+  *) usage >&2 && exit 2 ;;
 esac
 
-scratch="$(mktemp -d)"
-trap 'rm -rf "${scratch}"' EXIT
-test_jobs=()
-stage_names=()
-stage_rows=()
-all_passed=0
-all_failed=0
+QUORUMD=bazel-bin/service/server/quorumd
+QUORUMCTL=bazel-bin/client/quorumctl/quorumctl
+# The seeds from here on have members of Lead.
+MEMBER_SEEDS=$((10 ** 18))
+# ./dev lint runs the last two.
+TESTS=(//tests/... -//tests/tidy/... -//tests/layering/...)
+# Unit tests have none of these tags. The tag "default" marks those with real processes that
+# ./dev test runs.
+UNIT_TAGS=-sim,-integration,-disk
 
-# Runs a stage. The stage is a function that sets stage_passed, stage_failed and stage_skipped. If
-# the function fails without a failed case, that counts as one failed case.
-run_stage() {
-  local name="$1" started finished code=0
-  shift
-  echo "=== ${name}"
-  stage_passed=0 stage_failed=0 stage_skipped=0
-  started="$(date +%s)"
-  "$@" || code=$?
-  finished="$(date +%s)"
-  ((code == 0 || stage_failed > 0)) || stage_failed=1
-  all_passed=$((all_passed + stage_passed))
-  all_failed=$((all_failed + stage_failed))
-  ((stage_skipped == 0)) || echo "skipped: ${stage_skipped} in the stage \"${name}\""
-  stage_names+=("${name}")
-  stage_rows+=("$((finished - started)) ${stage_passed} ${stage_failed} ${stage_skipped}")
-  return "${code}"
+build_default() {
+  local labels
+  mapfile -t labels < <(.ci/dev/count_cases.py --list --tags="${UNIT_TAGS}" -- "${TESTS[@]}"
+    "${fast}" || .ci/dev/count_cases.py --list --tags=default -- "${TESTS[@]}")
+  build_with_progress --keep_going -- //tests/sim:quorum_sim "${labels[@]}"
 }
 
-# Installs the packages for all stages. A user who must install them by hand gets one list with all
-# of them.
-packages() {
-  local wanted=("${BUILD_PACKAGES[@]}" "${LINT_PACKAGES[@]}" "${TEST_PACKAGES[@]}")
-  # shellcheck disable=SC2207 # One word a package.
-  "${fast}" || wanted+=($(npm_packages) $(grpcurl_packages))
-  # shellcheck disable=SC2207 # One word a package.
-  "${fast}" || wanted+=($(checker_packages) chromium)
-  # Use a subshell, because ensure_packages ends the shell if a package is missing.
-  (ensure_packages "${wanted[@]}")
+# simulate FIRST COUNT: each seed is a case. A run of many seeds also fails if an event that must
+# happen did not happen in any of them.
+simulate() {
+  local log="${stage_folder}/seeds"
+  counted bazel-bin/tests/sim/quorum_sim --from="$1" --seeds="$2" --jobs="$(nproc)" >"${log}"
+  if [[ "$(tail -n 1 "${log}")" != *" passed, 0 failed" ]]; then
+    echo "--- ./dev sim --from=$1 --seeds=$2 failed:"
+    tail -n 100 "${log}"
+  elif (($2 > 1)); then
+    echo "./dev sim --from=$1 --seeds=$2: $(tail -n 1 "${log}")"
+    grep '^[0-9]* skipped, ' "${log}" || true
+  fi
 }
 
-lint() {
-  local code=0
-  QUORUM_LINT_RESULTS="${scratch}/lint" .ci/dev/lint.sh || code=$?
-  [[ -f "${scratch}/lint" ]] && read -r stage_passed stage_failed <"${scratch}/lint"
-  return "${code}"
+default_seeds() {
+  local seed count=60
+  ! "${fast}" || count=20
+  while read -r seed _; do
+    [[ ! "${seed}" =~ ^[0-9]+$ ]] || simulate "${seed}" 1
+  done <tests/sim/pinned_seeds.txt
+  simulate 1 "${count}"
+  simulate "${MEMBER_SEEDS}" $((count / 3))
 }
 
-build() {
-  build_with_progress --nocache_test_results --keep_going -- //...
+more_seeds() {
+  simulate 1000 500
+  simulate $((MEMBER_SEEDS + 1000)) 200
 }
 
-# Runs Bazel tests with the given tags. Never takes their results from the cache.
-bazel_tests() {
-  local tags="$1" started code=0 counts passed failed skipped
-  shift
-  started="$(date +%s)"
-  bazel test --nocache_test_results --keep_going --build_tests_only "${test_jobs[@]}" \
-    --test_tag_filters="${tags}" -- "$@" || code=$?
-  # Exit code 4 means that no test has these tags. That is an error, because a stage runs only if it
-  # has tests.
-  counts="$(.ci/dev/count_cases.py --since="${started}" --tags="${tags}" -- "$@")" || return 1
-  read -r passed failed skipped <<<"${counts}"
-  stage_passed=$((stage_passed + passed))
-  stage_failed=$((stage_failed + failed))
-  stage_skipped=$((stage_skipped + skipped))
-  return "${code}"
-}
-
-unit() {
-  local tags=-sim,-integration
-  ! "${fast}" || tags+=,-disk
-  bazel_tests "${tags}" //tests/... -//tests/tidy/... -//tests/layering/...
+# Probes once. Ubuntu 24.04 and plain containers restrict namespaces.
+needs_namespaces() {
+  local user=()
+  ((EUID == 0)) || user=(--user --map-root-user)
+  if ! unshare "${user[@]}" --net --mount --pid --fork true 2>/dev/null; then
+    echo "this user may not make network, mount and process namespaces"
+    exit "${CANNOT_RUN}"
+  fi
+  install_packages iproute2 nftables || exit
 }
 
 # These tests wait for much of their time, so more of them run than there are cores.
 integration() {
-  local jobs=$(($(nproc) + 1))
-  local test_jobs=("--jobs=${jobs}" "--local_test_jobs=${jobs}")
-  bazel_tests integration //tests/...
-}
-
-# Runs a Python test, and reads the counts from its last line, "N passed, N failed".
-python_test() {
-  local counts log="${scratch}/python_test"
-  /usr/bin/python3 -B "$@" 2>&1 | tee "${log}"
-  counts="$(tail -n 1 "${log}")"
-  [[ "${counts}" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]] || return 1
-  stage_passed=$((stage_passed + BASH_REMATCH[1]))
-  stage_failed=$((stage_failed + BASH_REMATCH[2]))
-  counts="$(sed -n 's/^\([0-9]*\) skipped, .*/\1/p' "${log}")"
-  stage_skipped=$((stage_skipped + ${counts:-0}))
+  local jobs=$(($(nproc) + 2))
+  needs_namespaces
+  bazel_tests integration,-default "--jobs=${jobs}" "--local_test_jobs=${jobs}" -- "${TESTS[@]}"
 }
 
 # Packs the programs that were built, and installs and runs the files.
 artefacts() {
-  local quorumd=bazel-bin/service/server/quorumd quorumctl=bazel-bin/client/quorumctl/quorumctl
-  local code=0
-  python_test tests/integration/packaging_test.py "${quorumd}" "${quorumctl}" || code=1
-  python_test tests/integration/artefacts_test.py "--quorumd=${quorumd}" \
-    "--quorumctl=${quorumctl}" || code=1
-  return "${code}"
+  needs_namespaces
+  counted python3 -B tests/integration/packaging_test.py "${QUORUMD}" "${QUORUMCTL}"
+  counted python3 -B tests/integration/artefacts_test.py "--quorumd=${QUORUMD}" \
+    "--quorumctl=${QUORUMCTL}"
 }
 
-# Runs the commands of README.md and of docs/api.md, the tests of ./dev up and of the checkers,
-# and a program in another Bazel workspace.
+# Runs the commands of README.md and of docs/api.md, and the tests of ./dev and of the checkers.
 command_line() {
-  local grpcurl code=0
-  grpcurl="$(.ci/dev/install_grpcurl.sh)" || return 1
-  tests/integration/command_line_test.sh "${grpcurl}" "${scratch}/command_line" || true
-  read -r stage_passed stage_failed <"${scratch}/command_line" || return 1
-  python_test tests/integration/dev_up_test.py || code=1
-  python_test tests/integration/checkers_test.py || code=1
-  python_test tests/integration/bazel_workspace_test.py bazel-bin/service/server/quorumd || code=1
-  ((code == 0 && stage_failed == 0 && stage_passed > 0))
+  local grpcurl passed failed
+  grpcurl="$(toolchain grpcurl)/bin/grpcurl" || return
+  tests/integration/command_line_test.sh "${grpcurl}" "${stage_folder}/command_line"
+  read -r passed failed <"${stage_folder}/command_line" || return
+  add_counts "${passed}" $((passed > 0 ? failed : 1))
+  counted python3 -B tests/integration/dev_up_test.py
+  counted python3 -B tests/integration/toolchain_test.py
 }
 
-# Tests the alarms and the dashboard, with promtool and with a real Prometheus.
+checkers() {
+  .ci/dev/install_npm_tools.sh >/dev/null || return
+  use lint python
+  counted python3 -B tests/integration/checkers_test.py
+}
+
+# Builds the C++ client in another workspace, with Debian's Bazel and gRPC, as a user would.
+user_workspace() {
+  install_packages bazel-bootstrap bazel-platforms bazel-rules-java bazel-rules-proto bazel-skylib \
+    g++ pkg-config "${CLIENT_PACKAGES[@]}" || return
+  counted python3 -B tests/integration/bazel_workspace_test.py "${QUORUMD}"
+}
+
+# Tests the alerts and the dashboard, with promtool and with a real Prometheus.
 monitoring() {
-  local code=0
-  python_test tests/integration/alarms_test.py || code=1
-  python_test tests/integration/monitoring_test.py bazel-bin/service/server/quorumd || code=1
-  return "${code}"
+  .ci/dev/install_prometheus.sh >/dev/null || return
+  counted python3 -B tests/integration/alarms_test.py
+  counted python3 -B tests/integration/monitoring_test.py "${QUORUMD}"
 }
 
 # Drives the page of quorumctl console with headless Chromium.
 console() {
-  python_test tests/integration/console_test.py bazel-bin/service/server/quorumd \
-    bazel-bin/client/quorumctl/quorumctl
+  command -v chromium >/dev/null || install_packages chromium || return
+  counted python3 -B tests/integration/console_test.py "${QUORUMD}" "${QUORUMCTL}"
 }
 
-has_tests_tagged() {
-  grep -rqs --include=BUILD.bazel "\"$1\"" tests
+computing_stages() {
+  run_stage lint counted .ci/dev/lint.sh
+  run_stage "700 more seeds" more_seeds
+  run_stage checkers checkers
 }
 
-# simulate FIRST COUNT JOBS: runs COUNT seeds of the simulator, beginning with FIRST, in JOBS
-# processes. Each seed is a case. A run of many seeds also fails if an event that must happen did
-# not happen in any of them.
-simulate() {
-  local first="$1" count="$2" jobs="$3" log="${scratch}/sim.$1" code=0
-  bazel-bin/tests/sim/quorum_sim --from="${first}" --seeds="${count}" --jobs="${jobs}" \
-    >"${log}" 2>&1 || code=$?
-  local passed=0 failed=0 skipped
-  skipped="$(sed -n 's/^\([0-9]*\) skipped, .*/\1/p' "${log}")"
-  if [[ "$(tail -n 1 "${log}")" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
-    passed="${BASH_REMATCH[1]}" failed="${BASH_REMATCH[2]}"
-  fi
-  # If the simulator prints no counts, or exits with an error without a failed seed, count that as
-  # one failed case.
-  ((failed > 0 || (code == 0 && passed + ${skipped:-0} > 0))) || failed=1
-  stage_passed=$((stage_passed + passed))
-  stage_failed=$((stage_failed + failed))
-  stage_skipped=$((stage_skipped + ${skipped:-0}))
-  [[ -z "${skipped}" ]] || grep '^[0-9]* skipped, ' "${log}" | sed "s/^/  seeds from ${first}: /"
-  ((failed > 0)) || return 0
-  { echo "--- seeds ${first} .. +${count} failed:"; tail -n 100 "${log}"; } >&2
-}
-
-sim() {
-  bazel build --nocache_test_results --ui_event_filters=-info //tests/sim:quorum_sim || return 1
-  local seed pinned=tests/sim/pinned_seeds.txt
-  if [[ -f "${pinned}" ]]; then
-    while read -r seed _; do
-      [[ "${seed}" =~ ^[0-9]+$ ]] && simulate "${seed}" 1 1
-    done <"${pinned}"
-  fi
-  local base
-  base="$(od -An -N6 -tu8 /dev/urandom | tr -d ' ')"
-  echo "fresh seeds: ./dev sim --from=${base} --seeds=${fresh_seeds} --jobs=$(nproc)"
-  simulate "${base}" "${fresh_seeds}" "$(nproc)"
-  sed -n '/^seen in /,$p' "${scratch}/sim.${base}"
-  # The seeds from 10^18 on have members of Lead.
-  base=$((base + 10 ** 18))
-  echo "with members: ./dev sim --from=${base} --seeds=${member_seeds} --jobs=$(nproc)"
-  simulate "${base}" "${member_seeds}" "$(nproc)"
-  if ! "${fast}" && has_tests_tagged sim; then
-    bazel_tests sim //tests/... || return 1
-  fi
-  ((stage_failed == 0))
-}
-
-summary() {
-  local index seconds passed failed skipped
-  printf '\n%-34s %8s %8s %8s %8s\n' stage seconds passed failed skipped
-  for index in "${!stage_names[@]}"; do
-    read -r seconds passed failed skipped <<<"${stage_rows[index]}"
-    printf '%-34s %8d %8d %8d %8d\n' "${stage_names[index]}" \
-      "${seconds}" "${passed}" "${failed}" "${skipped}"
-  done
-  printf '\n%d passed, %d failed\n' "${all_passed}" "${all_failed}"
-  ((all_failed == 0))
-}
-
-packages_code=0
-run_stage packages packages || packages_code=$?
-if ((packages_code == 0)); then
-  "${fast}" || run_stage lint lint
-  run_stage build build
-  run_stage "unit, conformance, interaction" unit
-  ! has_target tests/sim quorum_sim || run_stage sim sim
-  "${fast}" || ! has_tests_tagged integration || run_stage integration integration
-  "${fast}" || run_stage "README, grpcurl" command_line
-  "${fast}" || run_stage "alarms, dashboard" monitoring
-  "${fast}" || run_stage console console
-  "${fast}" || run_stage "tarball, image, .deb" artefacts
+use_bazel
+use python
+if "${default}"; then
+  run_stage build build_default
+  run_stage "unit, conformance, interaction" bazel_tests "${UNIT_TAGS}" -- "${TESTS[@]}"
+  run_stage simulator default_seeds
+  "${fast}" || run_stage "old data, real cluster" bazel_tests default -- "${TESTS[@]}"
 fi
-summary || exit $((packages_code == 2 ? 2 : 1))
+if "${rest}"; then
+  run_stage "build of the rest" build_with_progress --keep_going -- //...
+  run_stage "planted bugs, explorer" bazel_tests sim -- "${TESTS[@]}"
+  in_background computing_stages
+  run_stage "alerts, dashboard" monitoring
+  run_stage console console
+  run_stage "tarball, image, .deb" artefacts
+  run_stage "damaged files, power cuts" bazel_tests disk -- "${TESTS[@]}"
+  run_stage integration integration
+  run_stage "README, grpcurl" command_line
+  run_stage "Bazel workspace of a user" user_workspace
+  run_stage "clients in five languages" counted .ci/dev/polyglot.sh
+  run_stage Kubernetes counted .ci/dev/kube.sh --build --dns-cache=30
+fi
+summary

@@ -145,7 +145,6 @@ stop_on_signal() {
   exit 0
 }
 
-ensure_packages "${BUILD_PACKAGES[@]}" iproute2
 settle_cluster
 require_ports
 build_programs

@@ -15,7 +15,8 @@ Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, 
 through quorumctl cluster upgrade. Then checks every acknowledged record on every node. From
 063c612 the upgrade is made with all nodes stopped, and there is no way back.
 
-COMMIT is built once, into ~/.cache/quorum-releases.
+COMMIT is built once, into ~/.cache/quorum-programs, with its own ./dev release if it has one. Up to
+0.2.0 that needs root and Debian.
 
   --old=DIR   take quorumd and quorumctl from DIR instead of building COMMIT
   --new=DIR   take them from DIR instead of building this tree
@@ -47,7 +48,7 @@ for argument in "$@"; do
 done
 [[ -n "${commit}${old}" ]] || refuse
 
-ensure_packages git protobuf-compiler protobuf-compiler-grpc "${TEST_PACKAGES[@]}"
+use python
 if [[ -z "${old}" ]]; then
   commit="$(find_commit "${commit}")"
   build_commit "${commit}"
@@ -58,7 +59,7 @@ if [[ -n "${new}" ]]; then
   require_programs "${new}"
   programs=("${new}/quorumd" "${new}/quorumctl")
 else
-  ensure_packages "${BUILD_PACKAGES[@]}"
+  use_bazel
   build_with_progress --ui_event_filters=-info -- //service/server:quorumd //client/quorumctl ||
     die "the build failed (above)"
   programs=(bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl)

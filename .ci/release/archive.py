@@ -67,5 +67,13 @@ def tar(tree: Tree, folders: bool = True) -> bytes:
     return stream.getvalue()
 
 
+def ar(members: dict[str, bytes]) -> bytes:
+    parts = [b"!<arch>\n"]
+    for name, data in members.items():
+        header = f"{name:<16}{timestamp():<12}{0:<6}{0:<6}{100644:<8}{len(data):<10}`\n"
+        parts += [header.encode(), data, b"\n" * (len(data) % 2)]
+    return b"".join(parts)
+
+
 def compress(data: bytes) -> bytes:
     return gzip.compress(data, compresslevel=6, mtime=0)

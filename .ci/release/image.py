@@ -1,7 +1,7 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """Makes the image of Quorum from programs that are built already, without a container engine.
 
-The image has the two programs, the libraries that they load on this machine, and no shell.
+The image has the two programs, the libraries that they load, and no shell.
 `docker load` and `ctr images import` read the archive.
 """
 
@@ -14,8 +14,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from archive import Entry, Tree, below, compress, copy, folder, tar, text, timestamp
-from programs import LOADER, SUMMARY, Programs, Refusal, inspect, notices, output
+from archive import Entry, Tree, below, compress, folder, tar, text, timestamp
+from programs import LOADER, SUMMARY, Programs, Refusal, inspect, notices
 
 USER = 65532
 MEDIA = "application/vnd.oci.image"
@@ -24,26 +24,25 @@ REFERENCE = re.compile(rf"(?:[A-Za-z0-9.-]+(?::\d+)?/)?{PART}(?:/{PART})*:\w[\w.
 
 
 def system_layer(programs: Programs) -> Tree:
-    """What changes only with Debian's packages, so that releases can share the layer."""
-    libraries = {name: copy(path) for name, path in programs.libraries.items()}
-    packages = [f"{package.name}:amd64" for package in programs.packages]
-    return below("usr/lib/x86_64-linux-gnu", libraries) | {
-        str(LOADER.relative_to("/")): copy(LOADER, 0o755),
+    """What changes only with the toolchain, so that releases can share the layer."""
+    libraries = {name: Entry(data) for name, data in programs.libraries.items()}
+    # Scanners for vulnerabilities read conda's records.
+    records = {f"{package.name}-{package.version}-{package.build}.json": Entry(encode(
+        {"name": package.name, "version": package.version, "build": package.build,
+         "license": package.license})) for package in programs.packages}
+    return below("usr/lib64", libraries) | below("usr/conda-meta", records) | {
+        f"lib64/{LOADER}": Entry(programs.loader, 0o755),
         "etc/passwd": text("root:x:0:0::/:/sbin/nologin\n"
                            f"quorum:x:{USER}:{USER}::/var/lib/quorum:/sbin/nologin\n"),
         "etc/group": text(f"root:x:0:\nquorum:x:{USER}:\n"),
         "etc/nsswitch.conf": text("passwd: files\ngroup: files\nhosts: files dns\n"),
         "tmp": folder(0o1777),
         "var/lib/quorum": folder(0o700, USER),
-        # Scanners for vulnerabilities read these three files.
-        "etc/os-release": copy(Path("/etc/os-release")),
-        "etc/debian_version": copy(Path("/etc/debian_version")),
-        "var/lib/dpkg/status": text(output("dpkg-query", "--status", *packages)),
     }
 
 
 def program_layer(programs: Programs) -> Tree:
-    files = {name: copy(path, 0o755) for name, path in programs.files.items()}
+    files = {name: Entry(data, 0o755) for name, data in programs.files.items()}
     return below("usr/local/bin", files) | below("usr/share/doc/quorum", notices(programs))
 
 

@@ -35,7 +35,7 @@ int main(int argc, char** argv) {
   snprintf(program, sizeof program, "%s.bin", loader);
 
   // The loader splits the list at colons before it expands $ORIGIN, so the folder may have some.
-  char* first[] = {name, "--library-path", "$ORIGIN/../lib", "--argv0", name, program};
+  char* first[] = {name, "--library-path", "$ORIGIN/../lib", program};
   const size_t count = sizeof first / sizeof first[0];
   char** arguments = calloc(count + (size_t)argc + 1, sizeof(char*));
   if (arguments == NULL) return Fail(program);

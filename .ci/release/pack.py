@@ -1,6 +1,6 @@
-#!/usr/bin/python3 -B
-"""Makes all files of a release from programs that are built already, with the libraries that they
-load on this machine. `./dev release` runs it in a root of Debian."""
+#!/usr/bin/env -S python3 -B
+"""Makes all files of a release from programs that are built already, with the libraries of the
+toolchain that they load."""
 
 import argparse
 import hashlib
@@ -9,25 +9,25 @@ import sys
 import tempfile
 from pathlib import Path
 
-from archive import Tree, below, compress, copy, folder, link, tar, text
+from archive import Entry, Tree, ar, below, compress, copy, link, tar, text
 from image import image
-from programs import LOADER, ROOT, SUMMARY, Programs, Refusal, inspect, notices, output
+from programs import ROOT, SUMMARY, Programs, Refusal, inspect, notices, output, toolchain
 
 
 def runtime(programs: Programs, scratch: Path) -> Tree:
     """A folder that runs on any Linux, at any path. launcher.c explains it."""
     launcher = scratch / "launcher"
-    output("clang", "-static", "-s", "-Os", "-Wall", "-Wextra", "-Werror", "-o", launcher,
-           ROOT / ".ci/release/launcher.c")
-    tree = {f"lib/{name}": copy(path) for name, path in programs.libraries.items()}
-    for name, path in programs.files.items():
+    output(toolchain() / "bin/clang", "-static", "-s", "-Os", "-Wall", "-Wextra", "-Werror",
+           "-o", launcher, ROOT / ".ci/release/launcher.c")
+    tree = {f"lib/{name}": Entry(data) for name, data in programs.libraries.items()}
+    for name, data in programs.files.items():
         tree[f"bin/{name}"] = copy(launcher, 0o755)
-        tree[f"libexec/{name}"] = copy(LOADER, 0o755)
-        tree[f"libexec/{name}.bin"] = copy(path)
+        tree[f"libexec/{name}"] = Entry(programs.loader, 0o755)
+        tree[f"libexec/{name}.bin"] = Entry(data)
     return tree
 
 
-def debian_package(programs: Programs, files: Tree, documents: Tree, scratch: Path) -> bytes:
+def debian_package(programs: Programs, files: Tree, documents: Tree) -> bytes:
     source = ROOT / "deploy/debian"
     tree = below("usr/lib/quorum", files) | below("usr/share/doc/quorum", documents) | {
         "usr/share/doc/quorum/copyright": documents["LICENSE"],
@@ -50,15 +50,12 @@ Description: {SUMMARY}
  The node quorumd, its systemd unit, and the client quorumctl. They come with
  their own libraries, so the package fits any release of Debian or Ubuntu.
 """
-    tree |= below("DEBIAN", {
-        "control": text(control),
-        "md5sums": text(sums),
-        "conffiles": text("/etc/quorum/quorumd.flags\n"),
-    } | {name: copy(source / f"{name}.sh", 0o755) for name in ("postinst", "prerm", "postrm")})
-    (scratch / "package.tar").write_bytes(tar(below("package", tree) | {"package": folder()}))
-    output("tar", "-xp", "--no-same-owner", "-C", scratch, "-f", scratch / "package.tar")
-    output("dpkg-deb", "--root-owner-group", "-Zgzip", "-z6", "--build", scratch / "package")
-    return (scratch / "package.deb").read_bytes()
+    scripts = {name: copy(source / f"{name}.sh", 0o755) for name in ("postinst", "prerm", "postrm")}
+    metadata = {"control": text(control), "md5sums": text(sums),
+                "conffiles": text("/etc/quorum/quorumd.flags\n")} | scripts
+    # The format is that of deb(5). Only Debian has dpkg-deb.
+    return ar({"debian-binary": b"2.0\n", "control.tar.gz": compress(tar(metadata)),
+               "data.tar.gz": compress(tar(tree))})
 
 
 def chart(programs: Programs) -> bytes:
@@ -81,7 +78,7 @@ def artefacts(programs: Programs, scratch: Path) -> dict[str, bytes]:
     made = {
         f"{name}-linux-x86_64.tar.gz": compress(tar(below(name, files | documents))),
         f"{name}-image.tar": image(programs),
-        f"{name}-amd64.deb": debian_package(programs, files, documents, scratch),
+        f"{name}-amd64.deb": debian_package(programs, files, documents),
         f"{name}.tgz": packed_chart,
         f"{name}-licenses.tar.gz": compress(tar(below(name, documents))),
         "LIBRARIES.txt": documents["LIBRARIES.txt"].data,

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Packs the Go module as a module proxy serves it, and prints its version.
 
 usage: pack_go.py DIR

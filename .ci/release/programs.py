@@ -1,16 +1,24 @@
-"""The two programs, the libraries that they load on this machine, and the packages of those."""
+"""The two programs, the libraries of the toolchain that they load, and the packages of those."""
 
+import functools
+import json
 import os
 import re
 import subprocess
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
 from archive import Tree, copy, text
 
 ROOT = Path(os.path.abspath(__file__)).parents[2]
-LOADER = Path("/lib64/ld-linux-x86-64.so.2")
+LOADER = "ld-linux-x86-64.so.2"
 SUMMARY = "replicated logs over gRPC"
+# glibc loads these by name when it resolves a host or a user, so no program lists them.
+_NAME_SERVICES = ("libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2")
+# The packages of GCC's runtime have only its exception, and not the GPL that it extends.
+_GCC_LICENCES = ("share/licenses/gcc-libs/RUNTIME.LIBRARY.EXCEPTION",
+                 "licenses/binutils_impl_linux-64/COPYING3")
 
 
 class Refusal(Exception):
@@ -21,16 +29,17 @@ class Refusal(Exception):
 class Package:
     name: str
     version: str
-    source: str
-    source_version: str
+    build: str
+    license: str
     libraries: list[str]
 
 
 @dataclass(frozen=True)
 class Programs:
-    # The programs, and their libraries without the loader, by the names that they are called by.
-    files: dict[str, Path]
-    libraries: dict[str, Path]
+    # The content of each file, by the name that it is called by.
+    files: dict[str, bytes]
+    libraries: dict[str, bytes]
+    loader: bytes
     packages: list[Package]
     version: str
     commit: str
@@ -47,6 +56,11 @@ def output(*command: str | Path) -> str:
     return result.stdout
 
 
+@functools.cache
+def toolchain() -> Path:
+    return Path(output(ROOT / "dev", "toolchain", "cxx").strip())
+
+
 def version_of(name: str, program: Path) -> tuple[str, str]:
     line = output(program, "--version").partition("\n")[0]
     match = re.fullmatch(rf"{name} (\d+\.\d+\.\d+)(?: \(commit (\S+)\))?", line)
@@ -56,74 +70,99 @@ def version_of(name: str, program: Path) -> tuple[str, str]:
 
 
 def packages_of(libraries: dict[str, Path]) -> list[Package]:
-    # A package lists a file below /lib or below /usr/lib, which are one folder.
-    paths = {name: str(path.resolve()).removeprefix("/usr") for name, path in libraries.items()}
-    owners = {}
-    for line in output("dpkg-query", "--search", *(f"*{p}" for p in paths.values())).splitlines():
-        owner, _, path = line.partition(": ")
-        if "diversion" not in owner:
-            owners[path.removeprefix("/usr")] = owner
-    names: dict[str, list[str]] = {}
-    for name, path in sorted(paths.items()):
-        names.setdefault(owners[path], []).append(name)
-    fields = "${Package} ${Version} ${source:Package} ${source:Version}"
+    names: dict[Path, list[str]] = {}
+    for name, path in libraries.items():
+        names.setdefault(path.resolve(), []).append(name)
     packages = []
-    for owner in sorted(names):
-        name, version, source, built = output("dpkg-query", "-W", "-f", fields, owner).split()
-        packages.append(Package(name, version, source, built, names[owner]))
+    for path in sorted((toolchain() / "conda-meta").glob("*.json")):
+        record = json.loads(path.read_text(encoding="utf-8"))
+        owned = [name for file in record["files"]
+                 for name in names.pop(toolchain().resolve() / file, [])]
+        if owned:
+            packages.append(Package(record["name"], record["version"], record["build"],
+                                    record["license"], sorted(owned)))
+    if names:
+        raise Refusal(f"no package of the toolchain has {next(iter(names))}")
     return packages
 
 
+def _stripped(path: Path) -> bytes:
+    with tempfile.NamedTemporaryFile() as copied:
+        output(toolchain() / "bin/strip", "--strip-unneeded", "-o", copied.name, path)
+        return Path(copied.name).read_bytes()
+
+
+def _relocated_library(path: Path) -> bytes:
+    """Conda has written the toolchain's folder into some libraries, and OpenSSL would load its
+    configuration and modules from there. On another machine anybody might own that folder. So it
+    becomes /usr/lib, which gives Debian's /usr/lib/ssl. A string keeps its room, as with conda."""
+    prefix = bytes(toolchain())
+    return re.sub(re.escape(prefix) + rb"[^\0]*",
+                  lambda old: old[0].replace(prefix, b"/usr/lib").ljust(len(old[0]), b"\0"),
+                  _stripped(path))
+
+
+def _relocated_program(path: Path) -> bytes:
+    """Replaces the toolchain's folder in the program's search path, for the same reason."""
+    old = bytes(toolchain() / "bin/../lib") + b"\0"
+    data = path.read_bytes()
+    if old not in data:
+        raise Refusal(f"{path} was not built with this tree's toolchain; build it with ./dev build")
+    return data.replace(old, b"$ORIGIN/../lib".ljust(len(old), b"\0"))
+
+
 def inspect(quorumd: Path, quorumctl: Path) -> Programs:
-    files = {"quorumd": quorumd.absolute(), "quorumctl": quorumctl.absolute()}
-    versions = {name: version_of(name, path) for name, path in files.items()}
+    paths = {"quorumd": quorumd.absolute(), "quorumctl": quorumctl.absolute()}
+    versions = {name: version_of(name, path) for name, path in paths.items()}
     if versions["quorumd"][0] != versions["quorumctl"][0]:
         raise Refusal(f"quorumd has version {versions['quorumd'][0]}, but quorumctl has "
                       f"{versions['quorumctl'][0]}; build both from one commit")
-    found = re.findall(r"^\t(\S+) => (/.*) \(0x", output("ldd", *files.values()), re.MULTILINE)
-    libraries = {name: Path(path) for name, path in found if name != str(LOADER)}
-    if not libraries:
-        raise Refusal(f"{quorumd} loads no library; name the program that Bazel has built")
-    packages = packages_of(libraries | {LOADER.name: LOADER})
-    return Programs(files, libraries, packages, *versions["quorumd"])
-
-
-def system_name() -> str:
-    match = re.search(r'^PRETTY_NAME="(.*)"', Path("/etc/os-release").read_text(), re.MULTILINE)
-    return match[1] if match else "Debian"
+    files = {name: _relocated_program(path) for name, path in paths.items()}
+    glibc = toolchain() / "x86_64-conda-linux-gnu/sysroot/lib64"
+    libraries = {name: glibc / name for name in _NAME_SERVICES}
+    for path in paths.values():
+        listed = output(glibc / LOADER, "--library-path", glibc, "--list", path)
+        libraries |= {name: Path(found) for name, found
+                      in re.findall(r"^\t([^/\s]+) => (/.*) \(0x", listed, re.MULTILINE)}
+    return Programs(files, {name: _relocated_library(path) for name, path in libraries.items()},
+                    (glibc / LOADER).read_bytes(),
+                    packages_of(libraries | {LOADER: glibc / LOADER}), *versions["quorumd"])
 
 
 def library_list(programs: Programs) -> str:
-    """The list for people: each package with its version, its source and its libraries."""
+    """The list for people: each package with its version, its licence and its libraries."""
     lines = [f"""\
 Quorum {programs.version} (commit {programs.commit}) is under the Apache License 2.0.
-It comes with the libraries below. They are unchanged files of {system_name()}.
-
-licenses/PACKAGE.txt has the authors and the licence of each package. Where such a file refers to
-/usr/share/common-licenses, the text is in licenses/common.
+It comes with the libraries below. They are conda-forge's builds, stripped, and
+with /usr/lib as their installation folder.
 
 Some libraries are under the LGPL, such as glibc. The programs load all libraries at their start,
-so you can replace each file with a build of your own. Debian keeps the source of every version at
-the address below, and `apt-get source SOURCE=VERSION` fetches a current one.
+so you can replace each file with a build of your own. The folder info/recipe of each conda-forge
+package names its sources and holds its patches.
 """]
     for package in programs.packages:
         lines.append(f"""\
 {package.name} {package.version}
-  source:  https://snapshot.debian.org/package/{package.source}/{package.source_version}/
-  licence: licenses/{package.name}.txt
+  source:  conda-forge::{package.name}={package.version}={package.build}
+  licence: licenses/{package.name}.txt ({package.license})
   files:   {" ".join(package.libraries)}
 """)
     return "\n".join(lines)
 
 
+def _licence_of(package: Package) -> str:
+    if "GCC-exception" in package.license:
+        paths = [toolchain() / path for path in _GCC_LICENCES]
+    else:
+        folder = toolchain() / "licenses" / package.name
+        paths = sorted(path for path in folder.rglob("*") if path.is_file())
+    if not paths:
+        raise Refusal(f"the package {package.name} has no licence text")
+    return "\n\n".join(path.read_text(encoding="utf-8", errors="replace") for path in paths)
+
+
 def notices(programs: Programs) -> Tree:
     """The licence of Quorum, the list of libraries, and the texts of their licences."""
     tree = {"LICENSE": copy(ROOT / "LICENSE"), "LIBRARIES.txt": text(library_list(programs))}
-    for package in programs.packages:
-        path = Path("/usr/share/doc", package.name, "copyright")
-        if not path.is_file():
-            raise Refusal(f"{path} is missing, so the licence of {package.name} is unknown")
-        tree[f"licenses/{package.name}.txt"] = copy(path)
-    for path in Path("/usr/share/common-licenses").iterdir():
-        tree[f"licenses/common/{path.name}"] = copy(path)
-    return tree
+    return tree | {f"licenses/{package.name}.txt": text(_licence_of(package))
+                   for package in programs.packages}

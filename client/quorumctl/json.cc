@@ -6,15 +6,15 @@
 
 #include "absl/strings/escaping.h"
 #include "service/base/check.h"
-#include "service/base/grpc_version/protobuf_forms.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 
 Json ToJson(const google::protobuf::Message& message) {
   std::string text;
-  const auto status =
-      google::protobuf::util::MessageToJsonString(message, &text, JsonWithDefaults());
+  google::protobuf::util::JsonPrintOptions options;
+  options.always_print_fields_with_no_presence = true;
+  const auto status = google::protobuf::util::MessageToJsonString(message, &text, options);
   // An error detail of a type that is not linked into this program cannot be shown. The data is
   // then empty, and the line on standard error explains the failure.
   if (!status.ok()) return Json::object();

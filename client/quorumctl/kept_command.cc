@@ -8,6 +8,7 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -100,11 +101,23 @@ bool ObeyOrders(pid_t command, int child_signals, KeeperOrder order) {
   return terminated;
 }
 
+// gRPC's fork handlers would disturb the connections. glibc 2.28 has no _Fork.
+pid_t ForkWithoutHandlers() { return static_cast<pid_t>(syscall(SYS_fork)); }
+
+// glibc 2.28 has no closefrom, and Linux has close_range only since 5.9.
+void CloseFrom(int first) {
+  constexpr long kCloseRange = 436;
+  if (syscall(kCloseRange, first, ~0u, 0) == 0) return;
+  for (long file = first, end = sysconf(_SC_OPEN_MAX); file < end; ++file) {
+    close(static_cast<int>(file));
+  }
+}
+
 // The connections to the nodes must end with quorumctl, because that tells them of its end.
 void KeepOnlyOwnFiles(int socket) {
   dup3(socket, kKeeperSocket, 0);
   fcntl(kKeeperSocket, F_SETFD, FD_CLOEXEC);
-  closefrom(kKeeperSocket + 1);
+  CloseFrom(kKeeperSocket + 1);
   close(STDIN_FILENO);
   // Takes the number that has just become free.
   open("/dev/null", O_RDONLY);
@@ -124,7 +137,8 @@ void KeepOnlyOwnFiles(int socket) {
   sigaddset(&of_children, SIGCHLD);
   const int child_signals = signalfd(-1, &of_children, SFD_CLOEXEC);
   std::array<int, 2> errors = {};
-  const pid_t command = child_signals >= 0 && pipe2(errors.data(), O_CLOEXEC) == 0 ? _Fork() : -1;
+  const pid_t command =
+      child_signals >= 0 && pipe2(errors.data(), O_CLOEXEC) == 0 ? ForkWithoutHandlers() : -1;
   if (command == 0) BecomeCommand(words, variables, errors[1]);
   KeptCommand::End end{126, false, command < 0 ? errno : 0};
   if (command > 0) {
@@ -182,8 +196,7 @@ KeptCommand::KeptCommand(std::vector<std::string> words, std::vector<std::string
   sigset_t before;
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
-  // Unlike fork, this runs none of gRPC's handlers, which would disturb the connections.
-  keeper_ = _Fork();
+  keeper_ = ForkWithoutHandlers();
   if (keeper_ == 0) {
     BecomeKeeper(word_pointers.data(), variable_pointers.data(), sockets[1], kill_at);
   }

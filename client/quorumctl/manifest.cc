@@ -1,7 +1,6 @@
 #include "client/quorumctl/manifest.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -62,23 +61,9 @@ absl::Status CheckSeal(absl::string_view body, absl::string_view seal) {
   return absl::DataLossError("is damaged: its last line is not the SHA-256 of the others");
 }
 
-bool ParseHex(const std::string& text, std::string* bytes) {
-  if (text.size() % 2 != 0 || !std::all_of(text.begin(), text.end(), absl::ascii_isxdigit)) {
-    return false;
-  }
-  // The Abseil of Debian 12 lacks the form of HexStringToBytes that the one of Debian 13 asks for.
-  bytes->clear();
-  for (size_t at = 0; at < text.size(); at += 2) {
-    uint8_t byte = 0;
-    std::from_chars(&text[at], &text[at + 2], byte, 16);
-    bytes->push_back(static_cast<char>(byte));
-  }
-  return true;
-}
-
 std::optional<Digest> ParseHexDigest(const std::string& text) {
   std::string bytes;
-  return ParseHex(text, &bytes) ? Digest::FromBytes(bytes) : std::nullopt;
+  return absl::HexStringToBytes(text, &bytes) ? Digest::FromBytes(bytes) : std::nullopt;
 }
 
 // For offsets and epochs, which have the same limit.
@@ -109,7 +94,8 @@ bool ParsePartitionLine(ManifestFields& fields, BackupPartition* partition) {
     return false;
   }
   return absl::SimpleAtoi(fields["crc"], &copied.crc) &&
-         ParsePosition(fields["next"], 0, &copied.next) && ParseHex(fields["token"], &copied.token);
+         ParsePosition(fields["next"], 0, &copied.next) &&
+         absl::HexStringToBytes(fields["token"], &copied.token);
 }
 
 bool ParseEarlierLine(ManifestFields& fields, BackupPartition* partition) {
@@ -158,7 +144,7 @@ class ManifestParser {
   std::string AddFields(absl::string_view kind, ManifestFields& fields) {
     if (!std::exchange(begun_, true)) {
       manifest_.all = fields["topics"] == "all";
-      return Unless(ParseHex(fields["cluster"], &manifest_.cluster_id));
+      return Unless(absl::HexStringToBytes(fields["cluster"], &manifest_.cluster_id));
     }
     if (kind == "topic") return AddTopic(fields);
     if (manifest_.topics.empty()) return "it belongs to no topic";

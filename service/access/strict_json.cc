@@ -66,7 +66,7 @@ absl::StatusOr<nlohmann::json> ParseJsonObject(absl::string_view text) {
   nlohmann::json value =
       nlohmann::json::parse(text.begin(), text.end(), nullptr, /*allow_exceptions=*/false);
   if (!value.is_object()) return absl::InvalidArgumentError("is no JSON object");
-  return absl::StatusOr<nlohmann::json>(absl::in_place, std::move(value));
+  return absl::StatusOr<nlohmann::json>(std::in_place, std::move(value));
 }
 
 const nlohmann::json* FindMember(const nlohmann::json& object, const char* name) {

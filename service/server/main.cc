@@ -4,6 +4,7 @@
 #include <glog/logging.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <iostream>
 #include <optional>
 #include <string>
@@ -115,11 +116,19 @@ void OccupyClosedStreams() {
   }
 }
 
+// gRPC's EventEngine reads sockets on its own threads and then wakes a poller, which costs a
+// context switch for each message. This lets the pollers read
+// (docs/adr/0014-own-completion-queues.md).
+void PollSocketsOnPollers() {
+  setenv("GRPC_EXPERIMENTS", "-event_engine_client,-event_engine_listener", /*replace=*/0);
+}
+
 }  // namespace
 }  // namespace quorum::server
 
 int main(int argc, char** argv) {
   quorum::server::OccupyClosedStreams();
+  quorum::server::PollSocketsOnPollers();
   quorum::server::LogToStandardError();
   google::InitGoogleLogging(argv[0]);
   quorum::server::InstallAssertionExit();

@@ -1,4 +1,4 @@
 #!/bin/bash
 # Runs the tests with the system's Python, as tests/tidy does.
 set -eu
-exec /usr/bin/python3 -B -m unittest discover -s tests/bench/driver -p '*_test.py'
+exec python3 -B -m unittest discover -s tests/bench/driver -p '*_test.py'

@@ -25,7 +25,8 @@ bool SeekField(CodedInputStream* input, int number) {
 // Moves into the message in the next field with this number.
 bool EnterField(CodedInputStream* input, int number) {
   if (!SeekField(input, number)) return false;
-  input->ReadLengthAndPushLimit();
+  // The caller never leaves the field, so it needs no earlier limit.
+  static_cast<void>(input->ReadLengthAndPushLimit());
   return true;
 }
 

@@ -14,7 +14,6 @@ import re
 import shlex
 import shutil
 import socket
-import subprocess
 import tarfile
 import tempfile
 import threading
@@ -76,6 +75,8 @@ def empty_root(test: unittest.TestCase) -> Path:
     root = scratch_folder(test)
     root.chmod(0o755)
     write(root / "etc/resolv.conf", "nameserver 127.0.0.1\n")
+    # Abseil seeds gRPC's back-off from it. A user namespace may not make a device.
+    write(root / "dev/urandom", os.urandom(4096).hex())
     return root
 
 
@@ -92,18 +93,26 @@ class FilesTest(unittest.TestCase):
 
     def test_every_library_is_listed_with_its_licence_and_its_source(self):
         listing = artefact("LIBRARIES.txt").read_text()
-        entries = re.findall(r"^\S+ \S+\n  source: +https://\S+\n  licence: (\S+)\n  files: +(.*)",
-                             listing, re.MULTILINE)
+        entries = re.findall(r"^\S+ \S+\n  source: +conda-forge::\S+\n  licence: (\S+) .*\n"
+                             r"  files: +(.*)", listing, re.MULTILINE)
         with tarfile.open(artefact("*-linux-*")) as archive:
             paths = {name.partition("/")[2] for name in archive.getnames()}
         shipped = {path[4:] for path in paths if path.startswith("lib/")}
         self.assertEqual({name for _, names in entries for name in names.split()},
                          shipped | {"ld-linux-x86-64.so.2"})
-        self.assertLessEqual({licence for licence, _ in entries} | {"licenses/common/LGPL-2.1"},
-                             paths)
+        self.assertLessEqual({licence for licence, _ in entries}, paths)
+
+    def test_no_library_looks_for_files_in_the_home_of_the_builder(self):
+        toolchain = bytes(conda_tool("clang", "cxx").parents[1])
+        with tarfile.open(artefact("*-linux-*")) as archive:
+            for member in archive:
+                if "/lib/lib" in member.name:
+                    self.assertFalse(toolchain in archive.extractfile(member).read(), member.name)
+                elif member.name.endswith(".bin"):
+                    self.assertIn(b"\0$ORIGIN/../lib\0", archive.extractfile(member).read())
 
     def test_helm_renders_the_chart_with_the_tag_of_the_image(self):
-        rendered = run(conda_tool("helm", "install_helm.sh"), "template", artefact("*.tgz"))
+        rendered = run(conda_tool("helm", "helm"), "template", artefact("*.tgz"))
         with tarfile.open(artefact("*-image.tar")) as archive:
             tag, = json.load(archive.extractfile("manifest.json"))[0]["RepoTags"]
         self.assertEqual(set(re.findall(r'image: "?([^"\s]+)', rendered)), {tag})
@@ -186,15 +195,15 @@ class ImageTest(unittest.TestCase):
                             self.config["User"])
 
     def test_it_is_small_and_has_no_other_program(self):
-        self.assertLessEqual(artefact("*-image.tar").stat().st_size, 30_000_000)
+        self.assertLessEqual(artefact("*-image.tar").stat().st_size, 35_000_000)
         programs = run("find", self.root, "-type", "f", "-perm", "/111", "-printf", "%f\n")
         self.assertCountEqual(programs.split(), ["quorumd", "quorumctl", "ld-linux-x86-64.so.2"])
-        packages = run("dpkg-query", f"--admindir={self.root}/var/lib/dpkg", "--show")
-        self.assertRegex(packages, r"(?m)^librocksdb\S+\t\d")
+        record, = self.root.glob("usr/conda-meta/rocksdb-*.json")
+        self.assertRegex(json.loads(record.read_text())["version"], r"^\d+\.")
 
     def test_the_same_programs_give_the_same_bytes(self):
         if FLAGS.quorumd is None:
-            self.skipTest("a release has the libraries of another root")
+            self.skipTest("the programs of the release are not given")
         again = scratch_folder(self) / "image.tar"
         with tarfile.open(artefact("*-image.tar")) as archive:
             environment = os.environ | {"SOURCE_DATE_EPOCH": str(archive.next().mtime)}
@@ -240,7 +249,7 @@ class DebianPackageTest(unittest.TestCase):
     def setUp(self):
         self.root = empty_root(self)
         if FLAGS.debian:
-            run("cp", "-a", f"{FLAGS.debian}/.", self.root, limit=600)
+            run("cp", "-a", "--remove-destination", f"{FLAGS.debian}/.", self.root, limit=600)
         else:
             self.add_tools("sh", "getent", "groupadd", "useradd", "install", "rm", "rmdir")
         self.assertIn("run quorumd format", self.dpkg("--install", artefact("*.deb")))
@@ -299,6 +308,6 @@ class DebianPackageTest(unittest.TestCase):
 
 if __name__ == "__main__":
     # The test's own network reaches no registry.
-    subprocess.run([ROOT / ".ci/dev/install_helm.sh"], stdout=subprocess.DEVNULL, check=False)
+    conda_tool("helm", "helm")
     operations_document.enter_namespaces()
     case_report.main()

@@ -1,5 +1,6 @@
-"""Uses the C++ client from another Bazel workspace, client/examples/bazel, as a user would. A
-program there may use only the public parts of the client, and must reach a cluster.
+"""Uses the C++ client from another Bazel workspace, client/examples/bazel, as a user would,
+with Debian's Bazel and libraries. A program there may use only the public parts of the client, and
+must reach a cluster.
 
 usage: bazel_workspace_test.py QUORUMD
 """
@@ -16,8 +17,7 @@ from local_cluster import LocalCluster, free_port
 
 QUORUMD = sys.argv[1]
 WORKSPACE = os.path.join(generated_stubs.ROOT, "client", "examples", "bazel")
-# The first build compiles the client again, because its files have other paths here. Later builds
-# find it in the cache of this repository's own builds.
+# The first build compiles the client again. Later builds find it in the cache.
 BUILD_FLAGS = ["--disk_cache=~/.cache/quorum-bazel", "--symlink_prefix=/", "--noshow_progress"]
 # The client is one library. Released programs name it by these labels, which are aliases.
 PUBLIC = [f"@quorum//client:{name}"
@@ -27,7 +27,8 @@ PUBLIC = [f"@quorum//client:{name}"
 
 def bazel(verb, *words):
     return subprocess.run(
-        ["bazel", verb, *words], cwd=WORKSPACE, check=False, stdin=subprocess.DEVNULL,
+        ["/usr/bin/bazel", verb, *words], env=dict(os.environ, PATH="/usr/bin:/bin"),
+        cwd=WORKSPACE, check=False, stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE, stderr=subprocess.PIPE, encoding="utf-8",
     )
 

@@ -13,7 +13,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__
 
 
 class CiRunTest(unittest.TestCase):
-    def run_ci(self, test, polyglot, kube="echo 0 passed, 0 failed"):
+    def run_ci(self, default, rest):
         """Returns the last line, and whether the exit code was 0. The arguments are the lines
         of bash that the false ./dev runs for these commands."""
         with tempfile.TemporaryDirectory() as folder:
@@ -21,8 +21,8 @@ class CiRunTest(unittest.TestCase):
             shutil.copy(os.path.join(ROOT, ".ci", "run"), os.path.join(folder, ".ci", "run"))
             dev = os.path.join(folder, "dev")
             with open(dev, "w", encoding="utf-8") as stream:
-                stream.write(f"#!/bin/bash\ncase $1 in\ntest) {test} ;;\npolyglot) {polyglot} ;;\n")
-                stream.write(f"kube) {kube} ;;\nesac\n")
+                stream.write(f'#!/bin/bash\ncase "$*" in\ntest) {default} ;;\n')
+                stream.write(f'"test --all --without-default") {rest} ;;\nesac\n')
             os.chmod(dev, 0o755)
             done = subprocess.run(
                 ["bash", os.path.join(folder, ".ci", "run")], stdin=subprocess.DEVNULL,
@@ -37,12 +37,12 @@ class CiRunTest(unittest.TestCase):
 
     def test_a_skipped_part_is_counted_with_its_reason(self):
         passes, kube = "echo 2 passed, 0 failed", "echo skipped: no root; echo 1 passed, 0 failed"
-        self.assertEqual(self.run_ci(passes, passes, kube), ("5 passed, 0 failed", True))
+        self.assertEqual(self.run_ci(passes, kube), ("3 passed, 0 failed", True))
         self.assertEqual(self.lines[-3:-1], ["all together, with 1 skipped:", "skipped: no root"])
 
     def test_the_skipped_cases_of_a_stage_are_counted(self):
         good = "echo 2 passed, 0 failed"
-        self.run_ci(f"echo skipped: 13 in sim; {good}", good, f"echo skipped: no root; {good}")
+        self.run_ci(f"echo skipped: 13 in sim; {good}", f"echo skipped: no root; {good}")
         self.assertEqual(self.lines[-4], "all together, with 14 skipped:")
         self.assertEqual(self.lines[-3], "skipped: 13 in sim")
 

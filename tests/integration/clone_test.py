@@ -19,7 +19,7 @@ class CloneTest(unittest.TestCase):
         try:
             run(clone / "dev", "install", "--prefix=my programs", cwd=folder, limit=BUILD_SECONDS)
         finally:
-            run("bazel", "clean", "--expunge", cwd=clone)
+            run(clone / "dev", "bazel", "clean", "--expunge", cwd=clone)
         shutil.rmtree(clone)
         programs = Installation(self, folder / "my programs/bin")
         addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]

@@ -208,7 +208,7 @@ run_api_examples() {
     bad "api.md: a new cluster" "$(cat "${output}")"
     return
   fi
-  /usr/bin/python3 -B tests/integration/api_examples.py "${grpcurl}" "${base_port}" docs/api.md \
+  python3 -B tests/integration/api_examples.py "${grpcurl}" "${base_port}" docs/api.md \
     2>&1 | tee "${output}"
   if [[ "$(tail -n 1 "${output}")" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
     ok_count="${BASH_REMATCH[1]}" failed_count="${BASH_REMATCH[2]}"

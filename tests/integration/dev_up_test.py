@@ -1,5 +1,5 @@
-"""Tests ./dev up and the other commands for a local cluster: a second `up`, ports in use, Ctrl-C,
-wrong flags and missing packages. command_line_test.sh runs the commands of the README.
+"""Tests ./dev up and the other commands for a local cluster: a second `up`, ports in use, Ctrl-C
+and wrong flags. command_line_test.sh runs the commands of the README.
 
 Each cluster has a folder of its own and free ports, so that the test does not touch a cluster of
 the user.
@@ -247,7 +247,7 @@ class FlagsTest(DevCase):
             (["kill"], "usage: ./dev kill N"),
             (["start", "1", "2"], "usage: ./dev start N"),
             (["logs"], "usage: ./dev logs N [-f]"),
-            (["test", "--quick"], "usage: ./dev test [--fast]"),
+            (["test", "--quick"], "usage: ./dev test [--fast"),
             (["upgrade-test"], "usage: ./dev upgrade-test"),
             (["record-release", "HEAD", "--all"], "usage: ./dev record-release"),
             (["compile-commands", "//..."], "usage: ./dev compile-commands"),
@@ -262,7 +262,7 @@ class ProgressTest(unittest.TestCase):
     """The output of a build (.ci/dev/progress.bash)."""
 
     def run_bash(self, script, said=""):
-        source = f"source {ROOT}/.ci/dev/progress.bash; {script}"
+        source = f"source {ROOT}/.ci/dev/common.bash; use_bazel; {script}"
         done = subprocess.run(["bash", "-c", source], input=said.encode(), check=True,
                               stdout=subprocess.PIPE)
         return done.stdout.decode()
@@ -305,94 +305,38 @@ class ProgressTest(unittest.TestCase):
         self.assertEqual(self.run_bash("time_left 3 400 2"), "", "too early to say")
 
 
-class ToolchainTest(unittest.TestCase):
-    def calls_of(self, steps):
-        """Runs the steps in a clone whose output base has a list of headers already."""
-        with tempfile.TemporaryDirectory() as root:
-            script = f"""
-                source {ROOT}/.ci/dev/common.bash; cd {root}; touch calls versions
-                bazel() {{ [[ $1 == info ]] && echo {root}/base || echo "$*" >>calls; }}
-                dpkg-query() {{ cat versions; }}; install_packages() {{ :; }}
-                build() {{ echo "$1" >>calls; ensure_packages "${{BUILD_PACKAGES[@]}}"; }}
-                mkdir -p base/execroot/quorum/out base/external/local_config_cc
-                touch base/external/local_config_cc/module.modulemap
-                {steps}
-                cat calls
-            """
-            return subprocess.check_output(["bash", "-ec", script], text=True).splitlines()
+class StagesTest(unittest.TestCase):
+    """The counts of ./dev test (.ci/dev/stages.bash)."""
 
-    def test_headers_are_listed_again_only_after_a_package_of_the_build_has_changed(self):
-        calls = self.calls_of("""
-            ln -s base/execroot/quorum/out bazel-out; touch base/quorum-packages
-            build same; echo libssl-dev 3 >versions; build changed; build same""")
-        self.assertEqual(calls, ["same", "changed", "sync --configure", "same"])
+    def run_stages(self, script):
+        """Returns the lines of the output, and whether the exit code was 0."""
+        sources = f"source {ROOT}/.ci/dev/common.bash; source {ROOT}/.ci/dev/stages.bash"
+        done = subprocess.run(["bash", "-uo", "pipefail", "-c", f"{sources}; {script}; summary"],
+                              stdout=subprocess.PIPE, text=True, check=False)
+        return done.stdout.splitlines(), done.returncode == 0
 
-    def test_a_new_clone_does_not_trust_the_list_of_an_earlier_clone_at_its_path(self):
-        calls = self.calls_of("build first; build second")
-        self.assertEqual(calls, ["first", "sync --configure", "second"])
+    def test_a_failure_counts_whatever_its_last_line_says(self):
+        for command in ("false", "counted true", "counted echo 0 passed, 1 failed",
+                        "counted sh -c 'echo 0 passed, 0 failed; exit 3'"):
+            lines, green = self.run_stages(
+                f"run_stage a {command}; run_stage b counted echo 2 passed, 0 failed")
+            self.assertEqual((lines[-1], green), ("2 passed, 1 failed", False), command)
 
+    def test_a_stage_in_the_background_counts(self):
+        lines, green = self.run_stages(
+            "late() { run_stage a counted echo 3 passed, 1 failed; }; in_background late")
+        self.assertEqual((lines[-1], green), ("3 passed, 1 failed", False))
 
-class PackagesTest(DevCase):
-    """The machine lacks packages, and the user is not root and has no terminal."""
+    def test_background_stages_that_are_killed_count_as_failed(self):
+        lines, green = self.run_stages("killed() { kill -9 $BASHPID; }; in_background killed")
+        self.assertEqual((lines[-1], green), ("0 passed, 1 failed", False))
 
-    MISSING = ("lld", "python3-pip", "ca-certificates", "npm", "golang-go")
-
-    def run_without_packages(self, *words):
-        # Copy the files to a place that any user may read. The clone may be in a folder of root.
-        tree = os.path.join(self.scratch, "tree")
-        programs = os.path.join(self.scratch, "programs")
-        shutil.copytree(os.path.join(ROOT, ".ci"), os.path.join(tree, ".ci"))
-        shutil.copy(os.path.join(ROOT, "dev"), tree)
-        os.mkdir(programs)
-        with open(os.path.join(programs, "dpkg-query"), "w", encoding="utf-8") as stream:
-            stream.write('#!/bin/bash\nfor name in "${@:4}"; do\n'
-                         f'  [[ " {" ".join(self.MISSING)} " == *" ${{name}} "* ]] ||\n'
-                         '    echo -n "installed=${name} "\ndone\n')
-        os.chmod(os.path.join(programs, "dpkg-query"), 0o755)
-        os.chmod(self.scratch, 0o755)
-        self.environment.update(PATH=f"{programs}:/usr/bin:/bin", HOME=self.scratch)
-        self.environment.pop("XDG_CACHE_HOME", None)
-        user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
-        return subprocess.run(
-            (user if os.geteuid() == 0 else []) + [os.path.join(tree, "dev"), *words],
-            env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE, check=False,
-        )
-
-    def test_a_system_without_apt_says_what_it_needs(self):
-        programs = os.path.join(self.scratch, "no-apt")
-        os.mkdir(programs)
-        for name in os.listdir("/usr/bin"):
-            if not name.startswith("apt"):
-                os.symlink(os.path.join("/usr/bin", name), os.path.join(programs, name))
-        environment = dict(self.environment, PATH=programs)
-        environment.pop("QUORUM_PACKAGES", None)
-        done = subprocess.run([os.path.join(ROOT, "dev"), "up"], env=environment, check=False,
-                              stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
-        said = done.stderr.decode().splitlines()
-        self.assertEqual(done.returncode, 2, said)
-        self.assertEqual(len(said), 2, said)
-        self.assertIn("QUORUM_PACKAGES=installed", said[0])
-        self.assertIn("librocksdb-dev", said[1])
-
-    def packages_of_the_line(self, done):
-        said = done.stderr.decode()
-        self.assertEqual(done.returncode, 2, said)
-        install = "apt-get update && apt-get install -y --no-install-recommends "
-        lines = re.findall(rf"(?m)^{re.escape(install)}(.*)$", said)
-        self.assertEqual(len(lines), 1, said)
-        return lines[0].split()
-
-    def test_up_prints_the_line_and_exits_with_2(self):
-        self.assertEqual(self.packages_of_the_line(self.run_without_packages("up")), ["lld"])
-
-    def test_test_asks_for_everything_in_one_line(self):
-        wanted = {"lld", "python3-pip", "ca-certificates"}
-        # npm and Go need not come from a Debian package.
-        wanted |= {package for package, program in (("npm", "npm"), ("golang-go", "go"))
-                   if shutil.which(program, path="/usr/bin:/bin") is None}
-        packages = self.packages_of_the_line(self.run_without_packages("test"))
-        self.assertEqual(sorted(packages), sorted(wanted))
+    def test_a_stage_that_lacks_packages_is_skipped_with_the_reason(self):
+        lines, green = self.run_stages(
+            "needs() { PATH=/nowhere QUORUM_PACKAGES= install_packages haproxy; }; "
+            "run_stage a needs")
+        self.assertTrue(green)
+        self.assertRegex("\n".join(lines), r'(?m)^skipped: the stage "a": .*packages: haproxy')
 
 
 if __name__ == "__main__":

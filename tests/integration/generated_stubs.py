@@ -4,11 +4,12 @@
 """
 
 import os
+import shutil
 import subprocess
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PLUGIN = "/usr/bin/grpc_python_plugin"
+PLUGIN = shutil.which("grpc_python_plugin")
 # The standard health schema. It is compiled in its own folder, because a folder `grpc` would hide
 # the package of grpcio.
 HEALTH = os.path.join(ROOT, "third_party/grpc_proto/grpc/health/v1")
@@ -32,6 +33,6 @@ def make(folder):
         for name in names
         if name.endswith(".proto")
     ]
-    _protoc(folder, [schemas, "/usr/include"], protos)
+    _protoc(folder, [schemas], protos)
     _protoc(folder, [HEALTH], ["health.proto"])
     sys.path.insert(0, folder)

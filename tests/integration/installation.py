@@ -25,13 +25,10 @@ def run(*command: str | Path, code: int = 0, limit: int = LIMIT, **settings) -> 
     return done.stdout + done.stderr
 
 
-def conda_tool(name: str, installer: str) -> Path:
-    """Skips the test if this machine cannot install the tool."""
-    done = subprocess.run([ROOT / ".ci/dev" / installer], capture_output=True, text=True)
-    if done.returncode == 77:
-        raise unittest.SkipTest(done.stderr.strip())
-    assert done.returncode == 0, done.stderr
-    return Path(done.stdout.strip(), name)
+def conda_tool(name: str, environment: str) -> Path:
+    """A program of the locked toolchain."""
+    folder = subprocess.check_output([ROOT / "dev", "toolchain", environment], text=True)
+    return Path(folder.strip(), "bin", name)
 
 
 def wait_until(what: str, condition: Callable[[], bool]) -> None:

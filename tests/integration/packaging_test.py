@@ -20,7 +20,7 @@ DEV = ROOT / "dev"
 
 class ValidatorsTest(unittest.TestCase):
     def test_compose_reads_the_file(self):
-        compose = conda_tool("docker-compose", "install_compose.sh")
+        compose = conda_tool("docker-compose", "compose")
         # A warning would make the output no JSON.
         services = json.loads(run(compose, "--file", ROOT / "deploy/compose.yaml", "config",
                                   "--format=json"))
@@ -43,8 +43,7 @@ class WrongInputTest(unittest.TestCase):
         self.folder = scratch_folder(self)
 
     def test_a_wrong_flag_starts_no_build(self):
-        for words, hint in [(["release", "--suite=../x"], "such as trixie"),
-                            (["release", "--from="], "usage:"), (["install"], "--prefix=DIR"),
+        for words, hint in [(["release", "--from="], "usage:"), (["install"], "--prefix=DIR"),
                             (["install", "--prefix="], "--prefix=DIR")]:
             self.assertIn(hint, run(DEV, *words, code=2))
 
@@ -53,10 +52,10 @@ class WrongInputTest(unittest.TestCase):
         self.assertIn("cannot write into", run(DEV, "install", "--prefix=file", cwd=self.folder,
                                                code=1))
 
-    def test_another_user_is_told_that_a_release_needs_root(self):
+    def test_another_user_is_told_that_the_check_of_a_release_needs_root(self):
         # In a new user namespace, root is an unknown user who can still read the clone.
         as_user = ["unshare", "--user"] if os.geteuid() == 0 else []
-        self.assertIn("needs root's rights", run(*as_user, DEV, "release", code=2))
+        self.assertIn("needs root's rights", run(*as_user, DEV, "release", "--check", code=2))
 
     def test_a_failed_release_leaves_the_last_one_alone(self):
         (self.folder / "SHA256SUMS").write_text("0  quorum-0.1.0.tgz\n")

@@ -8,7 +8,9 @@
 namespace quorum::integration {
 
 std::string DirectoryBytes(const std::string& text) {
-  return absl::HexStringToBytes(absl::StrReplaceAll(text, {{"-", ""}}));
+  std::string bytes;
+  CHECK(absl::HexStringToBytes(absl::StrReplaceAll(text, {{"-", ""}}), &bytes)) << text;
+  return bytes;
 }
 
 class Puppet::Voter : public v1::VoterService::Service {

@@ -24,7 +24,7 @@ STUBS = os.path.join(SCRATCH.name, "stubs")
 subprocess.run([os.path.join(EXAMPLES, "generate.sh"), STUBS], check=True)
 generated_stubs.make(os.path.join(SCRATCH.name, "all"))
 
-CONTROLLER = ["env", f"PYTHONPATH={STUBS}", "/usr/bin/python3", "-B"]
+CONTROLLER = ["env", f"PYTHONPATH={STUBS}", sys.executable, "-B"]
 CONTROLLER += [os.path.join(EXAMPLES, "controller.py")]
 TOPIC = "orders"
 

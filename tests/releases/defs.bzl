@@ -5,7 +5,7 @@ _PROGRAMS = [
     "//client/quorumctl",
 ]
 
-def _python_test(name, programs):
+def _python_test(name, programs, tags = []):
     native.sh_test(
         name = name,
         size = "medium",
@@ -13,7 +13,7 @@ def _python_test(name, programs):
         args = [name + ".py", native.package_name().split("/")[-1]] +
                ["$(location %s)" % program for program in programs],
         data = programs + native.glob(["*"], exclude = ["BUILD.bazel"]) + ["//tests/releases:scripts"],
-        tags = ["block-network", "integration"],
+        tags = ["block-network", "integration"] + tags,
     )
 
 def _cpp_example(path):
@@ -41,6 +41,6 @@ def release_tests(cpp_examples):
     Args:
       cpp_examples: the C++ sources in source.tar.gz, with their paths below client/examples.
     """
-    _python_test("data_test", _PROGRAMS + ["//tests/releases:clock_back.so"])
+    _python_test("data_test", _PROGRAMS + ["//tests/releases:clock_back.so"], tags = ["default"])
     _python_test("interface_test", _PROGRAMS)
     _python_test("examples_test", _PROGRAMS[:1] + [_cpp_example(path) for path in cpp_examples])

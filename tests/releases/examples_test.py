@@ -34,7 +34,7 @@ def setUpModule():
 
 
 def python(name, *words):
-    return ["env", f"PYTHONPATH={FOLDER}/old_stubs", "/usr/bin/python3", "-B", PYTHON / name,
+    return ["env", f"PYTHONPATH={FOLDER}/old_stubs", sys.executable, "-B", PYTHON / name,
             *words]
 
 

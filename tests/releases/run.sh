@@ -5,4 +5,4 @@ set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 script="$1"
 shift
-PYTHONPATH="${here}/../integration" exec /usr/bin/python3 -B "${here}/${script}" "$@"
+PYTHONPATH="${here}/../integration" exec python3 -B "${here}/${script}" "$@"

@@ -2,4 +2,4 @@
 # Runs a script with the system's Python; Bazel 4's own Python rules would need a repository from
 # the network.
 set -eu
-exec /usr/bin/python3 -B "$@"
+exec python3 -B "$@"

@@ -8,5 +8,5 @@ schemas="$(cd "$(dirname "${BASH_SOURCE[0]}")/../../../proto" && pwd)"
 mkdir -p "${folder}"
 mapfile -t protos < <(cd "${schemas}" && ls quorum/v1/*.proto google/rpc/*.proto)
 cd "${schemas}"
-exec protoc -I . -I /usr/include --python_out="${folder}" --grpc_python_out="${folder}" \
-  --plugin=protoc-gen-grpc_python=/usr/bin/grpc_python_plugin "${protos[@]}"
+exec protoc -I . --python_out="${folder}" --grpc_python_out="${folder}" \
+  --plugin=protoc-gen-grpc_python="$(command -v grpc_python_plugin)" "${protos[@]}"

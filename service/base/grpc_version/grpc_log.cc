@@ -1,31 +1,18 @@
 #include "service/base/grpc_version/grpc_log.h"
 
-#include <grpcpp/version_info.h>
-
 #include <atomic>
 
-#define QUORUM_GRPC_LOGS_BY_ABSEIL (GRPC_CPP_VERSION_MINOR >= 65)
-#if QUORUM_GRPC_LOGS_BY_ABSEIL
 #include "absl/log/globals.h"
 #include "absl/log/initialize.h"
 #include "absl/log/log_sink.h"
 #include "absl/log/log_sink_registry.h"
-#else
-#include <grpc/support/log.h>
-#endif
 
 namespace quorum::grpc_version {
 namespace {
 
 std::atomic<GrpcLogReceiver> g_log_receiver{nullptr};
 
-void PassLine(const GrpcLogLine& line) {
-  if (const GrpcLogReceiver receiver = g_log_receiver) receiver(line);
-}
-
 }  // namespace
-
-#if QUORUM_GRPC_LOGS_BY_ABSEIL
 
 void RouteGrpcLog(GrpcLogReceiver receiver) {
   class Sink final : public absl::LogSink {
@@ -35,8 +22,10 @@ void RouteGrpcLog(GrpcLogReceiver receiver) {
       absl::AddLogSink(this);
     }
     void Send(const absl::LogEntry& entry) override {
-      PassLine({entry.source_filename().data(), entry.source_line(),
-                entry.log_severity() >= absl::LogSeverity::kWarning, entry.text_message()});
+      const GrpcLogReceiver current = g_log_receiver;
+      if (current == nullptr) return;
+      current({entry.source_filename().data(), entry.source_line(),
+               entry.log_severity() >= absl::LogSeverity::kWarning, entry.text_message()});
     }
   };
   // Never destroyed, because gRPC's threads log until the very end.
@@ -46,17 +35,5 @@ void RouteGrpcLog(GrpcLogReceiver receiver) {
   absl::SetStderrThreshold(receiver == nullptr ? absl::LogSeverityAtLeast::kError
                                                : absl::LogSeverityAtLeast::kFatal);
 }
-
-#else
-
-void RouteGrpcLog(GrpcLogReceiver receiver) {
-  g_log_receiver = receiver;
-  const gpr_log_func pass = [](gpr_log_func_args* entry) {
-    PassLine({entry->file, entry->line, entry->severity == GPR_LOG_SEVERITY_ERROR, entry->message});
-  };
-  gpr_set_log_function(receiver == nullptr ? nullptr : pass);
-}
-
-#endif
 
 }  // namespace quorum::grpc_version

@@ -1,5 +1,4 @@
-// Takes over the lines that gRPC logs. Version 1.51 has a log of its own, and later ones use
-// Abseil's.
+// Takes over the lines that gRPC and protobuf log through Abseil.
 //
 // Thread: any. The receiver runs on the thread that logs.
 

@@ -1,12 +1,9 @@
 #include "service/base/grpc_version/socket_intake.h"
 
+#include <grpc/credentials.h>
 #include <grpc/grpc_security.h>
 
 #include <utility>
-
-#if __has_include(<grpc/credentials.h>)
-#include <grpc/credentials.h>
-#endif
 
 namespace grpc_core {
 

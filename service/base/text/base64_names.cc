@@ -55,8 +55,7 @@ bool EncodeNames(absl::string_view bytes) {
   if (bytes.empty() || bytes.size() > kNameBytesMax) return false;
   // Binary numbers usually contain zero bytes. Lower-case letters never decode to one.
   if (absl::StrContains(bytes, '\0')) return false;
-  std::string text;
-  absl::WebSafeBase64Escape(bytes, &text);
+  std::string text = absl::WebSafeBase64Escape(bytes);
   // A character of base64 has 6 bits. If the text ended in the middle of a byte, some bits of its
   // last character were dropped. So each character that begins with the bits that are left is
   // tried.

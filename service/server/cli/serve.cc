@@ -8,7 +8,6 @@
 #include <cstdlib>
 #include <memory>
 
-#include "absl/synchronization/mutex.h"
 #include "service/base/check.h"
 #include "service/server/node/server.h"
 #include "service/server/process/entropy.h"
@@ -28,9 +27,6 @@ constexpr size_t kShardsPerPoller = 4;
 }  // namespace
 
 void PrepareToServe(ServeConfig* config) {
-  // Debian's Abseil checks each lock of gRPC for deadlocks. That is meant for debugging, and costs
-  // time.
-  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   BlockStopSignals();
   // Never destroyed, because threads log until the very end.
   static const LogOutput* const log =

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/grpc_version/protobuf_forms.h"
 #include "service/base/record_codec.h"
 #include "service/transport/routing/topic_ids.h"
 
@@ -52,8 +51,8 @@ void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic) {
   // an element of `partitions`.
   std::string encoded = partition.SerializeAsString();
   entry.records.AppendTo(&encoded);
-  AddUnknownBytes(topic->GetReflection()->MutableUnknownFields(topic),
-                  v1::AppendBatchRequest::Topic::kPartitionsFieldNumber, std::move(encoded));
+  topic->GetReflection()->MutableUnknownFields(topic)->AddLengthDelimited(
+      v1::AppendBatchRequest::Topic::kPartitionsFieldNumber, std::move(encoded));
 }
 
 std::optional<CallError> CheckEntry(const AppendEntry& entry) {

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <utility>
 
+#include "service/base/check.h"
 #include "service/transport/common/call_deadline.h"
 #include "service/transport/common/call_error.h"
 #include "service/transport/common/principal_header.h"
@@ -52,7 +53,7 @@ v1::TailResponse ParseIfSmall(const grpc::ByteBuffer& message) {
 
 grpc::Status WithRest(const CallError& error, const v1::TailRequest& rest) {
   google::rpc::Status status = error.ToRpc();
-  status.add_details()->PackFrom(rest);
+  CHECK(status.add_details()->PackFrom(rest));
   return StatusOf(status);
 }
 

@@ -109,10 +109,8 @@ class Bench:
         self.program = session.place.folder / "lead_member"
 
     def build(self) -> None:
-        script = 'go="$(.ci/dev/install_go.sh)/go"; "$go" build -C client/go -o "$1" "$2"'
-        words = ["bash", "-ec", script, "-", self.program, Path.cwd() / MEMBER]
-        environment = {name: value for name, value in os.environ.items() if name != "GOROOT"}
-        if subprocess.run([str(word) for word in words], env=environment, check=False).returncode:
+        words = ["go", "build", "-C", "client/go", "-o", self.program, Path.cwd() / MEMBER]
+        if subprocess.run([str(word) for word in words], check=False).returncode:
             raise Failure("the member in Go could not be built (above)")
 
     def note(self, kind: str, system: str = "quorum", **figures: float) -> None:

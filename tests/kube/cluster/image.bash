@@ -1,10 +1,6 @@
 # Makes images for tests.
 # shellcheck shell=bash
 
-# Paths in the root of an image.
-LOADER=lib64/ld-linux-x86-64.so.2
-LIBRARIES=usr/lib/x86_64-linux-gnu
-
 # pack_image NAME ROOT ENTRY_POINT: prints an archive in the format of `docker save`, whose one
 # layer is the folder ROOT. ENTRY_POINT is a list in JSON.
 pack_image() (
@@ -24,21 +20,27 @@ END
 # unpack_image ARCHIVE ROOT
 unpack_image() {
   local layers layer
-  layers="$(tar -xOf "$1" manifest.json | /usr/bin/python3 -c \
+  layers="$(tar -xOf "$1" manifest.json | python3 -c \
     'import json, sys; print(*json.load(sys.stdin)[0]["Layers"])')" || return
   mkdir -m 755 "$2"
   for layer in ${layers}; do tar -xOf "$1" "${layer}" | tar -xz -C "$2" || return; done
 }
 
-# add_programs ROOT PROGRAM...: copies programs of this machine to ROOT/bin, with the libraries that
-# ROOT lacks.
+# launcher_of ROOT NAME: prints a script that runs a program of an unpacked image, with the image's
+# own loader and libraries.
+launcher_of() {
+  cat <<END
+#!/bin/sh
+exec "$1/lib64/ld-linux-x86-64.so.2" --library-path "$1/usr/lib64" "$1/usr/local/bin/$2" "\$@"
+END
+}
+
+# add_programs ROOT PROGRAM...: copies programs of this machine to ROOT/bin, with their libraries.
 add_programs() {
   local root="$1" programs library
   mapfile -t programs < <(type -P "${@:2}")
   install -D -t "${root}/bin" "${programs[@]}"
-  [[ -e "${root}/${LOADER}" ]] || install -D "/${LOADER}" "${root}/${LOADER}"
-  for library in $(ldd "${programs[@]}" | awk '$2 == "=>" { print $3 }'); do
-    [[ -e "${root}/${LIBRARIES}/${library##*/}" ]] ||
-      install -D -t "${root}/${LIBRARIES}" "${library}"
+  for library in $(ldd "${programs[@]}" | awk '/^\t/ { print $2 == "=>" ? $3 : $1 }' | grep ^/); do
+    install -D "${library}" "${root}${library}"
   done
 }

@@ -5,7 +5,7 @@
 #
 # The cluster has etcd, the control plane, a kubelet, containerd, CoreDNS and local volumes. It has
 # no kube-proxy and enforces no NetworkPolicy. It needs root and cgroup v1, and the programs of
-# .ci/dev/install_kubernetes.sh in PATH. confine.bash keeps it away from the rest of the machine.
+# Kubernetes and containerd in PATH. confine.bash keeps it away from the rest of the machine.
 set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 # shellcheck source=tests/kube/cluster/common.bash

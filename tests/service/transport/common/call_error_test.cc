@@ -73,7 +73,7 @@ TEST(CallErrorTest, AnErrorOfAnotherDomainHasNoErrorInfo) {
   google::rpc::ErrorInfo info;
   info.set_domain("elsewhere");
   info.set_reason("NOT_LEADER");
-  other.add_details()->PackFrom(info);
+  ASSERT_TRUE(other.add_details()->PackFrom(info));
   EXPECT_FALSE(HasReason(other, v1::ERROR_REASON_NOT_LEADER));
 }
 

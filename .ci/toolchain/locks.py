@@ -1,0 +1,75 @@
+"""The lock files in third_party/toolchain, and the folder that each one is installed into."""
+
+from __future__ import annotations
+
+import configparser
+import dataclasses
+import hashlib
+import os
+import pathlib
+
+FOLDER = pathlib.Path(__file__).resolve().parents[2] / "third_party" / "toolchain"
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+TOOLS = CACHE / "quorum-tools"
+
+_HEADER = "# Written by ./dev toolchain --update. Each line: conda-forge package, bytes, SHA-256.\n"
+
+
+class ToolchainError(Exception):
+    """A failure whose message tells the user what to do."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Package:
+    # Relative to the channel, such as linux-64/zlib-1.3.2-h25fd6f3_3.conda.
+    path: str
+    size: int
+    sha256: str
+
+    @property
+    def file_name(self) -> str:
+        return self.path.rpartition("/")[2]
+
+    @property
+    def same_version(self) -> str:
+        """The conda spec that accepts any build of this version."""
+        name, version, _ = self.file_name.rsplit("-", 2)
+        return f"{name} =={version}"
+
+
+def wanted() -> dict[str, dict[str, str]]:
+    """Returns the version constraint of each package of each environment."""
+    parser = configparser.ConfigParser()
+    parser.read(FOLDER / "environments.ini", encoding="utf-8")
+    return {name: dict(parser[name]) for name in parser.sections()}
+
+
+def _lock_file(environment: str) -> pathlib.Path:
+    return FOLDER / f"{environment}.lock"
+
+
+def read(environment: str) -> list[Package]:
+    packages = []
+    lines = _lock_file(environment).read_text(encoding="utf-8").splitlines()
+    for number, line in enumerate(lines, start=1):
+        if not line or line.startswith("#"):
+            continue
+        words = line.split()
+        if len(words) != 3 or not words[1].isdigit():
+            raise ToolchainError(f"line {number} of {_lock_file(environment)} is damaged; restore "
+                                 f"it with git, or run ./dev toolchain --update {environment}")
+        packages.append(Package(words[0], int(words[1]), words[2]))
+    return packages
+
+
+def write(environment: str, packages: list[Package]) -> None:
+    lines = [f"{package.path} {package.size} {package.sha256}\n"
+             for package in sorted(packages, key=lambda package: package.file_name)]
+    _lock_file(environment).write_text(_HEADER + "".join(lines), encoding="utf-8")
+
+
+def prefix(environment: str) -> pathlib.Path:
+    """Each lock has its own folder. So a new lock changes every compile command, and Bazel, which
+    does not watch system headers, reuses no stale object. common.bash computes the same name."""
+    digest = hashlib.sha256(_lock_file(environment).read_bytes()).hexdigest()
+    return TOOLS / f"{environment}-{digest[:12]}"
