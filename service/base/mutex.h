@@ -1,4 +1,4 @@
-// Mutex, MutexLock and CondVar: the standard ones, with annotations for clang's thread-safety
+// Mutex, MutexLock and CondVar: the usual ones, with annotations for clang's thread-safety
 // analysis (-Wthread-safety). Mark a member that a Mutex guards with ABSL_GUARDED_BY, and a
 // function that needs the lock with ABSL_EXCLUSIVE_LOCKS_REQUIRED.
 //
@@ -16,9 +16,11 @@
 
 #pragma once
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
+#include <ctime>
 #include <mutex>
 
 #include "absl/base/thread_annotations.h"
@@ -59,36 +61,44 @@ class ABSL_SCOPED_LOCKABLE MutexLock {
 };
 
 // Wakes threads that wait until the data behind one Mutex changes. Use it with that Mutex only.
+//
+// It is no std::condition_variable. With glibc before 2.30, that one waits by the wall clock, so a
+// step back of the clock would stop all timers.
 class CondVar {
  public:
-  CondVar() = default;
+  CondVar() {
+    pthread_condattr_t attributes;
+    pthread_condattr_init(&attributes);
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    pthread_cond_init(&changed_, &attributes);
+    pthread_condattr_destroy(&attributes);
+  }
+  ~CondVar() { pthread_cond_destroy(&changed_); }
   CondVar(const CondVar&) = delete;
   CondVar& operator=(const CondVar&) = delete;
 
   // Releases `mutex`, waits, and holds it again on return. May return without a notification.
   void Wait(Mutex* mutex) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
-    std::unique_lock<std::mutex> lock(mutex->mutex_, std::adopt_lock);
-    changed_.wait(lock);
-    lock.release();
+    pthread_cond_wait(&changed_, mutex->mutex_.native_handle());
   }
 
   // Like Wait, but waits for at most `time_max`, and never longer than a day. Returns false if that
   // time has passed.
   bool WaitFor(Mutex* mutex, Duration time_max) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
-    std::unique_lock<std::mutex> lock(mutex->mutex_, std::adopt_lock);
-    const std::cv_status status = changed_.wait_for(lock, std::min(time_max, kWaitMax));
-    lock.release();
-    return status == std::cv_status::no_timeout;
+    const std::chrono::nanoseconds end = std::chrono::steady_clock::now().time_since_epoch() +
+                                         std::clamp(time_max, Duration::zero(), kWaitMax);
+    const timespec until = {end.count() / 1'000'000'000, end.count() % 1'000'000'000};
+    return pthread_cond_timedwait(&changed_, mutex->mutex_.native_handle(), &until) == 0;
   }
 
-  void NotifyOne() { changed_.notify_one(); }
-  void NotifyAll() { changed_.notify_all(); }
+  void NotifyOne() { pthread_cond_signal(&changed_); }
+  void NotifyAll() { pthread_cond_broadcast(&changed_); }
 
  private:
-  // The standard library adds this time to the present one, which must not overflow.
+  // WaitFor adds this time to the present one, which must not overflow.
   static constexpr Duration kWaitMax = std::chrono::hours(24);
 
-  std::condition_variable changed_;
+  pthread_cond_t changed_;
 };
 
 }  // namespace quorum
