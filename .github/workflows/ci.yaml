@@ -1,0 +1,42 @@
+# Each job calls ./dev, so that it can be repeated on any machine.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  dev:
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: test
+            command: ./dev test
+          # The rest installs packages and makes namespaces, so it needs root.
+          - name: all
+            command: sudo env "HOME=$HOME" "PATH=$PATH" ./dev test --all --without-default
+          - name: sanitize
+            command: ./dev sanitize
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # Lint asks the history which files are new.
+          fetch-depth: 0
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/quorum-bazel
+          key: ${{ matrix.name }}-${{ hashFiles('third_party/toolchain/cxx.lock') }}-${{ github.sha }}
+          restore-keys: ${{ matrix.name }}-${{ hashFiles('third_party/toolchain/cxx.lock') }}-
+      - run: ${{ matrix.command }}
