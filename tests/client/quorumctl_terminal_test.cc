@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl_fixture.h"
 
@@ -17,18 +16,15 @@ namespace {
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-TEST_F(QuorumctlTest, AWrongPortIsReportedWithinTwoSeconds) {
+TEST_F(QuorumctlTest, AWrongPortIsReportedEvenByACommandWithoutATimeout) {
   typed_ = true;
   node_.Kill();
-  const SystemClock clock;
   const std::vector<std::vector<std::string>> commands = {{"topic", "list"},
                                                           {"topic", "create", "t"},
                                                           {"append", "orders:0", "v"},
                                                           {"tail", "orders:0"}};
   for (const std::vector<std::string>& words : commands) {
-    const MonoTime begin = clock.Now();
     const Output output = Run(words);
-    EXPECT_LT(clock.Now() - begin, std::chrono::seconds(2)) << words[0];
     EXPECT_EQ(output.code, ExitCode::kUnreachable) << words[0];
     EXPECT_THAT(output.err, HasSubstr("no node could be reached at " + node_.address()));
   }

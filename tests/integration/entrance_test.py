@@ -11,7 +11,6 @@ import re
 import sys
 import tempfile
 import threading
-import time
 import unittest
 from unittest import mock
 
@@ -20,7 +19,7 @@ import grpc
 import case_report
 import generated_stubs
 import local_cluster
-from local_cluster import WAIT_SECONDS, LocalCluster, free_port
+from local_cluster import WAIT_SECONDS, LocalCluster, free_port, wait_until
 
 QUORUMD = sys.argv[1]
 SCRATCH = tempfile.TemporaryDirectory()
@@ -208,14 +207,19 @@ class ClientsTest(unittest.TestCase):
 
 class WindowTest(unittest.TestCase):
     ROUND_TRIP = 0.2
+    # The bytes that the relay has held at once, in one direction.
+    most_in_flight = 0
 
     def relay_to(self, address):
         """Returns the address of a relay that delays each direction."""
         loop = asyncio.new_event_loop()
 
         async def copy(reader, writer):
+            held = []
             while data := await reader.read(1 << 20):
-                loop.call_later(self.ROUND_TRIP / 2, writer.write, data)
+                held.append(data)
+                self.most_in_flight = max(self.most_in_flight, sum(map(len, held)))
+                loop.call_later(self.ROUND_TRIP / 2, lambda: writer.write(held.pop(0)))
 
         async def relay(reader, writer):
             far_reader, far_writer = await asyncio.open_connection(*address.split(":"))
@@ -234,11 +238,14 @@ class WindowTest(unittest.TestCase):
             with grpc.insecure_channel(self.relay_to(cluster.addresses[1])) as channel:
                 append = channel.unary_unary(APPEND)
                 append(request, timeout=WAIT_SECONDS)
-                began = time.monotonic()
-                for answer in [append.future(request, timeout=WAIT_SECONDS) for _ in range(512)]:
-                    answer.result()
-                # With a window of 64 KiB, these 2 MiB take 32 round trips.
-                self.assertLess(time.monotonic() - began, 16 * self.ROUND_TRIP)
+
+                def send_burst():
+                    answers = [append.future(request, timeout=WAIT_SECONDS) for _ in range(512)]
+                    for answer in answers:
+                        answer.result()
+                    return self.most_in_flight > 2 * 65536
+
+                wait_until("more than the default window of 64 KiB is in flight", send_burst)
 
 
 if __name__ == "__main__":

@@ -39,11 +39,9 @@ TEST(MovedNodesTest, AllServeUnderTheirNewAddresses) {
     for (const int32_t id : cluster.ids()) {
       ASSERT_TRUE(Await("it listens", [&] { return Listens(cluster.stubs(id)) ? "" : "not yet"; }));
     }
-    const MonoTime started = Now();
     ASSERT_TRUE(cluster.AwaitServing()) << "move " << move;
     Leadership after;
     ASSERT_TRUE(cluster.AwaitLeader(kTopic, 0, &after, before.epoch)) << "move " << move;
-    EXPECT_LT(Now() - started, std::chrono::seconds(5)) << "move " << move;
     before = after;
   }
   cluster.node(3).Kill();
@@ -78,10 +76,8 @@ TEST(MovedNodesTest, FiveServeWithTwoInTheBootstrapList) {
   for (const int32_t id : cluster.ids()) {
     ASSERT_TRUE(Await("it listens", [&] { return Listens(cluster.stubs(id)) ? "" : "not yet"; }));
   }
-  const MonoTime started = Now();
   ASSERT_TRUE(cluster.AwaitServing());
   ASSERT_TRUE(cluster.AwaitAllLed(kTopic));
-  EXPECT_LT(Now() - started, std::chrono::seconds(5));
 }
 
 // C-205

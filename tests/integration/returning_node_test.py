@@ -1,11 +1,13 @@
 """A node is away, and its name is missing meanwhile, like that of a pod that waits for a machine.
-It returns at another IP address. The other nodes and the C++ client must reach it at once.
+It returns at another IP address. The other nodes and the C++ client must reach it soon, so they
+must keep looking the name up.
 
 The test has a network and a name server of its own.
 
 usage: returning_node_test.py QUORUMD QUORUMCTL
 """
 
+import collections
 import os
 import pathlib
 import socket
@@ -14,7 +16,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 import uuid
 
@@ -32,10 +33,8 @@ if os.environ.get("QUORUM_IN_NAMESPACES") != "1":
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 PORT = 7101
-# After so long, gRPC pauses for about 17 s between two look-ups of a missing name.
-AWAY_SECONDS = 31
-# The aim is 2 s. The rest is for a busy machine.
-REACH_SECONDS = 4
+# With gRPC's own back-off, so many look-ups of a missing name would take ten minutes.
+LOOKUPS = 15
 
 
 class NameServer:
@@ -43,6 +42,7 @@ class NameServer:
 
     def __init__(self, hosts):
         self.hosts = hosts
+        self.misses = collections.Counter()
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind(("127.0.0.1", 53))
         threading.Thread(target=self.serve, daemon=True).start()
@@ -55,7 +55,9 @@ class NameServer:
     def answer(self, query):
         # The question follows a header of 12 bytes: labels, a zero, the type and the class.
         question = query[12:query.index(0, 12) + 5]
-        address = self.hosts.get(question[1:1 + question[0]].decode())
+        label = question[1:1 + question[0]].decode()
+        address = self.hosts.get(label)
+        self.misses[label] += address is None and question[-4:-2] == b"\0\1"
         records = []
         if address and question[-4:-2] == b"\0\1":
             records.append(struct.pack("!HHHIH", 0xC00C, 1, 1, 0, 4) + socket.inet_aton(address))
@@ -108,7 +110,7 @@ class ReturningNodeTest(unittest.TestCase):
         log = self.folder / f"log{node}"
         wait_until(f"node {node} is ready", lambda: "] ready node=" in log.read_text())
 
-    def test_nodes_and_clients_reach_it_at_once(self):
+    def test_nodes_and_clients_keep_asking_for_its_name_and_reach_it(self):
         import grpc
         from quorum.v1 import log_pb2, log_pb2_grpc
 
@@ -132,30 +134,23 @@ class ReturningNodeTest(unittest.TestCase):
         wait_until("node 1 forwards to node 3", lambda: 3 in leaders())
         del self.hosts["n3"]
         self.nodes[3].kill()
+        # The client has a name of its own for node 3, so that its look-ups can be counted.
         client = self.spawn(
-            [QUORUMCTL, "topic", "list", f"--bootstrap={name(3)}", "--timeout=2m"],
+            [QUORUMCTL, "topic", "list", f"--bootstrap=c3.quorum.test:{PORT}", "--timeout=10m"],
             subprocess.DEVNULL)
-        back = time.monotonic() + AWAY_SECONDS
-        while time.monotonic() < back:
+
+        def both_have_asked_often():
             self.assertNotIn(3, leaders())
-            time.sleep(0.2)
-        self.hosts["n3"] = "127.0.1.33"
+            # Two nodes ask for n3, each with a few channels.
+            misses = self.name_server.misses
+            return misses["c3"] >= LOOKUPS and misses["n3"] >= 4 * LOOKUPS
+
+        wait_until("the name is asked for again and again", both_have_asked_often, 4 * WAIT_SECONDS)
+        self.hosts["n3"] = self.hosts["c3"] = "127.0.1.33"
         self.start(3)
         self.await_ready(3)
-        ready = time.monotonic()
-        waits = {}
-
-        def both_have_reached_it():
-            if client.poll() is not None:
-                waits.setdefault("the client", time.monotonic() - ready)
-            if 3 in leaders():
-                waits.setdefault("node 1", time.monotonic() - ready)
-            return len(waits) == 2
-
-        wait_until("node 3 is reached", both_have_reached_it, 2 * WAIT_SECONDS)
-        print(f"seconds until node 3 was reached: {waits}")
-        self.assertEqual(client.returncode, 0)
-        self.assertLess(max(waits.values()), REACH_SECONDS, waits)
+        wait_until("node 1 reaches node 3", lambda: 3 in leaders())
+        self.assertEqual(client.wait(WAIT_SECONDS), 0)
 
 
 if __name__ == "__main__":

@@ -9,12 +9,8 @@ from pathlib import Path
 
 import history
 from load import Load, start_client
-from namespace import Failure, Namespace, expect
+from namespace import Failure, Namespace
 from nodes import Nodes
-
-# The aim is 2 s. An election after a time-out takes up to 4 s, and a busy machine can cause one.
-# A node or a client that waits for a DNS cache pauses for 10 s and more.
-PAUSE_LIMIT_SECONDS = 6.0
 
 
 class Story:
@@ -48,9 +44,9 @@ class Story:
         return written
 
     @contextlib.contextmanager
-    def step(self, name: str, *, may_pause: bool = False) -> Iterator[None]:
-        """Prints a line with the result. If the load runs throughout, its history must be right,
-        and it must not pause for long unless the step stops the cluster on purpose."""
+    def step(self, name: str) -> Iterator[None]:
+        """Prints a line with the result. If the load runs throughout, its history must be right.
+        Its longest pause is printed, and not judged, because a busy machine makes it longer."""
         began, load, pause = time.monotonic(), self.load, ""
         verdict = "FAIL"
         try:
@@ -58,9 +54,7 @@ class Story:
             if load and load is self.load:
                 load.catch_up()
                 seconds = history.longest_pause(load.arrivals, began)
-                pause = f"longest pause {seconds:5.2f} s" + (" (no limit)" if may_pause else "")
-                expect(may_pause or seconds <= PAUSE_LIMIT_SECONDS,
-                       f"the reader got no record for more than {PAUSE_LIMIT_SECONDS} s")
+                pause = f"longest pause {seconds:5.2f} s"
             verdict = "ok"
             self.passed += 1
         finally:

@@ -52,7 +52,7 @@ def check_upgraded(story: Story) -> None:
 def tell_apply(story: Story) -> None:
     space, nodes = story.space, story.nodes
     start_old_cluster(story)
-    with story.step("upgrade with kubectl apply", may_pause=True):
+    with story.step("upgrade with kubectl apply"):
         fit_to_test_cluster(story, space.folder / "deploy/kubernetes/statefulset.yaml")
         space.follow("Without Helm")
         check_upgraded(story)
@@ -70,7 +70,7 @@ def tell_apply(story: Story) -> None:
 
 def tell_adoption(story: Story) -> None:
     start_old_cluster(story)
-    with story.step("upgrade with helm install", may_pause=True):
+    with story.step("upgrade with helm install"):
         story.space.write_values({"profile": "small"})
         story.space.follow("From the plain manifests to Helm")
         check_upgraded(story)

@@ -49,7 +49,7 @@ def tell(story: Story) -> None:
         expect(not before & nodes.uids(), "a pod was not replaced")
         expect(not space.get("events --field-selector=reason=FailedPreStopHook")["items"],
                "a pod has not waited before its stop")
-    with story.step("recover from the loss of two volumes", may_pause=True):
+    with story.step("recover from the loss of two volumes"):
         # A recovery may lose the newest records, so there must be none on their way.
         load.hold()
         recover(story)

@@ -34,7 +34,7 @@ def tell(story: Story) -> None:
         second.await_whole(1)
         expect("orders" not in first.ctl("topic list"), "the two clusters have met")
         story.start_load()
-    with story.step("1 to 3 nodes", may_pause=True):
+    with story.step("1 to 3 nodes"):
         space.run(f"{upgrade} profile=small,replicas=3,topics[0].name=orders")
         second.await_whole(3)
     with story.step("check the whole history"):

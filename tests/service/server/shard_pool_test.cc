@@ -126,21 +126,35 @@ TEST_F(ShardPoolTest, TheOldestRoundShowsALoopThatHangs) {
   EXPECT_GE(pool_->OldestRound(clock_.Now() + kLong), kLong - std::chrono::seconds(2));
 }
 
+class SteppedClock : public Clock {
+ public:
+  MonoTime Now() const override { return now_; }
+  int64_t WallTimeMs() const override { return 0; }
+  void Advance(Duration step) { now_ = now_.load() + step; }
+
+ private:
+  std::atomic<MonoTime> now_{MonoTime(std::chrono::hours(1))};
+};
+
 TEST_F(ShardPoolTest, ACensusThatIsAskedForComesBeforeItsPeriodEnds) {
-  pool_->Start();
+  SteppedClock stepped;
+  NodeObserver::Outputs outputs;
+  outputs.topic_name = [](TopicId) { return std::string("t"); };
+  ShardPool pool(
+      Config(), 3,
+      ShardPool::Parts{stepped, writer_, reader_, disk_.images(), transport_, starts_, outputs});
+  pool.Start();
   const MonoTime began = clock_.Now();
-  constexpr int kEvents = 10;
   Waker never;
-  for (int i = 0; i < kEvents; ++i) {
-    const MonoTime event = clock_.Now();
-    pool_->AskForCensus(event);
-    while (pool_->census().as_of < event) {
+  // The period is a second, and the shards' clock never gets that far.
+  for (int i = 0; i < 4; ++i) {
+    stepped.Advance(std::chrono::milliseconds(200));
+    pool.AskForCensus(stepped.Now());
+    while (pool.census().as_of < stepped.Now()) {
       ASSERT_LT(clock_.Now() - began, kLong);
       (void)never.WaitUntil(clock_.Now() + std::chrono::milliseconds(1), clock_);
     }
   }
-  // Without the question, each of them would take a second.
-  EXPECT_LT(clock_.Now() - began, std::chrono::seconds(kEvents / 2));
 }
 
 TEST_F(ShardPoolTest, CallsReachEachShard) {
