@@ -80,8 +80,9 @@ std::optional<OffsetAndEpoch> PromiseWithoutLeader(const State& state,
     return std::nullopt;
   }
   // With two voters, each commit has needed the other one. A higher promise would keep it from
-  // being elected. The commits of a larger set before it may have left the other one out.
-  if (state.voters.Latest().size() == 2) {
+  // being elected. The commits of a larger set before it may have left the other one out. So may
+  // those of a later set, which is why the rule needs all sets of the log.
+  if (state.voters.Latest().size() == 2 && !state.voters_unknown) {
     if (!state.fetch.demands_refill) return std::nullopt;
     if (HasKeptItsVoters(state) || HoldsLatestSet(state, *theirs)) return theirs;
   }

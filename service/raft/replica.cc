@@ -220,6 +220,7 @@ Replica::Replica(ReplicaKey self, const Config& config, RecoveredState recovered
   state_.incarnation = recovered.first_incarnation;
   state_.first_successor = recovered.first_successor;
   state_.end_unknown = damage_ != nullptr && !recovered.end_is_sound;
+  state_.voters_unknown = recovered.voters_unknown && !Planted(Plant::kRefillTrustsDamagedVoters);
   const Offset committed = std::max(recovered.high_watermark_bound, recovered.log_start);
   if (committed > Offset(0)) state_.committed = committed;
 }

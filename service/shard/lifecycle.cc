@@ -41,6 +41,7 @@ void Router::OpenRecovered(const storage::RecoveredReplica& recovered) {
   state.high_watermark_bound = recovered.high_watermark_bound;
   if (recovered.damage.has_value()) state.damage = "what the disk holds of it is damaged";
   state.end_is_sound = recovered.end_is_sound;
+  state.voters_unknown = recovered.voters_unknown;
   HostedReplica& hosted =
       Open(recovered.partition, std::move(state),
            DerivedState::Recover(context_.config.producers, context_.config.snapshots.points_max,

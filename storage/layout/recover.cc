@@ -183,7 +183,9 @@ std::optional<FatalError> FindDamagedKeys(const Image& image, std::vector<Damage
 void MarkDamagedReplicas(const std::vector<DamagedKeys>& damage, Births* births) {
   for (const DamagedKeys& keys : damage) {
     for (auto& [partition, records] : *births) {
-      if (keys.Overlaps(RangeOf(partition))) records.damage = keys.reason;
+      if (!keys.Overlaps(RangeOf(partition))) continue;
+      records.damage = keys.reason;
+      if (keys.family == ColumnFamily::kVoters) records.voters_damaged = true;
     }
   }
 }

@@ -115,7 +115,7 @@ absl::Status CheckBatch(const RecoveredReplica& replica, const RecordBatch& batc
                                             batch.epoch().value(),
                                             ", which the leader epochs contradict."));
   }
-  return CheckVoterRows(replica, batch);
+  return absl::OkStatus();
 }
 
 // Reads the log backwards from its end until `tail_bytes` are checked, and sets log_end.
@@ -136,7 +136,10 @@ absl::Status CheckTail(const Image& image, size_t tail_bytes, RecoveredReplica* 
       replica->log_end = batch->next_offset();
       replica->last_timestamp_ms = batch->max_timestamp_ms();
     }
-    const absl::Status checked = CheckBatch(*replica, *batch, next);
+    const absl::Status rows = CheckVoterRows(*replica, *batch);
+    if (!rows.ok()) replica->voters_unknown = true;
+    absl::Status checked = CheckBatch(*replica, *batch, next);
+    checked.Update(rows);
     if (!checked.ok()) return checked;
     *last_is_sound = true;
     next = batch->base_offset();
@@ -208,7 +211,10 @@ absl::Status RebuildLog(const Image& image, const ReplicaRecords& records, size_
                         RecoveredReplica* replica) {
   absl::Status status = TakeStart(records, replica);
   status.Update(ReadLeaderEpochs(image, replica));
-  status.Update(ReadVoters(image, replica));
+  const absl::Status voters = ReadVoters(image, replica);
+  status.Update(voters);
+  // The start holds the voter set that was in force there.
+  replica->voters_unknown = !voters.ok() || records.voters_damaged || !records.start.has_value();
   const bool rows_are_sound = status.ok();
   bool last_is_sound = false;
   status.Update(CheckTail(image, tail_bytes, replica, &last_is_sound));

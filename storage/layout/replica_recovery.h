@@ -27,6 +27,8 @@ struct ReplicaRecords {
   Offset high_watermark_bound;
   // The reason why one of the values above, or a table with keys of the replica, could not be read.
   std::optional<std::string> damage;
+  // A damaged table of the family `voters` has keys of the replica.
+  bool voters_damaged = false;
 };
 
 // Rebuilds one replica. `records` must have a birth and an election. Checks at least the last

@@ -439,7 +439,6 @@ class OneOfTwoVoters : public ConformanceSnapshots {
     return IsRefilledFrom(other_end);
   }
 
- private:
   bool IsRefilledFrom(OffsetAndEpoch other_end) {
     replica_.Step(raft::RefillWanted{true});
     AnswerWithEnd(raft::RaftError::kNotLeaderOrFollower, other_end);
@@ -449,6 +448,16 @@ class OneOfTwoVoters : public ConformanceSnapshots {
 
 TEST_F(OneOfTwoVoters, C229_DoesNotTakeALateSetForTheFirstOne) {
   EXPECT_FALSE(GivesUpItsDamagedLogFor(End(800, 8)));
+}
+
+// The partition was born with two voters. The lost rows may have named a third one.
+TEST_F(OneOfTwoVoters, C229_DoesNotTakeDamagedRowsForNoChange) {
+  replica_.Voters(2);
+  replica_.Recover(Epoch(9));
+  replica_.RecoverLog({{9, 901}});
+  replica_.RecoverDamagedVoters();
+  replica_.Start();
+  EXPECT_FALSE(IsRefilledFrom(End(900, 9)));
 }
 
 TEST_F(OneOfTwoVoters, C229_DoesNotTrustTheEpochsOfADamagedLog) {

@@ -165,6 +165,7 @@ void ReplicaHarness::StartNewLife() {
   recovered.log_start = disk_.start.offset;
   recovered.start_epoch = disk_.start.epoch;
   if (disk_.damaged) recovered.damage = "the last batch is damaged";
+  recovered.voters_unknown = disk_.damaged && disk_.voters_damaged;
   if (life_ == 1) recovered.first_campaign_after = first_campaign_after_;
   replica_.emplace(self_, config_, std::move(recovered));
   Run(nullptr);

@@ -98,6 +98,7 @@ class ReplicaHarness {
   // Call this after Recover.
   void RecoverPromise(OffsetAndEpoch end) { disk_.election.promised_end = end; }
   void RecoverDamage() { disk_.damaged = true; }
+  void RecoverDamagedVoters() { disk_.damaged = disk_.voters_damaged = true; }
   // The log has these voters at `offset`, above all other sets.
   void RecoverVoters(int64_t offset, const VoterSet& set) {
     disk_.voters.Append(Offset(offset), set);
@@ -266,6 +267,7 @@ class ReplicaHarness {
     VoterSetHistory voters;
     OffsetAndEpoch start;
     bool damaged = false;
+    bool voters_damaged = false;
   };
 
   template <typename Message>

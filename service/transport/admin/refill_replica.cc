@@ -48,8 +48,8 @@ grpc::Status StatusOfVerdict(shard::RefillVerdict verdict,
           "replica; start the missing voters and ask again, or use `quorumctl recover plan`");
     case shard::RefillVerdict::kEndUnknown:
       return refuse(
-          "no leader has answered, and the damage hides where the log of this replica ended; start "
-          "the missing voters and ask again, or use `quorumctl recover plan`");
+          "no leader has answered, and the damage hides the voters or the log end of this replica; "
+          "start the missing voters and ask again, or use `quorumctl recover plan`");
   }
   return grpc::Status::OK;
 }
