@@ -34,14 +34,17 @@ int CheckedOnly() {
 
 int RunRecover(const std::vector<std::string>& words) {
   const bool inspects = words.size() == 1 && words[0] == "inspect";
-  if (!inspects && (words.size() != 2 || words[0] != "apply")) {
-    return Report(ConfigError(
-        kUsage, "recover takes \"inspect\", or \"apply\" and a plan file; see quorumd --help."));
+  const bool unfences = words.size() == 1 && words[0] == "unfence";
+  if (!inspects && !unfences && (words.size() != 2 || words[0] != "apply")) {
+    return Report(ConfigError(kUsage,
+                              "recover takes \"inspect\", \"unfence\", or \"apply\" and a plan "
+                              "file; see quorumd --help."));
   }
   RecoverConfig config;
   if (auto error = LoadRecoverConfig(&config)) return Report(*error);
   if (CheckConfigOnly()) return CheckedOnly();
   if (inspects) return RunInspect(config);
+  if (unfences) return RunUnfence(config);
   config.plan_file = words[1];
   return RunApply(config);
 }

@@ -128,6 +128,10 @@ bool Router::RefuseStart(const PeerItem& item) {
           IsTooLongAgo(context_, item.request.envelope.from)) {
         item.reply(Respond(context_, RefusedRequest{EnvelopeError::kCannotJudgeStart}));
       } else {
+        // The proof may be only in memory. After a crash this node would count the start, and so
+        // lift its own refusal.
+        const DirectoryId& directory = item.request.envelope.from.key.directory;
+        if (context_.seams.starts.IsUnwritten(directory)) writer_.StoreStarts();
         item.reply(Respond(context_, RefusedRequest{EnvelopeError::kFencedStart}));
       }
       return true;

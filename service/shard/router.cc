@@ -67,7 +67,7 @@ Router::Router(const ShardConfig& config, const ShardSeams& seams, Mailbox<Mailb
       refills_(context_, replicas_, writer_, &agenda_),
       scrubber_(context_, replicas_, &shelf_),
       plans_(context_, leader_sessions_, shelf_, &agenda_),
-      witnesses_(context_) {
+      witnesses_(context_, &writer_) {
   context_.meter = meter;
 }
 

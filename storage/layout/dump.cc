@@ -185,6 +185,9 @@ std::optional<FatalError> DumpNode(const Image& image, DumpFormat format, const 
   line.AddNumber("synced_number", static_cast<int64_t>(found.synced_number));
   if (found.store.format_level > 0) line.AddNumber("format_level", found.store.format_level);
   if (found.store.founding_level > 0) line.AddNumber("founding_level", found.store.founding_level);
+  if (const std::set<ReplicaKey>& voters = found.starts.refused_by; !voters.empty()) {
+    line.AddText("refused_by", KeysText({voters.begin(), voters.end()}));
+  }
   sink(line.Finish());
   return std::nullopt;
 }

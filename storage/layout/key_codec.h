@@ -34,6 +34,7 @@ inline constexpr char kCatalogPositionKey[] = "ncatalog_position";
 inline constexpr char kFoundingLevelKey[] = "nfounding_level";
 inline constexpr char kStartChainKey[] = "nchain";
 inline constexpr char kRecoveriesKey[] = "nrecoveries";
+inline constexpr char kRefusedByKey[] = "nrefused_by";
 // Followed by the 16 bytes of a directory id.
 inline constexpr char kDirectoryStartsPrefix[] = "nstarts";
 

@@ -1,10 +1,13 @@
 #include "storage/layout/starts_codec.h"
 
 #include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/field_sequence.h"
+#include "service/base/voter_codec.h"
 #include "service/base/wire.h"
 #include "storage/layout/key_codec.h"
 
@@ -95,6 +98,29 @@ std::optional<FatalError> ReadOthersStarts(const Image& image, StoredStarts* res
                                : std::optional<FatalError>(ErrorOfStatus(cursor->status()));
 }
 
+constexpr ValuePlace kRefusedByPlace{ColumnFamily::kDefault, kRefusedByKey};
+
+void EncodeRefusedBy(const std::set<ReplicaKey>& voters, OperationSink* sink) {
+  const ValuePlace place = kRefusedByPlace;
+  if (voters.empty()) return sink->Delete(place.family, place.key);
+  std::string payload;
+  for (const ReplicaKey& voter : voters) wire::AddBytes(1, EncodeVoterKey(voter), &payload);
+  sink->Put(place.family, place.key, SealValue(place, payload));
+}
+
+std::optional<FatalError> ReadRefusedBy(const Image& image, std::set<ReplicaKey>* voters) {
+  std::string value;
+  const absl::Status found = image.Get(kRefusedByPlace.family, kRefusedByPlace.key, &value);
+  if (absl::IsNotFound(found)) return std::nullopt;
+  if (!found.ok()) return ErrorOfStatus(found);
+  const absl::StatusOr<std::string> payload = OpenValue(kRefusedByPlace, value);
+  if (!payload.ok()) return ErrorOfStatus(payload.status());
+  wire::FieldSequence fields(*payload);
+  while (const auto voter = fields.Message(1, DecodeVoterKey)) voters->insert(*voter);
+  if (!fields.Finished()) return ErrorOfStatus(Malformed(kRefusedByPlace));
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::string EncodeOwnStarts(ValuePlace place, const OwnStarts& own) {
@@ -144,6 +170,7 @@ void EncodeOwnStarts(const OwnStarts& own, OperationSink* sink) {
 void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink) {
   const KnownStarts::Unwritten unwritten = starts->TakeUnwritten();
   if (unwritten.registered) EncodeOwnStarts(OwnStarts{starts->own(), true}, sink);
+  if (unwritten.refused_by.has_value()) EncodeRefusedBy(*unwritten.refused_by, sink);
   for (const auto& [directory, known] : unwritten.others) {
     const std::string key = DirectoryStartsKey(directory);
     const ValuePlace place{ColumnFamily::kDefault, key};
@@ -154,6 +181,7 @@ void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink) {
 std::optional<FatalError> ReadStarts(const Image& image, uint32_t format_level,
                                      Incarnation incarnation, StoredStarts* result) {
   if (auto error = ReadOthersStarts(image, result)) return error;
+  if (auto error = ReadRefusedBy(image, &result->refused_by)) return error;
   std::string value;
   const absl::Status found = image.Get(ColumnFamily::kDefault, kStartChainKey, &value);
   if (absl::IsNotFound(found)) {

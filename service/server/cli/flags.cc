@@ -181,7 +181,8 @@ DEFINE_validator(format, &quorum::server::IsDumpFormat);
 // --- recover ---
 QUORUM_NUMBER_FLAG(accept_loss, 0, 0, 1000000000,
                    "[unsafe] recover apply: the number that quorumctl recover plan has printed. "
-                   "It confirms that so many partitions may lose acknowledged records.");
+                   "It confirms that so many partitions may lose acknowledged records. recover "
+                   "unfence: the number of voters whose refusal is overruled.");
 
 // --- serve: addresses ---
 DEFINE_string(
@@ -438,6 +439,7 @@ usage: quorumd dev [--data-dir=DIR] [FLAGS]
        quorumd dump (node | quorum-state | log) --data-dir=DIR [--partition=TOPICID:INDEX]
        quorumd verify --data-dir=DIR
        quorumd recover (inspect | apply PLAN --accept-loss=N) --data-dir=DIR
+       quorumd recover unfence --data-dir=DIR [--accept-loss=N]
        quorumd idle
 
 dev runs one node for trials and tests, and needs no format. idle only waits for SIGTERM, and keeps

@@ -1,14 +1,17 @@
-// `quorumd recover inspect` and `quorumd recover apply` (service/base/recovery_plan.h).
+// `quorumd recover inspect` and `apply` (service/base/recovery_plan.h), and `unfence`
+// (docs/adr/0010-which-start-counts.md).
 
 #include <unistd.h>
 
 #include <iostream>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "service/base/check.h"
 #include "service/base/recovery/read_files.h"
 #include "service/base/recovery_files.h"
@@ -27,21 +30,29 @@ namespace quorum::server {
 namespace {
 
 // Makes the checks of a server's start, because a directory that cannot start is no survivor.
-std::optional<FatalError> ReadStore(const std::string& directory, storage::RecoveredStore* result) {
+std::optional<FatalError> ReadStore(const std::string& directory, storage::FoundStore* found) {
   std::unique_ptr<storage::ReadOnlyStore> store;
   if (auto error = storage::ReadOnlyStore::Open(directory, storage::RocksEngine(), &store)) {
     return error;
   }
-  storage::FoundStore found;
-  if (auto error = store->ReadNode(&found)) return error;
-  const storage::ExpectedIdentity own{found.store.node.cluster_id, found.store.node.node};
+  if (auto error = store->ReadNode(found)) return error;
+  const storage::ExpectedIdentity own{found->store.node.cluster_id, found->store.node.node};
   if (own.node < NodeId(1)) {
     return ConfigError(storage::kBadRequest,
                        "The directory has no node id yet, so it holds no replica. Leave it out.");
   }
-  if (auto error = store->Recover(own, storage::RecoveryBudget(), &found)) return error;
-  *result = std::move(found.store);
-  return std::nullopt;
+  return store->Recover(own, storage::RecoveryBudget(), found);
+}
+
+std::optional<FatalError> OpenForWriting(const std::string& directory,
+                                         const storage::NodeIdentity& node, const Clock& clock,
+                                         std::unique_ptr<storage::RocksStore>* store) {
+  storage::StoreOptions options;
+  options.directory = directory;
+  options.expected = {node.cluster_id, node.node};
+  options.writer.clock = &clock;
+  options.start_nonce = DrawSeed();
+  return storage::RocksStore::Open(options, store);
 }
 
 std::optional<FatalError> ReadPlan(const RecoverConfig& config, RecoveryPlan* plan) {
@@ -74,22 +85,20 @@ std::optional<FatalError> Apply(const RecoverConfig& config, storage::RecoveryWr
   RecoveryPlan plan;
   if (auto error = ReadPlan(config, &plan)) return error;
   const SystemClock clock;
-  storage::RecoveredStore found;
+  storage::FoundStore found;
   if (auto error = ReadStore(config.data_dir, &found)) return error;
-  if (auto error = storage::PrepareRecovery(found, plan, clock.WallTimeMs(), write)) return error;
+  if (auto error = storage::PrepareRecovery(found.store, plan, clock.WallTimeMs(), write))
+    return error;
   // The store is opened even without writes, because an interrupted run may not have synced its
   // own.
-  storage::StoreOptions options;
-  options.directory = config.data_dir;
-  options.expected = {found.node.cluster_id, found.node.node};
-  options.writer.clock = &clock;
-  options.start_nonce = DrawSeed();
   bool durable = false;
   std::unique_ptr<storage::RocksStore> store;
-  if (auto error = storage::RocksStore::Open(options, &store)) return error;
+  if (auto error = OpenForWriting(config.data_dir, found.store.node, clock, &store)) return error;
   if (auto error = storage::PrepareRecovery(store->recovered(), plan, clock.WallTimeMs(), write)) {
     return error;
   }
+  // A lost voter can never lift its refusal, and the plan accepts the loss of its records.
+  for (const ReplicaKey& lost : plan.lost) store->recovered().starts->SetRefusedBy(lost, false);
   if (write->writes.empty()) return std::nullopt;
   store->writer()->Submit(std::move(write->writes), [&durable] { durable = true; });
   store.reset();
@@ -97,12 +106,28 @@ std::optional<FatalError> Apply(const RecoverConfig& config, storage::RecoveryWr
   return std::nullopt;
 }
 
+FatalError RiskOfUnfencing(const std::set<ReplicaKey>& voters) {
+  const auto name = [](std::string* out, const ReplicaKey& voter) {
+    absl::StrAppend(out, "node ", voter.id.value(), " (directory ", voter.directory.ToString(),
+                    ")");
+  };
+  return ConfigError(
+      kLossNotAccepted,
+      absl::StrCat(
+          "This directory has forgotten writes, as proven by ",
+          absl::StrJoin(voters, " and ", name),
+          ". If it votes, acknowledged records can be lost silently, and an epoch can get "
+          "two leaders. Nothing was changed. Start the refusing nodes and replace this "
+          "disk. If they are lost permanently and you accept the risk, give --accept-loss=",
+          voters.size(), "."));
+}
+
 }  // namespace
 
 int RunInspect(const RecoverConfig& config) {
-  storage::RecoveredStore store;
-  if (auto error = ReadStore(config.data_dir, &store)) return Report(*error);
-  std::cout << EncodeInspection(storage::Inspect(store));
+  storage::FoundStore found;
+  if (auto error = ReadStore(config.data_dir, &found)) return Report(*error);
+  std::cout << EncodeInspection(storage::Inspect(found.store));
   return kExitStopped;
 }
 
@@ -112,6 +137,24 @@ int RunApply(const RecoverConfig& config) {
   std::cout << "applied: bases=" << write.bases << " followers=" << write.followers
             << " superseded=" << write.superseded << " done_before=" << write.done_before
             << std::endl;
+  return kExitStopped;
+}
+
+int RunUnfence(const RecoverConfig& config) {
+  storage::FoundStore found;
+  if (auto error = ReadStore(config.data_dir, &found)) return Report(*error);
+  const std::set<ReplicaKey>& voters = found.starts.refused_by;
+  if (!voters.empty()) {
+    if (config.accept_loss != voters.size()) return Report(RiskOfUnfencing(voters));
+    const SystemClock clock;
+    std::unique_ptr<storage::RocksStore> store;
+    if (auto error = OpenForWriting(config.data_dir, found.store.node, clock, &store)) {
+      return Report(*error);
+    }
+    // The store syncs the change when it closes.
+    for (const ReplicaKey& voter : voters) store->recovered().starts->SetRefusedBy(voter, false);
+  }
+  std::cout << "unfenced: refusals=" << voters.size() << std::endl;
   return kExitStopped;
 }
 

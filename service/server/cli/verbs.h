@@ -31,4 +31,7 @@ int RunInspect(const RecoverConfig& config);
 // Carries out a recovery plan on a directory, in one atomic write. It may be repeated.
 int RunApply(const RecoverConfig& config);
 
+// Deletes the stored refusals of a directory (KnownStarts::refused_by), so that its node votes.
+int RunUnfence(const RecoverConfig& config);
+
 }  // namespace quorum::server

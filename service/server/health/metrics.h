@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -66,6 +67,8 @@ struct NodeStats {
   bool ready = false;
   // See NodeHealth::WhyNotReady.
   std::string why_not_ready;
+  // See KnownStarts::refused_by.
+  std::set<ReplicaKey> refused_by;
   // The sum over all partitions of the cluster whose leaders have reported.
   transport::VoterMargin margin;
   // By this node's copy of the catalog: the partitions whose voters change, and this node's state.

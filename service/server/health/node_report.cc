@@ -10,6 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "service/base/text/shown.h"
 #include "service/server/process/version.h"
+#include "service/transport/peers/envelope_codec.h"
 
 namespace quorum::server {
 namespace {
@@ -99,6 +100,9 @@ v1::DescribeNodeResponse NodeReport(const NodeStats& stats) {
       report.add_not_ready_reasons(ReportedText(line));
     }
     if (report.not_ready_reasons().empty()) report.add_not_ready_reasons("the node is starting");
+  }
+  for (const ReplicaKey& voter : stats.refused_by) {
+    transport::EncodeKey(voter, report.add_refused_by());
   }
   ReportDisk(stats, report.mutable_disk());
   ReportWork(stats, &report);

@@ -33,11 +33,11 @@ void EndOfFenced(const std::string& data_dir, const std::string& reason, bool fo
 
 bool FencedNotice::Look(const KnownStarts& starts, MonoTime now) {
   const MonoTime said = starts.fenced_at();
-  const bool fenced = said != KnownStarts::kNoTime && now - said < kLength;
+  const bool fenced = starts.is_refused() || (said != KnownStarts::kNoTime && now - said < kLength);
   LOG_IF(WARNING, fenced && !fenced_)
       << "a peer does not count this start of the data directory: it has heard of writes or starts "
-         "that the directory does not remember; the node is not ready until the catalog has "
-         "decided";
+         "that the directory does not remember; the node is not ready until that peer counts "
+         "it; run `quorumctl doctor`";
   fenced_ = fenced;
   return fenced;
 }

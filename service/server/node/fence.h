@@ -19,13 +19,13 @@ namespace quorum::server {
                               bool for_good);
 
 // A single peer may say that this start does not count. The process goes on, because the peer may
-// be wrong. But the node is not ready for some time, and says why.
+// be wrong. But the node is not ready, and says why.
 class FencedNotice {
  public:
-  // How long one such answer counts.
+  // How long an answer without proof counts.
   static constexpr Duration kLength = std::chrono::seconds(5);
 
-  // True if a peer has said so recently. Logs the change from false to true.
+  // True if a peer has said so recently, or with proof. Logs the change from false to true.
   bool Look(const KnownStarts& starts, MonoTime now);
 
  private:

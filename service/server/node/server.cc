@@ -500,6 +500,7 @@ NodeStats Server::Node::Stats() const {
   stats.bugs = BugCount().load();
   stats.ready = health.ready();
   stats.why_not_ready = health.WhyNotReady();
+  stats.refused_by = store_state.starts->refused_by();
   stats.margin = health_watch->margin();
   stats.stoppable = health.stoppable();
   stats.has_met_cluster = HasMetCluster();

@@ -1,12 +1,12 @@
 #include "service/shard/peers/witnesses.h"
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 #include <utility>
 #include <variant>
 
 #include "service/base/known_starts.h"
+#include "service/base/plant.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {
@@ -15,52 +15,62 @@ namespace {
 // A voter is asked so often in one election timeout. A node that starts after it needs a whole one
 // before it asks for votes.
 constexpr int kQuestionsInAnElectionTimeout = 4;
-// A refusal counts for so many request timeouts, so it outlasts a few lost questions. It must end,
-// because the voter may have been wrong, and may never answer again.
-constexpr int kRefusalTimeouts = 5;
 
 }  // namespace
 
 void Witnesses::Add(const HostedReplica& hosted) {
-  const MonoTime until = context_.now + context_.config.raft.election_timeout;
+  const Witness unasked{hosted.lane, context_.now,
+                        context_.now + context_.config.raft.election_timeout};
   for (const Voter& voter : hosted.replica.voters().Latest()) {
-    if (voter.key.id == context_.config.self.id) continue;
-    witnesses_.try_emplace(voter.key, Witness{hosted.lane, context_.now, until});
+    if (voter.key.id != context_.config.self.id) witnesses_.try_emplace(voter.key, unasked);
+  }
+  for (const ReplicaKey& voter : context_.seams.starts.refused_by()) {
+    witnesses_.try_emplace(voter, unasked).first->second.refused = true;
+    if (Planted(Plant::kRestartForgetsRefusal)) SetRefusedBy(voter, false);
   }
 }
 
 bool Witnesses::AllowVotes() const {
-  return std::all_of(witnesses_.begin(), witnesses_.end(),
-                     [&](const auto& entry) { return entry.second.blocks_until <= context_.now; });
+  if (context_.seams.starts.is_refused()) return false;
+  return accepted_ || std::all_of(witnesses_.begin(), witnesses_.end(), [&](const auto& entry) {
+           return entry.second.blocks_until <= context_.now;
+         });
 }
 
 // This node may reconnect to the voter up to a second later than the voter reconnects to it.
 void Witnesses::OnHeard(const ReplicaKey& peer) {
   const auto found = witnesses_.find(peer);
-  if (found == witnesses_.end() || std::exchange(found->second.heard, true)) return;
+  if (found == witnesses_.end()) return;
   Witness& witness = found->second;
+  if (std::exchange(witness.heard_at, context_.now).has_value()) return;
   witness.blocks_until =
       std::max(witness.blocks_until, context_.now + context_.config.raft.request_timeout);
   if (witness.ask_at != kNever) witness.ask_at = context_.now;
 }
 
-void Witnesses::DropSilent() {
-  const KnownStarts& starts = context_.seams.starts;
-  const std::optional<HeardStart> accepted = starts.Find(context_.config.self.directory).registered;
-  if (!accepted.has_value() || accepted->id != starts.own().present) return;
-  for (auto entry = witnesses_.begin(); entry != witnesses_.end();) {
-    const bool refuses = entry->second.refused && entry->second.blocks_until > context_.now;
-    entry = refuses ? std::next(entry) : witnesses_.erase(entry);
-  }
+// A leader that refuses the Fetches of this node may send no request itself. Such a refusal names
+// no voter and need not be proof, so it is a reason to ask all voters that have not answered.
+bool Witnesses::IsWorthAsking(const Witness& witness) const {
+  return !accepted_ || witness.refused || witness.heard_at > witness.asked_at ||
+         context_.seams.starts.fenced_at() > witness.asked_at;
+}
+
+void Witnesses::SetRefusedBy(const ReplicaKey& voter, bool refuses) {
+  if (context_.seams.starts.SetRefusedBy(voter, refuses)) writer_.StoreStarts();
 }
 
 void Witnesses::SendRequests() {
   if (witnesses_.empty()) return;
-  DropSilent();
   const ShardConfig& config = context_.config;
+  if (!accepted_) {
+    const KnownStarts& starts = context_.seams.starts;
+    const std::optional<HeardStart> registered = starts.Find(config.self.directory).registered;
+    accepted_ = registered.has_value() && registered->id == starts.own().present;
+  }
   for (auto& [key, witness] : witnesses_) {
-    if (witness.ask_at > context_.now) continue;
+    if (witness.ask_at > context_.now || !IsWorthAsking(witness)) continue;
     witness.ask_at = kNever;
+    witness.asked_at = context_.now;
     const Envelope envelope{config.cluster_id, OwnIdentity(context_, true),
                             PeerIdentity{key, std::nullopt}, witness.lane};
     const auto ended = [this, asked = key](PeerResult result, Steps&) {
@@ -77,20 +87,28 @@ void Witnesses::OnAnswer(const ReplicaKey& asked, PeerResult result) {
   const std::optional<LaneResponse> answer = FromAsked(context_, asked, std::move(result.response));
   const auto* refused = answer.has_value() ? std::get_if<RefusedRequest>(&answer->body) : nullptr;
   if (answer.has_value() && refused == nullptr) {
+    SetRefusedBy(asked, false);
     witnesses_.erase(found);
     return;
   }
+  KnownStarts& starts = context_.seams.starts;
   const raft::Config& config = context_.config.raft;
   found->second.ask_at = context_.now + config.election_timeout / kQuestionsInAnElectionTimeout;
-  if (refused == nullptr || refused->error != EnvelopeError::kFencedStart) return;
-  context_.seams.starts.NoteFenced(context_.now);
-  found->second.refused = true;
-  found->second.blocks_until = found->second.ask_at + kRefusalTimeouts * config.request_timeout;
+  if (refused != nullptr && refused->error == EnvelopeError::kFencedStart) {
+    starts.NoteFenced(context_.now);
+    found->second.refused = true;
+    SetRefusedBy(asked, true);
+  } else if (Planted(Plant::kRefusalExpires) &&
+             starts.fenced_at() + 5 * config.request_timeout < context_.now) {
+    SetRefusedBy(asked, false);
+  }
 }
 
 MonoTime Witnesses::next_deadline() const {
   MonoTime next = kNever;
-  for (const auto& [key, witness] : witnesses_) next = std::min(next, witness.ask_at);
+  for (const auto& [key, witness] : witnesses_) {
+    if (IsWorthAsking(witness)) next = std::min(next, witness.ask_at);
+  }
   return next;
 }
 

@@ -265,11 +265,65 @@ TEST_F(WitnessTest, AVoterThatReturnsLateCanStillRefuse) {
   EXPECT_FALSE(GrantsAVote());
 }
 
-TEST_F(WitnessTest, OneWrongRefusalCountsOnlyForSomeTime) {
+TEST_F(WitnessTest, ARefusalOutlastsItsVoter) {
   AnswerQuestions(2, counts_);
   AnswerQuestions(3, refuses_);
-  Pass(election_ + 5 * shard_.config().raft.request_timeout, std::nullopt);
+  Register();
+  Pass(20 * shard_.config().raft.request_timeout, std::nullopt);
+  EXPECT_FALSE(HasAskedForVotes());
+  EXPECT_FALSE(GrantsAVote());
+}
+
+TEST_F(WitnessTest, ARefusalOutlastsACrashUntilItsVoterCountsTheStart) {
+  AnswerQuestions(3, refuses_);
+  shard_.Sync();
+  shard_.Restart();
+  Register();
+  AnswerQuestions(2, counts_);
+  Pass(10 * election_, std::nullopt);
+  EXPECT_FALSE(GrantsAVote());
+  Pass(election_, RefusedRequest{EnvelopeError::kCannotJudgeStart});
+  EXPECT_FALSE(GrantsAVote());
+  Pass(election_, counts_);
+  shard_.Restart();
+  EXPECT_FALSE(shard_.recovered().starts->is_refused());
+}
+
+TEST_F(WitnessTest, ARefusingNodeIsAskedEvenIfItIsNoVoterAnyMore) {
+  shard_.recovered().starts->SetRefusedBy(Key(4), true);
+  (void)shard_.Birth(PartitionId{kA.topic, kA.index + 1}, VotersOf(3));
+  shard_.Sync();
+  shard_.Restart();
+  shard_.Sync();
+  ASSERT_EQ(AnswerQuestions(4, counts_), 1);
+  EXPECT_FALSE(shard_.recovered().starts->is_refused());
+}
+
+TEST_F(WitnessTest, ARefusalThatArrivesAfterTheVerdictOfTheCatalogCounts) {
+  AnswerQuestions(2, counts_);
+  Register();
+  shard_.Advance(election_);
+  ASSERT_EQ(AnswerQuestions(3, refuses_), 1);
+  EXPECT_FALSE(GrantsAVote());
+}
+
+TEST_F(WitnessTest, AVoterThatReturnsAfterTheVerdictOfTheCatalogIsAsked) {
+  AnswerQuestions(2, counts_);
+  Register();
+  Pass(5 * election_, std::nullopt);
+  (void)shard_.Request(3, StartQuestion{});
   EXPECT_TRUE(GrantsAVote());
+  ASSERT_EQ(AnswerQuestions(3, refuses_), 1);
+  EXPECT_FALSE(GrantsAVote());
+}
+
+TEST_F(WitnessTest, ARefusedFetchAfterTheVerdictOfTheCatalogRenewsTheQuestion) {
+  AnswerQuestions(2, counts_);
+  Register();
+  Pass(5 * election_, std::nullopt);
+  shard_.recovered().starts->NoteFenced(shard_.now());
+  Pass(election_, refuses_);
+  EXPECT_FALSE(GrantsAVote());
 }
 
 // The connection to node 3 is still broken when its own first request comes.
@@ -309,6 +363,19 @@ TEST(ShardStartsTest, ANodeThatWasAwayForTooManyStartsDoesNotTakeThePeersVotes) 
   later.past = {Sound().past.front(), PastStart{{Incarnation(89), 289}, 900}};
   EXPECT_FALSE(IsFenced(shard.Request(RequestOf(shard, later, StartQuestion{}))));
   EXPECT_TRUE(IsFenced(shard.Request(RequestOf(shard, later, VoteBatch{{VoteFor(kA, 9)}}))));
+}
+
+TEST(ShardStartsTest, ANodeStoresTheProofOfItsRefusal) {
+  ShardHarness shard;
+  shard.Sync();
+  const PeerIdentity sound = Sound();
+  ASSERT_FALSE(IsFenced(shard.Request(RequestOf(shard, sound, StartQuestion{}))));
+  PeerIdentity copy = sound;
+  ++copy.nonce;
+  ASSERT_TRUE(IsFenced(shard.Request(RequestOf(shard, copy, StartQuestion{}))));
+  shard.Sync();
+  shard.Restart();
+  EXPECT_TRUE(IsFenced(shard.Request(RequestOf(shard, copy, StartQuestion{}))));
 }
 
 TEST(ShardStartsTest, AnAnswerNamesTheNewestSyncedWrite) {

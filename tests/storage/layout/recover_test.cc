@@ -292,6 +292,60 @@ TEST_F(RecoverTest, AMissingChainIsDamageBesideTheStartsOfOthers) {
   EXPECT_EQ(ReasonOfRecover(), kCorrupt);
 }
 
+TEST_F(RecoverTest, TheVotersThatRefuseTheDirectoryAreStoredUntilTheLastOneIsRemoved) {
+  const ReplicaKey voter{NodeId(2), DirectoryId{9, 9}};
+  KnownStarts starts((StoredStarts()));
+  starts.SetRefusedBy(voter, true);
+  EncodeKnownStarts(&starts, &image_);
+  ASSERT_EQ(ReasonOfRecover(), "none");
+  EXPECT_THAT(recovered_.starts.refused_by, ElementsAre(voter));
+
+  image_.Put(ColumnFamily::kDefault, kRefusedByKey, "damaged");
+  EXPECT_EQ(ReasonOfRecover(), kCorrupt);
+
+  starts.SetRefusedBy(voter, false);
+  EncodeKnownStarts(&starts, &image_);
+  EXPECT_EQ(image_.family(ColumnFamily::kDefault).count(kRefusedByKey), 0u);
+}
+
+// An image with one damaged table, whose keys a scan skips without an error.
+class ImageWithDamagedTable : public MemoryImage {
+ public:
+  ImageWithDamagedTable(const MemoryImage& image, ColumnFamily damaged)
+      : MemoryImage(image), damaged_(damaged) {}
+
+  absl::StatusOr<std::vector<DamagedKeys>> FindDamage() const override {
+    const std::string key = OffsetKey(kPartition, Offset(4));
+    return std::vector<DamagedKeys>{{damaged_, key, key, "A table is damaged."}};
+  }
+
+ private:
+  const ColumnFamily damaged_;
+};
+
+TEST_F(RecoverTest, TheVotersAreUnknownOnlyIfDamageMayHideASet) {
+  MakeLog(kPartition);
+  const auto voters_unknown = [&](const Image& image) {
+    EXPECT_FALSE(RecoverImage(image, RecoveryBudget(), &recovered_).has_value());
+    const RecoveredReplica& replica = *FindReplica(recovered_.store, kPartition);
+    EXPECT_TRUE(replica.damage.has_value());
+    return replica.voters_unknown;
+  };
+  const auto with_damaged = [&](ColumnFamily family, const std::string& key) {
+    MemoryImage image = image_;
+    image.Put(family, key, "damaged");
+    return image;
+  };
+  const std::string first = OffsetKey(kPartition, Offset(0));
+  const std::string start = ReplicaKeyOf(kPartition, ReplicaField::kLogStart);
+  EXPECT_TRUE(voters_unknown(with_damaged(ColumnFamily::kVoters, first)));
+  EXPECT_TRUE(voters_unknown(with_damaged(ColumnFamily::kDefault, start)));
+  EXPECT_TRUE(voters_unknown(ImageWithDamagedTable(image_, ColumnFamily::kVoters)));
+  EXPECT_FALSE(voters_unknown(with_damaged(ColumnFamily::kLog, first)));
+  EXPECT_FALSE(voters_unknown(with_damaged(ColumnFamily::kLeaderEpochs, first)));
+  EXPECT_FALSE(voters_unknown(ImageWithDamagedTable(image_, ColumnFamily::kLog)));
+}
+
 TEST_F(RecoverTest, OnlyAFounderHasAFoundingLevelAndNoneHasAFormatLevel) {
   for (const bool join : {false, true}) {
     FormatPlan plan = MakePlan(join);
