@@ -126,6 +126,23 @@ void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* fou
   stale.heading = "New credentials are not used";
 }
 
+void AddRefusal(const SurveyedNode& node, Findings* found) {
+  const auto name = [](std::string* out, const v1::ReplicaKey& voter) {
+    absl::StrAppend(out, "node ", voter.node_id());
+  };
+  Finding& finding =
+      AddAbout(node, Severity::kCritical, "nodes",
+               "it does not vote, because its disk has forgotten writes, as proven by " +
+                   absl::StrJoin(node.report->refused_by(), " and ", name),
+               found);
+  finding.advice =
+      "start all nodes, and replace this disk when the partitions have leaders. Only if the "
+      "refusing nodes are lost permanently, stop this node and run the command on its directory, "
+      "which can lose acknowledged records";
+  finding.command = "quorumd recover unfence --data-dir=DIR";
+  finding.heading = "A peer refuses the data directory";
+}
+
 }  // namespace
 
 std::optional<double> RecentSyncSeconds(const SurveyedNode& node) {
@@ -284,6 +301,10 @@ void CheckReadiness(const Survey& survey, Findings* found) {
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;
     const v1::DescribeNodeResponse& report = *node.report;
+    if (report.refused_by_size() > 0) {
+      AddRefusal(node, found);
+      explained.insert(report.node_id());
+    }
     const bool damaged = report.quarantined_replica_count() > 0;
     if (damaged ||
         (report.not_ready_reasons_size() > 0 && explained.count(report.node_id()) == 0)) {

@@ -325,6 +325,15 @@ TEST_F(FindingsTest, FaultsOfANodeItselfAreNamed) {
   EXPECT_EQ(Found(), (Lines{"critical nodes 2", "warning nodes 1", "warning nodes 3"}));
 }
 
+TEST_F(FindingsTest, ARefusedDiskIsCriticalAndHasAWayOut) {
+  Node(3).report->add_not_ready_reasons("a peer does not count this start");
+  Node(3).report->add_refused_by()->set_node_id(2);
+  EXPECT_EQ(Found(), Lines{"critical nodes 3"});
+  EXPECT_EQ(First().summary,
+            "node 3: it does not vote, because its disk has forgotten writes, as proven by node 2");
+  EXPECT_EQ(First().command, "quorumd recover unfence --data-dir=DIR");
+}
+
 TEST_F(FindingsTest, TheTextShowsNodesAndFindingsAndEscapesThem) {
   Node(1).entry.set_rack("\033[2J");
   Node(2).entry.set_rack("b");
