@@ -5,9 +5,11 @@
 
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "tests/sim/statistics.h"
 
 namespace quorum::sim {
 
@@ -17,7 +19,7 @@ class Failure {
   // or a word. `parts` say what was seen.
   template <typename... Parts>
   void Report(const char* invariant, const Parts&... parts) {
-    if (abandoned_ != nullptr || (!only_.empty() && only_ != invariant)) return;
+    if (abandoned_.has_value() || (!only_.empty() && only_ != invariant)) return;
     if (text_.empty()) text_ = absl::StrCat(invariant, ": ", parts...);
   }
 
@@ -26,22 +28,22 @@ class Failure {
   void CountOnly(const char* invariant) { only_ = invariant; }
 
   // Ends the run without a failure, because its faults have gone beyond what the product promises
-  // to survive.
-  void Abandon(const char* why) {
-    if (abandoned_ == nullptr) abandoned_ = why;
+  // to survive. `why` counts the seeds that end for this reason.
+  void Abandon(Counter why) {
+    if (!abandoned_.has_value()) abandoned_ = why;
   }
-  // The reason for Abandon; null if it was not called.
-  const char* abandoned() const { return abandoned_; }
+  // The reason for Abandon; absent if it was not called.
+  std::optional<Counter> abandoned() const { return abandoned_; }
 
   // Whether the run must end.
-  bool over() const { return abandoned_ != nullptr || failed(); }
+  bool over() const { return abandoned_.has_value() || failed(); }
   bool failed() const { return !text_.empty(); }
   const std::string& text() const { return text_; }
 
  private:
   std::string text_;
   std::string only_;
-  const char* abandoned_ = nullptr;
+  std::optional<Counter> abandoned_;
 };
 
 }  // namespace quorum::sim

@@ -17,13 +17,16 @@
 
 namespace quorum::sim {
 
-void Faults::InjectAroundStarts(FaultKind kind, SimNode& node) {
+void Faults::InjectOther(FaultKind kind, SimNode& node) {
   if (kind == FaultKind::kAbsence) KeepAway(node);
   if (kind == FaultKind::kDamageImage) DamageImage(node);
   if (kind == FaultKind::kSkewFolds) SkewFolds(node);
   if (kind == FaultKind::kWrongClock) SetWrongClock(node);
   if (kind == FaultKind::kLittleRoom) LimitRoom(node);
   if (kind == FaultKind::kRefillRace) RaceRefill();
+  if (kind == FaultKind::kDamageRow) DamageAnyRow(node);
+  if (kind == FaultKind::kHiddenVoter) HideThirdVoter();
+  if (kind == FaultKind::kDiskSetBack) SetDiskBack();
 }
 
 std::function<void()> Faults::CutOff(const SimNode& node, Duration length) {
@@ -129,8 +132,7 @@ void Faults::DamageMajority(const SimNode& spared, PartitionId partition) {
     if (!votes || node->id() == spared.id() || !node->up()) continue;
     if (!node->disk().FlipBitOfLog(partition, &prng_)) continue;
     world_.tracer.Note(node->id(), absl::StrCat(ToText(partition), " a bit of its log flips too"));
-    world_.oracle.OnDamaged(node->key(), partition);
-    MarkDestroyed(partition, node->key());
+    MarkDamaged(*node, partition);
     node->Crash(false);
     OnStopped(*node);
     StartAgain(*node);

@@ -55,7 +55,7 @@ void Faults::WatchSkew(PartitionId partition, const VoterSet& voters) {
     return skewed_.count({partition, voter.key.id}) > 0;
   });
   if (static_cast<size_t>(skewed) >= voters.Majority())
-    world_.failure.Abandon("a majority folds wrongly");
+    world_.failure.Abandon(Counter::kWrongFoldsOfMajorities);
 }
 
 Duration Faults::DrawTurn() {

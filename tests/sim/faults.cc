@@ -122,7 +122,7 @@ void Faults::Inject(FaultKind kind) {
     case FaultKind::kLostMajority:
       return LoseMajority();
     default:
-      return InjectAroundStarts(kind, node);
+      return InjectOther(kind, node);
   }
 }
 
@@ -374,16 +374,22 @@ bool Faults::MayDestroy(PartitionId partition, const ReplicaKey& key) const {
                      [&](const VoterSet* voters) { return survives(KeysOf(*voters)); });
 }
 
-bool Faults::Damage(SimNode& node, PartitionId partition) {
-  // A node with a damaged copy of the catalog counts as lost for every partition, also for those
-  // that will be placed on it later.
-  const bool catalog = partition == kMetadataPartition;
-  if (catalog ? !MayDestroyAll(node) : !MayDestroy(partition, node.key())) return false;
-  if (!node.disk().FlipBitOfLog(partition, &prng_)) return false;
-  world_.tracer.Note(node.id(), absl::StrCat(ToText(partition), " a bit of its log flips"));
+// A node with a damaged copy of the catalog counts as lost for every partition, also for those that
+// will be placed on it later.
+bool Faults::MayDamage(const SimNode& node, PartitionId partition) const {
+  return partition == kMetadataPartition ? MayDestroyAll(node) : MayDestroy(partition, node.key());
+}
+
+void Faults::MarkDamaged(const SimNode& node, PartitionId partition) {
   world_.oracle.OnDamaged(node.key(), partition);
-  if (catalog) MarkDestroyed(node);
+  if (partition == kMetadataPartition) MarkDestroyed(node);
   MarkDestroyed(partition, node.key());
+}
+
+bool Faults::Damage(SimNode& node, PartitionId partition) {
+  if (!MayDamage(node, partition) || !node.disk().FlipBitOfLog(partition, &prng_)) return false;
+  world_.tracer.Note(node.id(), absl::StrCat(ToText(partition), " a bit of its log flips"));
+  MarkDamaged(node, partition);
   return true;
 }
 

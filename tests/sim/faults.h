@@ -16,6 +16,7 @@
 //   faults.cc           faults that happen at random
 //   fault_scripts.cc    sequences of faults that random faults would hardly ever produce
 //   fault_snapshots.cc  faults around images, installations and refills
+//   fault_rows.cc       damage of single rows, in each column family
 //   fault_voters.cc     faults around changes of the voters, and replaced disks that come back
 //   fault_recovery.cc   lost majorities, and the operator who recovers from them
 //   forgotten_lives.cc  data directories that have forgotten something, but keep their id
@@ -30,6 +31,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -121,6 +123,9 @@ class Faults {
   bool MayDestroy(PartitionId partition, const ReplicaKey& key) const;
   // Whether every partition survives the loss of the node's disk.
   bool MayDestroyAll(const SimNode& node) const;
+  // Whether the cluster survives damage of the node's replica. MarkDamaged notes such damage.
+  bool MayDamage(const SimNode& node, PartitionId partition) const;
+  void MarkDamaged(const SimNode& node, PartitionId partition);
   void MarkDestroyed(PartitionId partition, const ReplicaKey& key);
   void MarkDestroyed(const SimNode& node);
   PartitionId RandomPartition();
@@ -152,7 +157,8 @@ class Faults {
 
   // --- fault_snapshots.cc ---
 
-  void InjectAroundStarts(FaultKind kind, SimNode& node);
+  // The kinds that Inject leaves out.
+  void InjectOther(FaultKind kind, SimNode& node);
   // Cuts all links of a node. Returns a function that mends them before `length` is over.
   std::function<void()> CutOff(const SimNode& node, Duration length);
   SimNode* LeaderOf(PartitionId partition);
@@ -172,6 +178,21 @@ class Faults {
   // See SimNode::WatchStarts.
   void OnProgress(SimNode& node, PartitionId partition, std::optional<shard::StartChange> change);
   void DisturbDownload(SimNode& node);
+
+  // --- fault_rows.cc ---
+
+  // Stops the node, flips a bit in a random row of a random column family, and starts the node.
+  void DamageAnyRow(SimNode& node);
+  void DamageNodeRow(SimNode& node, storage::ColumnFamily family, const std::string& key);
+  // The node must be stopped. Returns true if it runs again, with the replica in quarantine.
+  bool DamageRow(SimNode& node, PartitionId partition, storage::ColumnFamily family,
+                 const std::string& key);
+  // In a partition that has grown from two voters to three, lets one of the first two fall behind.
+  // Then damages the row that names the third voter at the other one, cuts off the third, and
+  // demands a refill. The damaged replica must not take the voter that is behind as its source.
+  void HideThirdVoter();
+  void HideThirdVoter(SimNode& node, PartitionId partition, const ReplicaKey& behind,
+                      const std::function<void()>& mend, WorldTime until);
 
   // --- fault_voters.cc ---
   // See SimNode::WatchLeaders.
@@ -215,13 +236,25 @@ class Faults {
   // before these return.
   void ForgetLives();
   void ForgetLives(const std::vector<ReplicaKey>& voters, const Images& images);
+  // Lets one voter fall behind, and sets the disk of another one back to that time. Once a third
+  // voter has refused that disk, leaves the first two alone. They must not elect a leader, however
+  // long they wait and however often they restart.
+  void SetDiskBack();
+  void AwaitRefusal(SimNode& node, SimNode& behind, int tries);
+  // Wipes the disk that was set back, and connects the voter that is behind again.
+  void EndSetBack(SimNode& node, const Links& cut);
+  // Whether `behind` could lead a partition of `node`, or the catalog, without any vote.
+  bool LeadsWithoutVotes(const SimNode& behind, const SimNode& node) const;
   // Whether every other node has stored enough to refuse the start `next` of this node's directory.
-  bool IsRefusedByAll(const SimNode& node, const StartChain& next) const;
+  // `unaware` need not, and may be null.
+  bool IsRefusedByAll(const SimNode& node, const StartChain& next, const SimNode* unaware) const;
   // Whether the loss of this node's memory could bring a deleted partition, or an old voter set,
   // back.
   bool WouldRevive(const SimNode& node);
-  // Restores the directory from `image`. If it is null, founds the directory again.
-  void ForgetLife(SimNode& node, const storage::MemoryDisk::Directory* image);
+  // Restores the directory from `image`. If it is null, founds the directory again. Returns false
+  // if the cluster would not survive that. The caller must keep `unaware` from counting the node.
+  bool ForgetLife(SimNode& node, const storage::MemoryDisk::Directory* image,
+                  const SimNode* unaware = nullptr);
   Links AllLinksOf(NodeId node) const;
 
   World& world_;
@@ -245,6 +278,11 @@ class Faults {
   std::map<PartitionId, std::function<void()>> races_;
   // Faults cause downloads, so OnProgress must pause between its own faults.
   WorldTime undisturbed_until_ = WorldTime::zero();
+
+  // HideThirdVoter pauses, so that the partition can heal.
+  WorldTime voters_unhidden_until_ = WorldTime::zero();
+  // True from SetDiskBack to EndSetBack.
+  bool sets_disk_back_ = false;
 
   // Only for fault_voters.cc.
   Prng voter_prng_;

@@ -45,7 +45,8 @@ StartChain NextStart(const storage::MemoryImage* image) {
 // The fault is allowed only if all of them refuse the start: docs/guarantees.md does not promise
 // that the cluster recognises a directory whose forgotten writes no reachable node has heard of.
 // Other faults may cut any link, and may bring back a disk that was taken out.
-bool Faults::IsRefusedByAll(const SimNode& node, const StartChain& next) const {
+bool Faults::IsRefusedByAll(const SimNode& node, const StartChain& next,
+                            const SimNode* unaware) const {
   const auto refuses = [&](const storage::MemoryImage& image) {
     StoredStarts stored = ReadNode(image).starts;
     // The catalog may overrule the first start that a node has heard of a directory.
@@ -61,6 +62,7 @@ bool Faults::IsRefusedByAll(const SimNode& node, const StartChain& next) const {
   }
   return std::all_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
     if (other->vacant()) return false;
+    if (other.get() == unaware) return true;
     return other->id() == node.id() || other->forgetful() || refuses(other->disk().image());
   });
 }
@@ -139,17 +141,22 @@ bool Faults::WouldRevive(const SimNode& node) {
   return false;
 }
 
-void Faults::ForgetLife(SimNode& node, const storage::MemoryDisk::Directory* image) {
+bool Faults::ForgetLife(SimNode& node, const storage::MemoryDisk::Directory* image,
+                        const SimNode* unaware) {
   const StartChain next = NextStart(image == nullptr ? nullptr : &image->database);
-  if (node.forgetful() || !MayDestroyAll(node) || !IsRefusedByAll(node, next)) return;
-  if (WouldRevive(node)) return;
+  if (node.forgetful() || !MayDestroyAll(node) || !IsRefusedByAll(node, next, unaware)) {
+    return false;
+  }
+  if (WouldRevive(node)) return false;
   if (node.up()) {
     node.Crash(true);
     OnStopped(node);
   }
   world_.statistics.Add(Counter::kForgottenLives);
   MarkDestroyed(node);
-  for (const auto& other : nodes_) world_.voters.OnForgotten(node.key(), other->key());
+  for (const auto& other : nodes_) {
+    if (other.get() != unaware) world_.voters.OnForgotten(node.key(), other->key());
+  }
   const uint64_t known = ReadNode(node.disk().image()).store.node.incarnation.value();
   // So many starts end at once, so that the number of the next one may be below, equal to, or above
   // the highest number that others have heard.
@@ -163,6 +170,82 @@ void Faults::ForgetLife(SimNode& node, const storage::MemoryDisk::Directory* ima
     node.FoundAgain(std::nullopt, starts);
   }
   node.Start();
+  return true;
+}
+
+void Faults::SetDiskBack() {
+  const std::vector<ReplicaKey> voters = world_.catalog.Fact(RandomPartition()).voters;
+  const auto runs = [this](const ReplicaKey& voter) {
+    const SimNode& node = NodeOf(voter);
+    return node.up() && !node.forgetful() && node.key() == voter;
+  };
+  if (sets_disk_back_ || voters.size() != 3 || !std::all_of(voters.begin(), voters.end(), runs)) {
+    return;
+  }
+  const uint64_t first = prng_.Below(voters.size());
+  const ReplicaKey key = voters[first];
+  SimNode& node = NodeOf(key);
+  SimNode& behind = NodeOf(voters[(first + 1) % voters.size()]);
+  if (!MayDestroyAll(node)) return;
+  sets_disk_back_ = true;
+  for (const auto& [from, to] : AllLinksOf(behind.id())) world_.network.Cut(from, to);
+  After(6 * world_.options.raft.election_timeout,
+        [this, &node, &behind, key, image = node.disk().SaveDirectory()] {
+          if (node.key() == key && ForgetLife(node, &image, &behind)) {
+            return AwaitRefusal(node, behind, 20);
+          }
+          EndSetBack(node, AllLinksOf(behind.id()));
+        });
+}
+
+void Faults::AwaitRefusal(SimNode& node, SimNode& behind, int tries) {
+  const raft::Config& config = world_.options.raft;
+  if (!node.forgetful() || tries == 0 || LeadsWithoutVotes(behind, node)) {
+    return EndSetBack(node, AllLinksOf(behind.id()));
+  }
+  if (ReadNode(node.disk().image()).starts.refused_by.empty()) {
+    return After(config.election_timeout / 5,
+                 [this, &node, &behind, tries] { AwaitRefusal(node, behind, tries - 1); });
+  }
+  world_.statistics.Add(Counter::kRefusedDisksLeftAlone);
+  world_.tracer.Note(node.id(), absl::StrCat("is refused, and alone with ", ToText(behind.key())));
+  // The oracles do not see the acknowledgements of `node`, so `behind` must not lead already.
+  StopFor(behind, Duration::zero());
+  if (prng_.Chance(500'000)) StopFor(node, Duration::zero());
+  Links cut;
+  for (const auto& [from, to] : AllLinksOf(node.id())) {
+    if (from == behind.id() || to == behind.id()) continue;
+    world_.network.Cut(from, to);
+    cut.emplace_back(from, to);
+  }
+  for (const auto& [from, to] : AllLinksOf(behind.id())) {
+    if (from == node.id() || to == node.id()) {
+      world_.network.Mend(from, to);
+    } else {
+      cut.emplace_back(from, to);
+    }
+  }
+  After(5 * config.request_timeout + 8 * config.election_timeout,
+        [this, &node, cut] { EndSetBack(node, cut); });
+}
+
+void Faults::EndSetBack(SimNode& node, const Links& cut) {
+  sets_disk_back_ = false;
+  if (node.forgetful()) {
+    StopFor(node, Duration::zero());
+    node.Wipe();
+  }
+  for (const auto& [from, to] : cut) world_.network.Mend(from, to);
+}
+
+bool Faults::LeadsWithoutVotes(const SimNode& behind, const SimNode& node) const {
+  for (const auto& [partition, fact] : world_.catalog.partitions()) {
+    if (partition != kMetadataPartition && !fact.NamesNode(node.id())) continue;
+    for (const VoterSet* voters : world_.oracle.SetsInUse(partition)) {
+      if (voters->size() == 1 && voters->Contains(behind.key())) return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace quorum::sim

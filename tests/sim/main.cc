@@ -121,6 +121,10 @@ int RunSeeds(const Flags& flags) {
       std::cout << "FAILED: this must happen in so many seeds, but did not: " << name << '\n';
       result.failed = 1;
     }
+    for (const char* name : result.statistics.TooFrequent()) {
+      std::cout << "FAILED: too many seeds leave checks out: " << name << '\n';
+      result.failed = std::max<uint64_t>(result.failed, 1);
+    }
   }
   // A run that ends early has checked only a part, so it does not count as passed.
   const uint64_t skipped = std::min(result.passed, result.statistics.Get(Counter::kAbandonedSeeds));

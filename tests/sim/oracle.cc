@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -17,11 +18,13 @@ namespace {
 
 using storage::ColumnFamily;
 
-LogStart ReadStart(const storage::MemoryImage& image, PartitionId partition) {
+// `if_damaged` stands for a row that cannot be read.
+LogStart ReadStart(const storage::MemoryImage& image, PartitionId partition,
+                   const LogStart& if_damaged) {
   const std::string key = storage::ReplicaKeyOf(partition, storage::ReplicaField::kLogStart);
   std::string value;
   if (!image.Get(ColumnFamily::kDefault, key, &value).ok()) return LogStart();
-  return storage::DecodeReplicaStart({ColumnFamily::kDefault, key}, value).value_or(LogStart());
+  return storage::DecodeReplicaStart({ColumnFamily::kDefault, key}, value).value_or(if_damaged);
 }
 
 // Reads the batches of one partition from the disk, and adds them to `log`. Empty if there is a
@@ -48,9 +51,10 @@ std::optional<ElectionState> ReadElection(const storage::MemoryImage& image,
   return election.ok() ? std::optional<ElectionState>(*election) : std::nullopt;
 }
 
-bool HasLog(const storage::MemoryImage& image, PartitionId partition, const ReplicaLog& committed) {
+bool HasLog(const storage::MemoryImage& image, PartitionId partition, const LogStart& start,
+            const ReplicaLog& committed) {
   const storage::MemoryImage::Family& family = image.family(ColumnFamily::kLog);
-  return ReadStart(image, partition).point().offset > committed.origin().offset ||
+  return start.point().offset > committed.origin().offset ||
          family.lower_bound(storage::PartitionKey(partition)) !=
              family.lower_bound(storage::PartitionEndKey(partition));
 }
@@ -111,13 +115,15 @@ void Oracle::Reload(const ReplicaKey& key, const storage::MemoryImage& image) {
     replica.exposed = Offset(0);
     const ElectionState& election = replica.submitted_election;
     if (!election.superseded) replica.superseded_end.reset();
-    replica.left_behind = view.recovered_in > Epoch(0) && HasLog(image, id, view.committed) &&
+    const LogStart start = ReadStart(image, id, replica.start_when_damaged);
+    replica.left_behind = view.recovered_in > Epoch(0) &&
+                          HasLog(image, id, start, view.committed) &&
                           (election.superseded || IsBeforeRecovery(id, election.epoch));
     if (replica.left_behind) {
       replica.LeaveBehind();
       continue;
     }
-    replica.start = ReadStart(image, id);
+    replica.start = start;
     std::optional<ReplicaLog> log =
         ReadLog(image, id, view.committed.Below(replica.start.point().offset), replica.durable);
     if (!log.has_value()) {
@@ -188,7 +194,10 @@ std::vector<const VoterSet*> Oracle::SetsInUse(PartitionId partition) const {
 }
 
 void Oracle::OnDamaged(const ReplicaKey& key, PartitionId partition) {
-  partitions_[partition].replicas[key].damaged = true;
+  ReplicaView& view = partitions_[partition].replicas[key];
+  if (!std::exchange(view.damaged, true) || view.start.state != nullptr) {
+    view.start_when_damaged = view.start;
+  }
 }
 
 void Oracle::OnSubmit(const ProcessId& process, const storage::WriteSet& set) {
@@ -358,7 +367,7 @@ void Oracle::AfterRound(const ProcessId& process) {
     if (IsBeforeRecovery(partition, epoch)) {
       statistics_.Add(Counter::kOldMajorities);
       // See Faults::WouldReviveCatalog. Replicas without a log may have made up the majority.
-      if (partition == kMetadataPartition) failure_.Abandon("an old majority leads the catalog");
+      if (partition == kMetadataPartition) failure_.Abandon(Counter::kOldCatalogMajorities);
       continue;
     }
     CheckCompleteness(process, partition, epoch);

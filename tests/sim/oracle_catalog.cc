@@ -139,7 +139,7 @@ void CatalogOracle::OnRecovered(Offset from) {
 // survivor can know that (docs/guarantees.md).
 void CatalogOracle::OnIdRepeated(Offset offset, const char* kind, uint64_t id) {
   if (offset < kept_end_) return;
-  if (offset < recovered_end_) return failure_.Abandon("a base repeats an id");
+  if (offset < recovered_end_) return failure_.Abandon(Counter::kRepeatedIds);
   failure_.Report("catalog", kind, " id ", id, " is given a second time");
 }
 

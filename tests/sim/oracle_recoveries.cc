@@ -45,7 +45,7 @@ Offset Oracle::OnRecovered(const PlannedRecovery& planned, const storage::Memory
   // Nobody can keep two recoveries apart if no survivor has heard of the first one
   // (docs/guarantees.md).
   if (GenerationOf(planned.epoch) <= GenerationOf(view.recovered_in))
-    failure_.Abandon("a generation is repeated");
+    failure_.Abandon(Counter::kRepeatedGenerations);
   const ReplicaLog& base = view.replicas[planned.base].durable;
   Reload(planned.base, image);
   const size_t kept = CountAgreed(view.committed, base);

@@ -52,9 +52,10 @@ struct ReplicaView {
   // counts how often that has lowered the value.
   OffsetAndEpoch acknowledged;
   uint64_t cuts = 0;
-  // A bit of the log was flipped, so the replica may be quarantined at any time until it is
-  // refilled.
+  // A bit of one of its rows was flipped, so the replica may be quarantined at any time until it is
+  // refilled. That row may have held the start.
   bool damaged = false;
+  LogStart start_when_damaged;
   // The directory was wiped. This replica never returns.
   bool gone = false;
   // The replica has dropped its tombstone, because its topic was deleted.

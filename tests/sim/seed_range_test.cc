@@ -11,6 +11,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <string>
+#include <vector>
 
 #include "service/base/check.h"
 #include "service/base/time.h"
@@ -114,6 +115,31 @@ TEST(SeedRange, AProcessEndsWithItsFirstFailureUnlessToldToKeepGoing) {
   range.keep_going = true;
   EXPECT_EQ(RunRange(range, run).passed, 6u);
   EXPECT_EQ(RunRange(range, run).failed, 2u);
+}
+
+std::vector<std::string> TooFrequent(Counter counter, uint64_t count, uint64_t seeds) {
+  Statistics statistics;
+  statistics.Add(Counter::kSeeds, seeds);
+  statistics.Add(counter, count);
+  const std::vector<const char*> names = statistics.TooFrequent();
+  return {names.begin(), names.end()};
+}
+
+TEST(Statistics, AShareFarAboveItsLimitFailsARun) {
+  for (const Counter counter :
+       {Counter::kAbandonedSeeds, Counter::kLostCatalogs, Counter::kRepeatedIds,
+        Counter::kSeedsWithLostTopics, Counter::kSeedsBeyondTolerance}) {
+    EXPECT_THAT(TooFrequent(counter, 20, 20), ElementsAre(Name(counter)));
+    EXPECT_THAT(TooFrequent(counter, 140, 700), ElementsAre(Name(counter)));
+  }
+}
+
+TEST(Statistics, BadLuckInAShortRunFailsNoRun) {
+  EXPECT_THAT(TooFrequent(Counter::kRepeatedIds, 0, 0), IsEmpty());
+  EXPECT_THAT(TooFrequent(Counter::kRepeatedIds, 1, 1), IsEmpty());
+  EXPECT_THAT(TooFrequent(Counter::kRepeatedIds, 2, 20), IsEmpty());
+  EXPECT_THAT(TooFrequent(Counter::kAbandonedSeeds, 5, 20), IsEmpty());
+  EXPECT_THAT(TooFrequent(Counter::kAbandonedSeeds, 35, 700), IsEmpty());
 }
 
 TEST(SeedRange, AProcessThatDiesIsAFailure) {

@@ -138,7 +138,7 @@ void SimCluster::OnRecovered(const RecoveryPlan& plan) {
   // Nothing is promised of such a topic.
   for (const auto& [partition, fact] : catalog_.partitions()) {
     for (const auto& [key, replica] : oracle_.partitions().at(partition).replicas) {
-      if (replica.forgot && !replica.gone) failure_.Abandon("a forgotten topic stands again");
+      if (replica.forgot && !replica.gone) failure_.Abandon(Counter::kRevivedTopics);
     }
   }
 }
@@ -162,7 +162,7 @@ void SimCluster::CheckEverythingSometimes() {
                      (troupe_ == nullptr ? 0 : troupe_->pending()));
     }
     if (!faults_->awaits_recovery() && faults_->IsLost(kMetadataPartition.topic))
-      failure_.Abandon("the catalog is lost");
+      failure_.Abandon(Counter::kLostCatalogs);
     CheckEverythingSometimes();
   });
 }
@@ -203,8 +203,13 @@ void SimCluster::Run() {
   }
   voters_.Finish();
   if (failure_.over() && !failure_.failed()) {
-    tracer_.Note(NodeId(0), absl::StrCat("the run ends early: ", failure_.abandoned()));
+    tracer_.Note(NodeId(0), Name(*failure_.abandoned()));
+    world_.statistics.Add(*failure_.abandoned());
     world_.statistics.Add(Counter::kAbandonedSeeds);
+  } else if (options_.beyond_tolerance) {
+    world_.statistics.Add(Counter::kSeedsBeyondTolerance);
+  } else if (topics_->has_deleted_lost()) {
+    world_.statistics.Add(Counter::kSeedsWithLostTopics);
   }
   world_.statistics.Add(Counter::kEvents, queue_.executed());
 }

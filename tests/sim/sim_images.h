@@ -55,6 +55,10 @@ class SimImages : public storage::ImageStore {
   void Skew(PartitionId partition) { skewed_.insert(partition); }
   // Flips a bit of a random image of the partition, or deletes its file. False if there is none.
   bool Damage(PartitionId partition, Prng& prng);
+  // A fault has damaged the manifest of the image.
+  void OnDamaged(PartitionId partition, const ImageId& image) {
+    marks_.damaged.emplace(partition, image);
+  }
   // Lets the images grow by at most `bytes`. Without a value there is plenty of room.
   void SetRoom(std::optional<uint64_t> bytes);
   void Heal();

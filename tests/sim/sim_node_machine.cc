@@ -231,6 +231,10 @@ size_t SimNode::unsynced_bytes() const {
 
 void SimNode::CheckAll(size_t waiters_max) {
   if (forgetful_) return;
+  // A refusal never expires, so a wrong one could stop a cluster permanently.
+  if (up() && starts_->is_refused()) {
+    world_.failure.Report("fenced", ToText(key_), " is refused although it has forgotten nothing");
+  }
   for (const PartitionId& partition : Partitions()) {
     world_.oracle.CheckReplica(process(), partition);
   }

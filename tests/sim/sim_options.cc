@@ -67,6 +67,9 @@ constexpr FaultProfile kProfiles[] = {
     {"refill-race", 200'000, 10, 30},
     {"old-disk", 0, 8, 20},
     {"lost-majority", 0, 8, 25},
+    {"damage-row", 0, 4, 25},
+    {"hidden-voter", 0, 1, 1},
+    {"disk-set-back", 0, 4, 15},
 };
 static_assert(std::size(kProfiles) == kFaultKinds);
 
@@ -379,6 +382,17 @@ void DrawLostMajority(Prng prng, SimOptions* options) {
   if (options->voter_nodes + options->observer_nodes < 3) ++options->observer_nodes;
 }
 
+void DrawDiskFaults(Prng prng, SimOptions* options) {
+  if (options->beyond_tolerance || options->voter_nodes + options->observer_nodes < 3) return;
+  if (prng.Chance(150'000)) Enable(FaultKind::kDamageRow, prng, options);
+  // Only these seeds often let a partition grow from two voters to three.
+  const bool has_pairs = options->voters.replicas_min == 1 || options->voter_nodes < 3;
+  if (prng.Chance(500'000) && options->voters.moves() && has_pairs) {
+    Enable(FaultKind::kHiddenVoter, prng, options);
+  }
+  if (prng.Chance(120'000)) Enable(FaultKind::kDiskSetBack, prng, options);
+}
+
 void DrawGeneratedIds(Prng prng, SimOptions* options) {
   if (!prng.Chance(150'000) || options->beyond_tolerance) return;
   options->generated_ids = true;
@@ -516,6 +530,7 @@ SimOptions DrawOptions(uint64_t seed) {
   DrawVoters(Prng(seed).Fork("voters"), &options);
   DrawLostMajority(Prng(seed).Fork("lost majority 177107"), &options);
   DrawGeneratedIds(Prng(seed).Fork("generated ids 57948"), &options);
+  DrawDiskFaults(Prng(seed).Fork("disk faults"), &options);
   DrawLines(Prng(seed).Fork("thin lines"), &options);
   if (seed >= kFirstMemberSeed) DrawMembers(Prng(seed).Fork("members"), &options);
   return options;

@@ -59,6 +59,9 @@ enum class FaultKind : size_t {
   kRefillRace,
   kOldDisk,
   kLostMajority,
+  kDamageRow,
+  kHiddenVoter,
+  kDiskSetBack,
   kCount,
 };
 

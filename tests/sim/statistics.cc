@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstddef>
 #include <iterator>
 #include <limits>
+#include <optional>
 #include <string>
 
 #include "absl/strings/numbers.h"
@@ -24,7 +26,26 @@ struct CounterName {
   uint64_t seen_within = kSeedsThatSeeMost;
   // Merge takes the highest value of all processes instead of their sum.
   bool highest = false;
+  // For seeds that leave checks out: their highest share of all seeds. It is at least one and a
+  // half times the measured share, in seeds with or without members.
+  std::optional<double> share_max = std::nullopt;
 };
+
+constexpr CounterName Limited(const char* name, double share_max) {
+  return {name, kOptional, false, share_max};
+}
+
+// By the Chernoff bound, `count` or more of `seeds` have a probability of at most e^-surprise if
+// each seed counts with the probability `share_max`.
+bool IsClearlyAbove(uint64_t count, uint64_t seeds, double share_max) {
+  constexpr double kSurpriseMax = 14;
+  const auto hits = static_cast<double>(count);
+  const auto all = static_cast<double>(seeds);
+  if (hits <= share_max * all) return false;
+  double surprise = hits * std::log(hits / (share_max * all));
+  if (count < seeds) surprise += (all - hits) * std::log((all - hits) / ((1 - share_max) * all));
+  return surprise > kSurpriseMax;
+}
 
 constexpr CounterName kNames[] = {
     {"seeds"},
@@ -151,8 +172,21 @@ constexpr CounterName kNames[] = {
     {"node ids generated"},
     {"node ids told again"},
     {"nodes that ran under a generated id"},
+    {"damaged rows that make a directory unusable"},
+    {"damaged rows of replicas"},
+    {"damaged rows of voters", kSeedsThatSeeAll},
+    {"third voters hidden by damage", kSeedsThatSeeAll},
+    {"refused disks left alone with an unaware voter", kSeedsThatSeeAll},
     {"seeds without a trim before their last step", kOptional},
-    {"seeds that ended with a lost majority", kOptional},
+    Limited("seeds that ended early", 0.05),
+    Limited("ended early, because the catalog is lost", 0.04),
+    Limited("ended early, because a base repeats an id", 0.003),
+    Limited("ended early, because a generation is repeated", 0.003),
+    Limited("ended early, because an old majority leads the catalog", 0.003),
+    Limited("ended early, because a forgotten topic exists again", 0.005),
+    Limited("ended early, because a majority folds wrongly", 0.02),
+    Limited("seeds that deleted a lost topic in order to pass", 0.11),
+    Limited("seeds that lost too many disks and checked only P6", 0.06),
     {"seeds run twice for their hash", kOptional},
     {"seeds with members"},
     {"coordinators"},
@@ -178,6 +212,8 @@ constexpr CounterName kNames[] = {
 static_assert(std::size(kNames) == static_cast<size_t>(Counter::kCount));
 
 }  // namespace
+
+const char* Name(Counter counter) { return kNames[static_cast<size_t>(counter)].name; }
 
 void Statistics::Max(Counter counter, uint64_t value) {
   uint64_t& known = values_[static_cast<size_t>(counter)];
@@ -230,6 +266,7 @@ void Statistics::Print(std::ostream& out) const {
   constexpr size_t kColumnsMax = 100;
   std::string line;
   for (size_t i = 0; i < values_.size(); ++i) {
+    if (kNames[i].share_max.has_value()) continue;
     std::string entry = absl::StrCat(kNames[i].name, " ", values_[i]);
     entry += i + 1 < values_.size() ? "," : ".";
     if (line.size() + 1 + entry.size() > kColumnsMax) {
@@ -243,6 +280,11 @@ void Statistics::Print(std::ostream& out) const {
   out << line << '\n'
       << "CPU seconds of a seed: median " << seconds(CostMedian()) << ", at most "
       << seconds(CostMax()) << '\n';
+  for (size_t i = 0; i < values_.size(); ++i) {
+    if (!kNames[i].share_max.has_value()) continue;
+    out << kNames[i].name << ": " << values_[i] << " (limit " << 100 * *kNames[i].share_max
+        << " % of the seeds)\n";
+  }
 }
 
 std::vector<const char*> Statistics::Missing(uint64_t seeds) const {
@@ -254,6 +296,17 @@ std::vector<const char*> Statistics::Missing(uint64_t seeds) const {
     if (seeds >= kNames[i].seen_within && values_[i] == 0) missing.push_back(kNames[i].name);
   }
   return missing;
+}
+
+std::vector<const char*> Statistics::TooFrequent() const {
+  std::vector<const char*> frequent;
+  for (size_t i = 0; i < values_.size(); ++i) {
+    const std::optional<double> share_max = kNames[i].share_max;
+    if (share_max.has_value() && IsClearlyAbove(values_[i], Get(Counter::kSeeds), *share_max)) {
+      frequent.push_back(kNames[i].name);
+    }
+  }
+  return frequent;
 }
 
 }  // namespace quorum::sim

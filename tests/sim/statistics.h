@@ -2,6 +2,9 @@
 // if, for example, no log was truncated in it. So most counters are marked as required
 // (statistics.cc), and a run of many seeds fails if one of them stays at zero.
 //
+// A run also proves little if many of its seeds leave checks out. So the counters of such seeds
+// have a highest share, and a run fails if it lies clearly above one.
+//
 // Thread: the simulator's only one.
 
 #pragma once
@@ -142,8 +145,23 @@ enum class Counter : size_t {
   kNodeIds,
   kNodeIdsRepeated,
   kGeneratedNodes,
+  kNodeRowsDamaged,
+  kReplicaRowsDamaged,
+  kVoterRowsDamaged,
+  kThirdVotersHidden,
+  kRefusedDisksLeftAlone,
   kSeedsWithoutTrim,
+  // Seeds that have ended early, and each reason for that (Failure::Abandon).
   kAbandonedSeeds,
+  kLostCatalogs,
+  kRepeatedIds,
+  kRepeatedGenerations,
+  kOldCatalogMajorities,
+  kRevivedTopics,
+  kWrongFoldsOfMajorities,
+  // Seeds that have passed with fewer checks.
+  kSeedsWithLostTopics,
+  kSeedsBeyondTolerance,
   kReplayedSeeds,
   // From here on: only in seeds with members.
   kMemberSeeds,
@@ -168,6 +186,8 @@ enum class Counter : size_t {
   kLeasesChecked,
   kCount,
 };
+
+const char* Name(Counter counter);
 
 // So many seeds must together have seen every event but the rare ones, and every event. A rare
 // event happens in about one seed of 80, so a short run may miss it by chance.
@@ -197,6 +217,10 @@ class Statistics {
   void Print(std::ostream& out) const;
   // The names of the counters that are zero, although a run of `seeds` seeds must see their events.
   std::vector<const char*> Missing(uint64_t seeds) const;
+  // The names of the counters of seeds with fewer checks that lie too far above their highest share
+  // of all seeds. If the true share is within its limit, chance puts a name here in less than one
+  // run of a million, for any number of seeds.
+  std::vector<const char*> TooFrequent() const;
 
  private:
   std::array<uint64_t, static_cast<size_t>(Counter::kCount)> values_{};

@@ -113,6 +113,7 @@ void Topics::DeleteLost() {
     const controller::Topic* topic = world_.catalog.catalog().FindTopic(topics_[i].name);
     if (topic == nullptr || topics_[i].wish == Wish::kIsGone || !is_lost_(topic->id)) continue;
     world_.tracer.Note(NodeId(0), absl::StrCat(topic->name, " is lost, and deleted"));
+    has_deleted_lost_ = true;
     WishFor(i, Wish::kIsGone);
   }
   world_.queue.After(world_.options.raft.election_timeout, [this] { DeleteLost(); });

@@ -48,6 +48,7 @@ class Topics {
   // Creates all topics that are missing, and one more. From now on, deletes only topics that are
   // lost.
   void Settle(IsLost is_lost);
+  bool has_deleted_lost() const { return has_deleted_lost_; }
   // Creates one more topic, whose retention keeps no record, and returns its name.
   std::string CreateShortLived();
   // The process of the node has ended, so its calls will never be answered.
@@ -111,6 +112,7 @@ class Topics {
   bool going_on_ = false;
   bool settled_ = false;
   IsLost is_lost_;
+  bool has_deleted_lost_ = false;
   std::vector<Topic> topics_;
   uint64_t last_attempt_ = 0;
   std::map<uint64_t, Attempt> attempts_;
