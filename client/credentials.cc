@@ -52,13 +52,8 @@ absl::StatusOr<tls::TlsFiles> ReadClientFiles(const std::string& directory) {
     return absl::InvalidArgumentError(
         absl::StrCat(text::Shown(directory), " has none of ca.crt, tls.crt and tls.key"));
   }
-  absl::Status status;
-  if (!files->authorities.empty()) status = tls::CheckAuthorities(*files);
-  // The CA of the clients may be another one than that of the nodes, so the chain is not checked.
-  if (has_pair) {
-    status.Update(tls::CheckPair(*files, tls::Usage::kClient, LastingClock().WallTimeMs()));
-  }
-  if (!status.ok()) return status;
+  const auto checked = tls::CheckFolder(*files, tls::kForClient, LastingClock().WallTimeMs());
+  if (!checked.ok()) return absl::InvalidArgumentError(checked.status().message());
   return files;
 }
 

@@ -156,9 +156,9 @@ KeyPair Authority::Issue(const Holder& holder, int32_t days) const {
       absl::StrCat("URI:",
                    holder.node == 0 ? tls::SharedNodeUri(cluster_id_)
                                     : tls::NodeUri(cluster_id_, NodeId(holder.node)),
-                   ",DNS:", kNameOfAllNodes);
+                   ",DNS:", tls::kNameOfAllNodes);
   for (const std::string& host : holder.hosts) {
-    if (host != kNameOfAllNodes)
+    if (host != tls::kNameOfAllNodes)
       absl::StrAppend(&names, IsIpAddress(host) ? ",IP:" : ",DNS:", host);
   }
   draft.Add(NID_subject_alt_name, names);

@@ -19,9 +19,6 @@ struct KeyPair {
   std::string key;
 };
 
-// The DNS name in each node's certificate. A gRPC target with several addresses needs one for all.
-inline constexpr char kNameOfAllNodes[] = "quorum";
-
 class Authority {
  public:
   // Makes a CA for ten years. Its certificate remembers the cluster.

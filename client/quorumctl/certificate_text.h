@@ -8,6 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "client/credentials.h"
+#include "client/quorumctl/session.h"
+#include "service/base/tls/certificate.h"
 #include "service/base/tls/names.h"
 
 namespace quorum::client::quorumctl {
@@ -17,5 +20,11 @@ std::vector<std::string> AlternativeNames(const tls::Names& names);
 
 // "expires at 2031-05-04T12:00:00Z", or "has expired at". Reads the clock.
 std::string ExpiryText(int64_t end_ms);
+
+// Those of the caller's own TLS folder. Empty if it has none.
+tls::Validities ValiditiesOf(Credentials& credentials);
+
+// Warns of each file that is due for renewal.
+void WarnOfDueFiles(const tls::Validities& validities, const Session& session);
 
 }  // namespace quorum::client::quorumctl

@@ -3,9 +3,11 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/certificate_text.h"
+#include "client/quorumctl/roles.h"
 #include "client/quorumctl/verbs.h"
 #include "service/access/principal.h"
 #include "service/base/system_clock.h"
@@ -17,45 +19,60 @@ namespace quorum::client::quorumctl {
 namespace {
 
 absl::StatusOr<std::string> PrincipalOf(const tls::Names& names) {
-  return access::PrincipalOfCertificate(names.uris, names.common_name, names.dns_names);
+  return access::PrincipalOfCertificate(names.uris, names.common_names, names.dns_names);
 }
 
 // A folder with ca.crt alone is that of a client with a token.
-absl::Status CheckFolder(const tls::TlsFiles& files, int64_t now_ms) {
-  if (files.certificate.empty() && files.key.empty()) {
-    if (absl::Status status = tls::CheckAuthorities(files); !status.ok()) return status;
-    const std::vector<tls::Certificate> authorities = *tls::ParseCertificates(files.authorities);
-    for (const tls::Certificate& authority : authorities) {
-      if (now_ms < authority.validity.end_ms) return absl::OkStatus();
-    }
-    return absl::InvalidArgumentError(files.PathOf(tls::kAuthoritiesFile) + " has expired");
-  }
+std::string GuessUse(const tls::TlsFiles& files) {
   const auto chain = tls::ParseCertificates(files.certificate);
-  const bool of_client = chain.ok() && !chain->front().for_servers;
-  const tls::Usage usage = of_client ? tls::Usage::kClient : tls::Usage::kServer;
-  absl::Status status = files.authorities.empty() ? tls::CheckPair(files, usage, now_ms)
-                                                  : tls::CheckChain(files, usage, now_ms);
-  if (status.ok() && of_client) return PrincipalOf(chain->front().names).status();
-  return status;
+  if (!chain.ok()) return "client";
+  for (const std::string& uri : chain->front().names.uris) {
+    if (absl::StartsWith(uri, "urn:quorum:")) return "node";
+  }
+  return chain->front().for_clients ? "client" : "client-port";
+}
+
+absl::StatusOr<tls::Validities> CheckAs(const std::string& use, bool guessed,
+                                        const tls::TlsFiles& files) {
+  const int64_t now_ms = SystemClock().WallTimeMs();
+  if (use != "client") {
+    return tls::CheckFolder(files, use == "node" ? tls::kForNode : tls::kForClientPort, now_ms);
+  }
+  tls::Purpose purpose = tls::kForClient;
+  // Most clusters have one CA, so a client with another one is more often a mistake than not.
+  purpose.shares_authorities = guessed && !files.authorities.empty();
+  absl::StatusOr<tls::Validities> validities = tls::CheckFolder(files, purpose, now_ms);
+  if (!validities.ok()) return validities;
+  for (const auto& [path, validity] : *validities) {
+    if (now_ms < validity.end_ms) continue;
+    return absl::InvalidArgumentError(absl::StrCat(path, " ", ExpiryText(validity.end_ms)));
+  }
+  if (files.certificate.empty()) return validities;
+  const auto principal = PrincipalOf(tls::ParseCertificates(files.certificate)->front().names);
+  if (principal.ok()) return validities;
+  return absl::InvalidArgumentError(
+      absl::StrCat(files.PathOf(tls::kCertificateFile), ": ", principal.status().message()));
+}
+
+std::string CommonNames(const tls::Certificate& certificate) {
+  return absl::StrJoin(certificate.names.common_names, ", ");
 }
 
 Json CertificateJson(const tls::Certificate& certificate) {
-  return {{"commonName", certificate.names.common_name},
+  return {{"commonName", CommonNames(certificate)},
           {"names", AlternativeNames(certificate.names)},
           {"startTime", tls::ShownTime(certificate.validity.start_ms)},
           {"expireTime", tls::ShownTime(certificate.validity.end_ms)}};
 }
 
 // Shows what can be read, also of a folder with a fault.
-void ShowFolder(const tls::TlsFiles& files, bool good, int64_t now_ms, const Session& session) {
-  Json json = {{"dir", files.directory}, {"ok", good}, {"authorities", Json::array()}};
+void ShowFolder(const tls::TlsFiles& files, const std::string& use, bool good,
+                const Session& session) {
+  Json json = {{"dir", files.directory}, {"as", use}, {"ok", good}, {"authorities", Json::array()}};
   std::vector<std::string> lines;
   const auto add = [&](const char* file, const tls::Certificate& certificate) {
-    const std::string end = ExpiryText(certificate.validity.end_ms);
-    lines.push_back(
-        absl::StrCat(file, ": ", text::Escaped(certificate.names.common_name), " ", end));
-    if (!good || !certificate.validity.IsInLastFifth(now_ms)) return;
-    session.Warn(absl::StrCat("a certificate in ", files.PathOf(file), " ", end, "; renew it"));
+    lines.push_back(absl::StrCat(file, ": ", text::Escaped(CommonNames(certificate)), " ",
+                                 ExpiryText(certificate.validity.end_ms)));
   };
   if (const auto chain = tls::ParseCertificates(files.certificate); chain.ok()) {
     const tls::Certificate& own = chain->front();
@@ -77,27 +94,34 @@ void ShowFolder(const tls::TlsFiles& files, bool good, int64_t now_ms, const Ses
       add(tls::kAuthoritiesFile, authority);
     }
   }
-  if (good) lines.push_back(files.directory + " is in order");
+  if (good) lines.push_back(absl::StrCat(files.directory, " is in order for a ", use));
   if (session.json || !lines.empty()) session.Tell(json, absl::StrJoin(lines, "\n"));
 }
 
 }  // namespace
 
 ExitCode RunVerb(const CertsCheck& command, Session& session) {
-  const int64_t now_ms = SystemClock().WallTimeMs();
   const absl::StatusOr<tls::TlsFiles> files = tls::ReadTlsDirectory(command.dir);
-  const absl::Status status = files.ok() ? CheckFolder(*files, now_ms) : files.status();
-  if (files.ok()) ShowFolder(*files, status.ok(), now_ms, session);
-  if (!status.ok()) {
-    session.Explain(absl::StrCat("check ", command.dir, ": failed"), std::string(status.message()),
-                    "copy the files again, or make new ones with quorumctl certs node or client");
+  const bool guessed = command.use.empty();
+  const std::string use = guessed && files.ok() ? GuessUse(*files) : command.use;
+  const absl::StatusOr<tls::Validities> checked =
+      files.ok() ? CheckAs(use, guessed, *files) : files.status();
+  if (files.ok()) ShowFolder(*files, use, checked.ok(), session);
+  if (!checked.ok()) {
+    session.Explain(absl::StrCat("check ", command.dir, use.empty() ? "" : " as ", use, ": failed"),
+                    std::string(checked.status().message()),
+                    "copy the files again, or make new ones with quorumctl certs node or client; "
+                    "--as names another use of the folder");
     return ExitCode::kFailed;
   }
+  WarnOfDueFiles(*checked, session);
   if (tls::IsKeyPublic(*files)) {
-    session.Warn(
-        absl::StrCat("every user can read the key; run chmod 600 ", files->PathOf(tls::kKeyFile)));
+    session.Warn("every user can read the key; run chmod 600 " +
+                 ShellWord(files->PathOf(tls::kKeyFile)));
   }
-  if (files->authorities.empty()) {
+  if (guessed && use == "client-port") {
+    session.Warn("tls.crt lacks the usage clientAuth, so it fits only --client-tls-dir");
+  } else if (guessed && files->authorities.empty()) {
     session.Warn("there is no ca.crt, so the chain is not checked; a node's --tls-dir needs one");
   }
   return ExitCode::kDone;

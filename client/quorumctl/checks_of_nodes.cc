@@ -34,8 +34,10 @@ constexpr uint64_t kJudgedSyncsMin = 4;
 // The default of --fetch-timeout-ms, after which a node hands over its leaderships.
 constexpr int64_t kHangingSyncSeconds = 2;
 
+// A certificate that is due for renewal is critical for this time before its end.
 constexpr double kCertificateEndsSeconds = 2 * 86400;
-constexpr double kCertificateEndsSoonSeconds = 7 * 86400;
+// A node of 0.2.0 reports no start. With this lifetime, the warning comes a week before the end.
+constexpr int64_t kAssumedLifetimeSeconds = int64_t{35} * 86400;
 
 // The lower one of an even number. `values` is not empty.
 double MiddleValue(std::vector<double> values) {
@@ -87,15 +89,16 @@ void OfferDrain(const Survey& survey, const SurveyedNode& node, Finding* finding
   finding->command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
 }
 
-std::optional<Finding> JudgeCertificate(const std::string& file, int64_t end_ms, int64_t now_ms) {
-  const double left = static_cast<double>(end_ms - now_ms) / 1000;
-  if (left >= kCertificateEndsSoonSeconds) return std::nullopt;
+std::optional<Finding> JudgeCertificate(const std::string& file, tls::Validity validity,
+                                        int64_t now_ms) {
+  if (!validity.IsDue(now_ms)) return std::nullopt;
+  const double left = static_cast<double>(validity.end_ms - now_ms) / 1000;
   Finding finding;
   finding.severity = left < kCertificateEndsSeconds ? Severity::kCritical : Severity::kWarning;
   finding.check = "certificates";
   finding.summary = absl::StrCat("the certificate ", file,
                                  left > 0 ? " ends in " + RoughTime(left) + "," : " has ended",
-                                 " at ", tls::ShownTime(end_ms));
+                                 " at ", tls::ShownTime(validity.end_ms));
   finding.advice = "replace the file, because new connections fail after its end";
   finding.command = "openssl x509 -noout -subject -enddate -in " + ShellWord(file);
   finding.heading = "A certificate ends";
@@ -104,8 +107,11 @@ std::optional<Finding> JudgeCertificate(const std::string& file, int64_t end_ms,
 
 void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* found) {
   for (const auto& certificate : node.report->certificates()) {
+    const int64_t end = certificate.expire_time().seconds();
+    const int64_t start = certificate.has_start_time() ? certificate.start_time().seconds()
+                                                       : end - kAssumedLifetimeSeconds;
     std::optional<Finding> finding =
-        JudgeCertificate(certificate.file(), 1000 * certificate.expire_time().seconds(), now_ms);
+        JudgeCertificate(certificate.file(), {1000 * start, 1000 * end}, now_ms);
     if (!finding.has_value()) continue;
     finding->nodes = {node.entry.node_id()};
     finding->summary.insert(0, absl::StrCat("node ", node.entry.node_id(), ": "));
@@ -118,10 +124,18 @@ void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* fou
     }
     found->push_back(*std::move(finding));
   }
+  for (const std::string& refusal : node.report->refused_credentials()) {
+    Finding& refused = AddAbout(node, Severity::kWarning, "certificates",
+                                "it has refused a caller in the last minutes: " + refusal, found);
+    refused.advice = "the AUDIT lines of its log have the caller's address";
+    refused.heading = "UNAUTHENTICATED or ACCESS_DENIED";
+  }
   if (!node.report->credentials_stale()) return;
-  Finding& stale = AddAbout(node, Severity::kWarning, "certificates",
-                            "it has refused new TLS or JWKS files, and uses the old ones", found);
-  stale.advice = "correct the file that its log and a bundle name, or it will not start again";
+  const auto& faults = node.report->credential_faults();
+  Finding& stale = AddAbout(
+      node, Severity::kWarning, "certificates",
+      faults.empty() ? "it has refused new TLS or JWKS files" : absl::StrJoin(faults, "; "), found);
+  stale.advice = "correct the file; the node keeps the last good one, but only until it restarts";
   stale.command = "quorumctl doctor --bundle=quorum-bundle.json";
   stale.heading = "New credentials are not used";
 }
@@ -280,9 +294,9 @@ void CheckCertificates(const Survey& survey, Findings* found) {
   for (const SurveyedNode& node : survey.nodes) {
     if (node.report.has_value()) CheckCertificatesOf(node, survey.taken_ms, found);
   }
-  if (!survey.own_certificate.has_value()) return;
-  const auto& [file, end_ms] = *survey.own_certificate;
-  if (std::optional<Finding> finding = JudgeCertificate(file, end_ms, survey.taken_ms)) {
+  for (const auto& [file, validity] : survey.own_certificates) {
+    std::optional<Finding> finding = JudgeCertificate(file, validity, survey.taken_ms);
+    if (!finding.has_value()) continue;
     // The cluster is sound, and a person's certificate may be short-lived on purpose.
     finding->severity = Severity::kNote;
     finding->summary.insert(0, "this machine: ");

@@ -164,10 +164,13 @@ void Definitions::DefineCerts() {
         ->capture_default_str();
     verb->add_flag("--renew", words_.renew, "Replace certificates and their keys if they exist");
   }
-  CLI::App* check = AddVerb(
-      certs, "check", kCertsCheckHelp,
-      [](const Words& words, const CLI::App&) -> MadeCommand { return CertsCheck{words.path}; });
+  CLI::App* check = AddVerb(certs, "check", kCertsCheckHelp,
+                            [](const Words& words, const CLI::App&) -> MadeCommand {
+                              return CertsCheck{words.path, words.role};
+                            });
   AddPath(check, "DIR", "A folder for --tls-dir");
+  check->add_option("--as", words_.role, "The use of the folder")
+      ->check(CLI::IsMember({"node", "client", "client-port"}));
 }
 
 void Definitions::DefineAccess() {

@@ -14,6 +14,7 @@
 #include "client/quorumctl/certificate_text.h"
 #include "client/quorumctl/holders.h"
 #include "client/quorumctl/probes.h"
+#include "client/quorumctl/roles.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/openssl.h"
 
@@ -38,6 +39,8 @@ struct Handshake {
 tls::Owned<SSL_CTX, SSL_CTX_free> ContextOf(const tls::TlsFiles& files) {
   tls::Owned<SSL_CTX, SSL_CTX_free> context(SSL_CTX_new(TLS_client_method()));
   SSL_CTX_set_alpn_protos(context.get(), kHttp2Name.data(), kHttp2Name.size());
+  // As in gRPC, an anchor need not be a root.
+  X509_STORE_set_flags(SSL_CTX_get_cert_store(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
   if (const auto authorities = tls::ReadX509s(files.authorities); authorities.ok()) {
     for (const tls::OwnedX509& one : *authorities) {
       X509_STORE_add_cert(SSL_CTX_get_cert_store(context.get()), one.get());
@@ -137,7 +140,7 @@ std::optional<HandshakeFault> FaultAt(const std::string& address, Credentials* c
   return HandshakeFault{
       absl::StrCat(address, " refuses the client certificate ", files.PathOf(tls::kCertificateFile),
                    ", probably because it does not know its CA"),
-      "quorumctl certs check " + files.directory +
+      "quorumctl certs check " + ShellWord(files.directory) +
           " shows the certificate; compare its CA with the node's"};
 }
 

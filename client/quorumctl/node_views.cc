@@ -41,11 +41,15 @@ Result<v1::DescribeCallerResponse> ViewOf(const Admin& admin) {
 
 void WarnOfExpiry(const Result<v1::DescribeCallerResponse>& view, const Session& session) {
   if (!view.ok() || !view.value().has_certificate_expire_time()) return;
-  const tls::Validity validity = {1000 * view.value().certificate_start_time().seconds(),
-                                  1000 * view.value().certificate_expire_time().seconds()};
-  if (!validity.IsInLastFifth(SystemClock().WallTimeMs())) return;
-  session.Warn(absl::StrCat("a certificate of node ", view.value().node_id(), " ",
-                            ExpiryText(validity.end_ms),
+  const v1::DescribeCallerResponse& node = view.value();
+  int64_t end_ms = 1000 * node.due_certificate_expire_time().seconds();
+  if (!node.has_due_certificate_expire_time()) {
+    // A node of 0.2.0 tells only of the certificate that ends first.
+    end_ms = 1000 * node.certificate_expire_time().seconds();
+    const tls::Validity first = {1000 * node.certificate_start_time().seconds(), end_ms};
+    if (!first.IsDue(SystemClock().WallTimeMs())) return;
+  }
+  session.Warn(absl::StrCat("a certificate of node ", node.node_id(), " ", ExpiryText(end_ms),
                             "; renew it, for example with quorumctl certs node --renew"));
 }
 
@@ -88,14 +92,7 @@ void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Sessi
 
 void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session& session) {
   if (session.options.credentials == nullptr) return;
-  const tls::TlsFiles files = session.options.credentials->Files();
-  if (const auto own = tls::ParseCertificates(files.certificate); own.ok()) {
-    const tls::Validity validity = tls::FirstToEnd(*own);
-    if (validity.IsInLastFifth(SystemClock().WallTimeMs())) {
-      session.Warn(absl::StrCat(files.PathOf(tls::kCertificateFile), " ",
-                                ExpiryText(validity.end_ms), "; renew it"));
-    }
-  }
+  WarnOfDueFiles(ValiditiesOf(*session.options.credentials), session);
   if (session.options.direct) return WarnOfExpiry(ViewOf(session.admin), session);
   for (const auto& [node, client] : ClientsOfLiveNodes(cluster, session)) {
     WarnOfExpiry(ViewOf(Admin(client)), session);

@@ -45,6 +45,8 @@ struct CertsIssue {
 
 struct CertsCheck {
   std::string dir;
+  // "node", "client" or "client-port". Empty: the certificate decides.
+  std::string use = {};
 };
 
 // `access grant`, `access revoke`, `token delete`, `quota set` or `quota delete`.

@@ -48,7 +48,9 @@ Examples:
   quorumctl certs check pki/node-1
   quorumctl certs check pki/shop -o json | jq .certificate.expireTime
 
-The exit code is 1 if a file is missing, damaged or out of date, or if the files do not match.
+The exit code is 1 if a file is missing, damaged or out of date, if the files do not match, or
+if a client's certificate names no principal. Without --as, a certificate with a URI urn:quorum: is
+a node's, another one with clientAuth a client's, and any other one for --client-tls-dir.
 )";
 
 inline constexpr char kAccessHelp[] = R"(Grant, revoke and list the rights of principals.

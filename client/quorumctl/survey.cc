@@ -10,10 +10,10 @@
 #include "absl/strings/str_cat.h"
 #include "client/calls.h"
 #include "client/quorumctl/assignments.h"
+#include "client/quorumctl/certificate_text.h"
 #include "client/quorumctl/node_views.h"
 #include "client/waiter.h"
 #include "service/base/system_clock.h"
-#include "service/base/tls/certificate.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -126,12 +126,8 @@ Surveyor::Surveyor(ClientOptions options)
 Survey Surveyor::Take(const SurveyOptions& options) {
   Survey survey;
   survey.taken_ms = SystemClock().WallTimeMs();
-  if (options_.credentials != nullptr) {
-    const tls::TlsFiles files = options_.credentials->Files();
-    if (const auto own = tls::ParseCertificates(files.certificate); own.ok()) {
-      survey.own_certificate = {files.PathOf(tls::kCertificateFile), tls::FirstToEnd(*own).end_ms};
-    }
-  }
+  if (options_.credentials != nullptr)
+    survey.own_certificates = ValiditiesOf(*options_.credentials);
   Result<ClusterDescription> cluster = Admin(client_).DescribeCluster(SurveyCall(options));
   if (cluster.ok()) {
     cluster_ = std::move(cluster.value());

@@ -23,6 +23,7 @@
 #include "client/quorum_client.h"
 #include "client/quorumctl/status_rows.h"
 #include "service/base/time.h"
+#include "service/base/tls/certificate.h"
 
 namespace quorum::client::quorumctl {
 
@@ -61,8 +62,8 @@ struct Survey {
   // `partitions` is empty with an error. Otherwise it is sorted by SortRows.
   std::optional<Error> partitions_error;
   std::vector<StatusRow> partitions;
-  // The file with the caller's own certificate, and its end in milliseconds since 1970.
-  std::optional<std::pair<std::string, int64_t>> own_certificate;
+  // Those of the caller's own TLS folder.
+  tls::Validities own_certificates;
 };
 
 struct SurveyOptions {

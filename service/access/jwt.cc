@@ -81,12 +81,12 @@ absl::StatusOr<Identity> JudgeClaims(const nlohmann::json& claims, const JwtClai
       return RefuseJwt("the JWT is not valid yet (`nbf`): compare the clocks of issuer and node");
     }
   }
-  const std::string subject = TextMember(claims, "sub");
-  if (!IsName(subject)) {
+  const std::optional<std::string> principal = MakePrincipal(kJwtKind, TextMember(claims, "sub"));
+  if (!principal.has_value()) {
     return RefuseJwt("the subject (`sub`) of the JWT is not 1 to ", kNameSizeMax,
                      " printable ASCII characters");
   }
-  return Identity{absl::StrCat(kJwtKind, subject), expires_ms};
+  return Identity{*principal, expires_ms};
 }
 
 }  // namespace

@@ -5,6 +5,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "service/access/static_token.h"
 #include "service/base/text/shown.h"
@@ -12,6 +14,9 @@
 
 namespace quorum::access {
 namespace {
+
+// Stands for `*` in a caller's name, because a `*` in a grant makes a pattern.
+constexpr char kEscapedStar[] = "\\x2a";
 
 // Returns the part after the kind, or nothing if the text begins with no kind.
 std::optional<absl::string_view> NameAfterKind(absl::string_view text) {
@@ -21,11 +26,20 @@ std::optional<absl::string_view> NameAfterKind(absl::string_view text) {
   return std::nullopt;
 }
 
+// `names` is not empty.
 absl::StatusOr<std::string> NameOfCertificate(const char* kind, const char* what,
-                                              const std::string& name) {
-  if (IsName(name)) return absl::StrCat(kind, name);
-  return absl::UnauthenticatedError(absl::StrCat("the ", what, " of the certificate is not 1 to ",
-                                                 kNameSizeMax, " printable ASCII characters"));
+                                              absl::Span<const std::string> names) {
+  const std::optional<std::string> principal = MakePrincipal(kind, names[0]);
+  if (names.size() == 1 && principal.has_value()) return *principal;
+  const std::string shown = absl::StrCat("'", text::Shown(absl::StrJoin(names, "', '")), "'");
+  if (names.size() > 1) {
+    return absl::UnauthenticatedError(
+        absl::StrCat("the certificate has several ", what, "s (", shown,
+                     "), so it names no single principal: use one with one ", what));
+  }
+  return absl::UnauthenticatedError(absl::StrCat("the ", what, " ", shown,
+                                                 " of the certificate is not 1 to ", kNameSizeMax,
+                                                 " printable ASCII characters without \\x2a"));
 }
 
 bool MatchesText(absl::string_view pattern, absl::string_view name) {
@@ -45,16 +59,21 @@ bool IsPrincipal(absl::string_view principal) {
   return name.has_value() ? IsName(*name) : principal == kAnonymous || principal == kNode;
 }
 
+std::optional<std::string> MakePrincipal(const char* kind, absl::string_view name) {
+  const std::string escaped = absl::StrReplaceAll(name, {{"*", kEscapedStar}});
+  // Otherwise two names would give one principal.
+  if (!IsName(escaped) || absl::StrContains(name, kEscapedStar)) return std::nullopt;
+  return kind + escaped;
+}
+
 absl::StatusOr<std::string> PrincipalOfCertificate(absl::Span<const std::string> uris,
-                                                   const std::string& common_name,
+                                                   absl::Span<const std::string> common_names,
                                                    absl::Span<const std::string> dns_names) {
-  if (uris.size() == 1) return NameOfCertificate("uri:", "URI", uris[0]);
-  if (uris.size() > 1) {
-    return absl::UnauthenticatedError(
-        "the certificate has several URIs, so it names no single principal: use one with one URI");
+  if (!uris.empty()) return NameOfCertificate("uri:", "URI", uris);
+  if (common_names.size() > 1 || (common_names.size() == 1 && !common_names[0].empty())) {
+    return NameOfCertificate("cn:", "common name", common_names);
   }
-  if (!common_name.empty()) return NameOfCertificate("cn:", "common name", common_name);
-  if (!dns_names.empty()) return NameOfCertificate("dns:", "first DNS name", dns_names[0]);
+  if (!dns_names.empty()) return NameOfCertificate("dns:", "first DNS name", dns_names.first(1));
   return absl::UnauthenticatedError(
       "the certificate names no principal: it needs a URI, a common name or a DNS name");
 }
@@ -76,7 +95,10 @@ std::string FindPrincipalPatternFault(absl::string_view pattern) {
                         "write anyone or anonymous");
   }
   if (absl::ConsumeSuffix(&*name, "*") && name->empty()) return "";
-  if (absl::StrContains(*name, '*')) return absl::StrCat(shown, " may have '*' only at its end");
+  if (absl::StrContains(*name, '*')) {
+    return absl::StrCat(shown, " may have '*' only at its end; write ", kEscapedStar,
+                        " for a '*' in the name of a caller");
+  }
   if (IsName(*name)) return "";
   return absl::StrCat(shown, " needs 1 to ", kNameSizeMax,
                       " printable ASCII characters after its kind");

@@ -49,10 +49,15 @@ bool IsName(absl::string_view name);
 // Whether a caller can have this principal. False for `anyone`.
 bool IsPrincipal(absl::string_view principal);
 
+// The principal of the caller with this name, or nothing if the name is not valid. A `*` becomes
+// `\x2a`, so that a grant can name this caller alone.
+std::optional<std::string> MakePrincipal(const char* kind, absl::string_view name);
+
 // The principal of a verified certificate: its URI, else its common name, else its first DNS name.
-// UNAUTHENTICATED if there is no name, if that name is not valid, or if there are two URIs.
+// UNAUTHENTICATED if there is no name, if that name is not valid, or if the certificate has
+// several URIs or common names of the kind that decides.
 absl::StatusOr<std::string> PrincipalOfCertificate(absl::Span<const std::string> uris,
-                                                   const std::string& common_name,
+                                                   absl::Span<const std::string> common_names,
                                                    absl::Span<const std::string> dns_names);
 
 std::string FindPrincipalPatternFault(absl::string_view pattern);

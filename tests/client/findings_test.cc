@@ -267,14 +267,25 @@ TEST_F(FindingsTest, ASlowAnswerIsNoWrongClock) {
   EXPECT_EQ(Found(), Lines{});
 }
 
-TEST_F(FindingsTest, CertificatesWarnAWeekBeforeTheirEnd) {
+TEST_F(FindingsTest, CertificatesWithoutAStartWarnAWeekBeforeTheirEnd) {
   SetEnd(1, 8 * kDay);
   SetEnd(2, 6 * kDay);
   SetEnd(3, kDay);
   Node(1).report->set_credentials_stale(true);
-  survey_.own_certificate = {"me/tls.crt", 1000 * (kNow + 60)};
+  survey_.own_certificates["me/tls.crt"] = {1000 * (kNow - kDay), 1000 * (kNow + 60)};
   EXPECT_EQ(Found(), (Lines{"critical certificates 3", "warning certificates 1",
                             "warning certificates 2", "note certificates"}));
+}
+
+TEST_F(FindingsTest, CertificatesWarnInTheLastFifthOfTheirLifetime) {
+  const auto set_life = [this](int32_t id, int64_t used, int64_t left) {
+    Node(id).report->mutable_certificates(0)->mutable_start_time()->set_seconds(kNow - used);
+    SetEnd(id, left);
+  };
+  set_life(1, 4 * 3600 - 1, 3600);
+  set_life(2, 4 * 3600, 3600);
+  set_life(3, 300 * kDay, 65 * kDay);
+  EXPECT_EQ(Found(), (Lines{"critical certificates 2", "warning certificates 3"}));
 }
 
 TEST_F(FindingsTest, PartitionsBlameTheirMissingNodes) {

@@ -19,6 +19,7 @@
 #include "service/base/text/shown.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/peer_names.h"
+#include "service/base/tls/tls_files.h"
 #include "tests/fuzz/parser.h"
 
 namespace quorum::fuzz {
@@ -54,12 +55,26 @@ Rewritten CheckGrants(absl::string_view input) {
 
 absl::Status CheckPrincipal(const tls::Names& names) {
   const auto principal =
-      access::PrincipalOfCertificate(names.uris, names.common_name, names.dns_names);
+      access::PrincipalOfCertificate(names.uris, names.common_names, names.dns_names);
   if (!principal.ok()) return principal.status();
   CHECK(access::IsPrincipal(*principal) && text::IsPrintableUtf8(*principal));
   CHECK(*principal != access::kNode && !absl::StartsWith(*principal, access::kTokenKind) &&
         !absl::StartsWith(*principal, access::kJwtKind));
+  // A grant can name this holder, and is no pattern.
+  CHECK(access::FindPrincipalPatternFault(*principal).empty() && principal->back() != '*');
+  CHECK(!absl::StartsWith(*principal, "cn:") || names.common_names.size() == 1);
   return absl::OkStatus();
+}
+
+// Two names of callers.
+Rewritten CheckCallers(absl::string_view input) {
+  const std::vector<std::string> lines = LinesOf(input, 2);
+  const std::optional<std::string> one = access::MakePrincipal(access::kJwtKind, lines[0]);
+  const std::optional<std::string> other = access::MakePrincipal(access::kJwtKind, lines[1]);
+  if (!one.has_value() || !other.has_value()) return std::nullopt;
+  CHECK_EQ(access::FindPrincipalPatternFault(*one), "");
+  CHECK_EQ(access::MatchesPrincipal(*one, *other), lines[0] == lines[1]);
+  return std::string(input);
 }
 
 // A certificate in DER, which the target wraps as PEM.
@@ -67,12 +82,15 @@ Rewritten CheckCertificate(absl::string_view input) {
   const std::string text = absl::Base64Escape(input);
   std::string pem = "-----BEGIN CERTIFICATE-----\n";
   for (size_t i = 0; i < text.size(); i += 64) absl::StrAppend(&pem, text.substr(i, 64), "\n");
-  const auto certificates = tls::ParseCertificates(pem + "-----END CERTIFICATE-----\n");
+  pem += "-----END CERTIFICATE-----\n";
+  const auto certificates = tls::ParseCertificates(pem);
   if (!certificates.ok()) return Refused(certificates.status());
   const tls::Names& names = certificates->front().names;
   if (tls::PeerNames::DefaultOf("demo").Match(names).has_value()) {
     CHECK(absl::StrContains(input, "demo"));
   }
+  // Any certificate that can be read may stand in ca.crt.
+  CHECK(tls::CheckFolder({"folder", "", "", pem}, tls::kForClient, 0).ok());
   const absl::Status named = CheckPrincipal(names);
   return named.ok() ? std::string(input) : Refused(named);
 }
@@ -83,7 +101,7 @@ Rewritten CheckPeerNames(absl::string_view input) {
   const auto peers = tls::PeerNames::Parse(lines[0]);
   if (!peers.ok()) return std::nullopt;
   tls::Names names;
-  names.common_name = lines[1];
+  names.common_names = {lines[1]};
   CHECK(!peers->Match(names).has_value());
   names.uris = {lines[1]};
   const std::optional<tls::NodeRight> right = peers->Match(names);
@@ -120,6 +138,7 @@ std::vector<Parser> Parsers() {
        CheckGrants,
        {"cn:app\norders\ncn:app\norders",
         "jwt:system:a\n_a\njwt:system:*\n_*\nanyone\nb*\nuri:spiffe://a/b\n*\ntoken:*\n_a"}},
+      {"callers", CheckCallers, {"*.shop\napi.shop", "a*\na\\x2b"}},
       {"certificate", CheckCertificate, {SampleCertificate()}},
       {"peer-names",
        CheckPeerNames,

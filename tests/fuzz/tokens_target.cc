@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
 #include "service/access/bearer.h"
 #include "service/access/static_token.h"
@@ -80,8 +81,8 @@ Rewritten CheckClaims(absl::string_view input) {
   CHECK(identity->expires_ms.has_value());
   // Without escapes, each value stands in the text as it is.
   if (absl::StrContains(input, '\\')) return std::string(input);
-  for (const std::string& value :
-       std::vector<std::string>{identity->principal.substr(4), "issuer", "quorum"}) {
+  const std::string subject = absl::StrReplaceAll(identity->principal.substr(4), {{"\\x2a", "*"}});
+  for (const std::string& value : std::vector<std::string>{subject, "issuer", "quorum"}) {
     CHECK(absl::StrContains(input, absl::StrCat("\"", value, "\"")));
   }
   return std::string(input);
@@ -103,9 +104,11 @@ std::vector<Parser> Parsers() {
        {kHeader, R"({"typ":"JWT","kid":"k\u0031","alg":"ES256","jwk":{"kty":"oct"},"x5c":[""]})"}},
       {"claims",
        CheckClaims,
-       {kClaims, R"({"aud":["other","quorum"],"exp":1.9e9,"iat":1799999000,"iss":"issuer",)"
-                 R"("kubernetes.io":{"namespace":"shop","pod":{"name":"api-0","uid":null}},)"
-                 R"("nbf":1800000059.5,"sub":"system:serviceaccount:shop:api"})"}},
+       {kClaims,
+        R"({"aud":["other","quorum"],"exp":1.9e9,"iat":1799999000,"iss":"issuer",)"
+        R"("kubernetes.io":{"namespace":"shop","pod":{"name":"api-0","uid":null}},)"
+        R"("nbf":1800000059.5,"sub":"system:serviceaccount:shop:api"})",
+        R"({"iss":"issuer","aud":"quorum","sub":"*.shop","exp":1800000001})"}},
   };
 }
 

@@ -3,18 +3,41 @@
 #include <grpc/grpc_security.h>
 #include <grpc/grpc_security_constants.h>
 
-#include <utility>
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
 
 #include "absl/strings/string_view.h"
+#include "service/base/tls/certificate.h"
 
 namespace quorum::grpc_version {
+namespace {
+
+constexpr size_t kKnownCertificateBytesMax = size_t{8} << 20;
+
+// gRPC's own properties have only the first common name, so the names come from the PEM text.
+// Parsing it costs more than a whole call, so each thread remembers the results.
+const tls::Names& NamesOfCertificate(std::string_view pem) {
+  thread_local std::map<std::string, tls::Names, std::less<>> known;
+  thread_local size_t known_bytes = 0;
+  if (const auto found = known.find(pem); found != known.end()) return found->second;
+  known_bytes += pem.size();
+  if (known_bytes > kKnownCertificateBytesMax) {
+    known.clear();
+    known_bytes = pem.size();
+  }
+  const auto parsed = tls::ParseCertificates({pem.data(), pem.size()});
+  return known[std::string(pem)] = parsed.ok() ? parsed->front().names : tls::Names();
+}
+
+}  // namespace
 
 ConnectionFacts FactsOfConnection(grpc_call* call) {
   ConnectionFacts facts;
   grpc_auth_context* const context = grpc_call_auth_context(call);
   if (context == nullptr) return facts;
-  tls::Names names;
-  bool has_certificate = false;
   grpc_auth_property_iterator all = grpc_auth_context_property_iterator(context);
   while (const grpc_auth_property* property = grpc_auth_property_iterator_next(&all)) {
     const absl::string_view name = property->name;
@@ -22,19 +45,10 @@ ConnectionFacts FactsOfConnection(grpc_call* call) {
     if (name == GRPC_TRANSPORT_SECURITY_TYPE_PROPERTY_NAME) {
       facts.tls = value == GRPC_SSL_TRANSPORT_SECURITY_TYPE;
     } else if (name == GRPC_X509_PEM_CERT_PROPERTY_NAME) {
-      has_certificate = true;
-    } else if (name == GRPC_X509_CN_PROPERTY_NAME) {
-      names.common_name.assign(value.data(), value.size());
-    } else if (name == GRPC_PEER_URI_PROPERTY_NAME) {
-      names.uris.emplace_back(value);
-    } else if (name == GRPC_PEER_DNS_PROPERTY_NAME) {
-      names.dns_names.emplace_back(value);
-    } else if (name == GRPC_PEER_IP_PROPERTY_NAME) {
-      names.ip_addresses.emplace_back(value);
+      facts.certificate = NamesOfCertificate({value.data(), value.size()});
     }
   }
   grpc_auth_context_release(context);
-  if (has_certificate) facts.certificate = std::move(names);
   return facts;
 }
 

@@ -7,9 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <ctime>
-#include <optional>
 
-#include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "service/base/tls/openssl.h"
 
@@ -21,13 +19,10 @@ std::string BytesOf(const ASN1_STRING* text) {
           static_cast<size_t>(ASN1_STRING_length(text))};
 }
 
-std::string CommonNameOf(const X509* certificate) {
-  const X509_NAME* subject = X509_get_subject_name(certificate);
-  const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-  if (index < 0) return "";
+// Empty if the name cannot be decoded.
+std::string Utf8Of(const X509_NAME_ENTRY* entry) {
   unsigned char* text = nullptr;
-  const int size =
-      ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index)));
+  const int size = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(entry));
   if (size < 0) return "";
   std::string name(reinterpret_cast<const char*>(text), static_cast<size_t>(size));
   OPENSSL_free(text);
@@ -43,7 +38,10 @@ void AddIpAddress(const std::string& bytes, Names* names) {
 
 Names NamesIn(const X509* certificate) {
   Names names;
-  names.common_name = CommonNameOf(certificate);
+  const X509_NAME* subject = X509_get_subject_name(certificate);
+  for (int i = -1; (i = X509_NAME_get_index_by_NID(subject, NID_commonName, i)) >= 0;) {
+    names.common_names.push_back(Utf8Of(X509_NAME_get_entry(subject, i)));
+  }
   const Owned<GENERAL_NAMES, GENERAL_NAMES_free> others(static_cast<GENERAL_NAMES*>(
       X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
   for (int i = 0; i < sk_GENERAL_NAME_num(others.get()); ++i) {
@@ -55,48 +53,46 @@ Names NamesIn(const X509* certificate) {
   return names;
 }
 
-std::optional<int64_t> MillisecondsOf(const ASN1_TIME* time) {
+// ReadX509s has checked the form.
+int64_t MillisecondsOf(const ASN1_TIME* time) {
   std::tm parts{};
-  if (ASN1_TIME_to_tm(time, &parts) != 1) return std::nullopt;
+  ASN1_TIME_to_tm(time, &parts);
   return int64_t{timegm(&parts)} * 1000;
 }
 
 }  // namespace
 
+Certificate FactsOf(X509* certificate) {
+  const uint32_t usages = X509_get_extended_key_usage(certificate);
+  Certificate facts{NamesIn(certificate),
+                    {MillisecondsOf(X509_get0_notBefore(certificate)),
+                     MillisecondsOf(X509_get0_notAfter(certificate))},
+                    (usages & XKU_SSL_SERVER) != 0,
+                    (usages & XKU_SSL_CLIENT) != 0};
+  // An error that stays in the thread's queue would fail the next TLS operation there.
+  ERR_clear_error();
+  return facts;
+}
+
 absl::StatusOr<std::vector<Certificate>> ParseCertificates(absl::string_view pem) {
   const absl::StatusOr<std::vector<OwnedX509>> read = ReadX509s(pem);
   if (!read.ok()) return read.status();
   std::vector<Certificate> certificates;
-  for (const OwnedX509& one : *read) {
-    const std::optional<int64_t> start = MillisecondsOf(X509_get0_notBefore(one.get()));
-    const std::optional<int64_t> end = MillisecondsOf(X509_get0_notAfter(one.get()));
-    const uint32_t usages = X509_get_extended_key_usage(one.get());
-    const Names names = NamesIn(one.get());
-    // An error that stays in the thread's queue would fail the next TLS operation there.
-    ERR_clear_error();
-    if (!start.has_value() || !end.has_value()) {
-      return absl::InvalidArgumentError("holds a certificate with a malformed date");
-    }
-    certificates.push_back(
-        {names, {*start, *end}, (usages & XKU_SSL_SERVER) != 0, (usages & XKU_SSL_CLIENT) != 0});
-  }
+  for (const OwnedX509& one : *read) certificates.push_back(FactsOf(one.get()));
   return certificates;
-}
-
-Validity FirstToEnd(const std::vector<Certificate>& certificates) {
-  Validity first = certificates.front().validity;
-  for (const Certificate& certificate : certificates) {
-    if (certificate.validity.end_ms < first.end_ms) first = certificate.validity;
-  }
-  return first;
 }
 
 bool NamesHost(absl::string_view pem, const std::string& host) {
   const absl::StatusOr<std::vector<OwnedX509>> read = ReadX509s(pem);
   if (!read.ok()) return false;
   X509* const own = read->front().get();
+  // gRPC takes the common name only if there is no alternative name of any kind.
+  unsigned rules = X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+  if (X509_get_ext_by_NID(own, NID_subject_alt_name, -1) >= 0) {
+    rules |= X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
+  }
   const bool named = X509_check_ip_asc(own, host.c_str(), 0) == 1 ||
-                     X509_check_host(own, host.data(), host.size(), 0, nullptr) == 1;
+                     X509_check_host(own, host.data(), host.size(), rules, nullptr) == 1;
   ERR_clear_error();
   return named;
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -12,15 +13,27 @@
 #include "absl/strings/string_view.h"
 #include "service/base/tls/names.h"
 
+// OpenSSL's X509.
+struct x509_st;
+
 namespace quorum::tls {
+
+// The DNS name that all nodes share, because a gRPC channel to several addresses checks one name.
+inline constexpr char kNameOfAllNodes[] = "quorum";
 
 // In milliseconds since the Unix epoch.
 struct Validity {
-  bool IsInLastFifth(int64_t now_ms) const { return now_ms >= end_ms - (end_ms - start_ms) / 5; }
+  // A certificate is due for renewal in the last fifth of its lifetime. The log, the alerts and
+  // quorumctl all use this rule, so that it fits lifetimes of hours and of years.
+  int64_t renewal_ms() const { return end_ms - (end_ms - start_ms) / 5; }
+  bool IsDue(int64_t now_ms) const { return now_ms >= renewal_ms(); }
 
   int64_t start_ms = 0;
   int64_t end_ms = 0;
 };
+
+// By the path of a file.
+using Validities = std::map<std::string, Validity>;
 
 struct Certificate {
   Names names;
@@ -34,8 +47,8 @@ struct Certificate {
 // the file. Nothing is verified.
 absl::StatusOr<std::vector<Certificate>> ParseCertificates(absl::string_view pem);
 
-// Returns the validity that ends first. The list must not be empty.
-Validity FirstToEnd(const std::vector<Certificate>& certificates);
+// For a certificate from ReadX509s.
+Certificate FactsOf(x509_st* certificate);
 
 // True if a client that calls this host name or IP address takes the text's first certificate.
 bool NamesHost(absl::string_view pem, const std::string& host);

@@ -14,8 +14,8 @@ namespace quorum::tls {
 
 // The bytes as the certificate has them: a name may hold NUL and other control characters.
 struct Names {
-  // Empty if the subject has none.
-  std::string common_name;
+  // Active Directory writes several, such as CN=Users and CN=billing.
+  std::vector<std::string> common_names;
   std::vector<std::string> uris;
   std::vector<std::string> dns_names;
   // As text, such as 127.0.0.1 or ::1.

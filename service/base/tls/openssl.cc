@@ -40,13 +40,20 @@ absl::StatusOr<std::vector<OwnedX509>> ReadX509s(absl::string_view pem) {
   std::vector<OwnedX509> certificates;
   bool asked = false;
   ERR_clear_error();
-  while (X509* next = PEM_read_bio_X509(source.get(), nullptr, NotePassword, &asked)) {
+  // Like gRPC, this also takes the blocks "TRUSTED CERTIFICATE".
+  while (X509* next = PEM_read_bio_X509_AUX(source.get(), nullptr, NotePassword, &asked)) {
     certificates.emplace_back(next);
   }
   const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
   ERR_clear_error();
   if (!at_end || EndsEarly(pem)) return CutOff();
   if (certificates.empty()) return absl::InvalidArgumentError("holds no certificate in PEM");
+  for (const OwnedX509& one : certificates) {
+    if (ASN1_TIME_check(X509_get0_notBefore(one.get())) != 1 ||
+        ASN1_TIME_check(X509_get0_notAfter(one.get())) != 1) {
+      return absl::InvalidArgumentError("holds a certificate with a malformed date");
+    }
+  }
   return certificates;
 }
 

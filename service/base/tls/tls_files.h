@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "service/base/tls/certificate.h"
 
 namespace quorum::tls {
 
@@ -49,16 +50,24 @@ absl::StatusOr<TlsFiles> ReadTlsDirectory(const std::string& directory);
 // True if every user of the machine may read the key.
 bool IsKeyPublic(const TlsFiles& files);
 
-// ca.crt exists and is whole. Its certificates may be expired.
-absl::Status CheckAuthorities(const TlsFiles& files);
+// The use of a folder.
+struct Purpose {
+  bool serves = false;
+  bool dials = false;
+  // The other end has the same CAs, so ca.crt must vouch for tls.crt.
+  bool shares_authorities = false;
+};
 
-enum class Usage { kServer, kClient };
+inline constexpr Purpose kForNode{true, true, true};
+// Clients and the client port may have different CAs. A client may have ca.crt alone.
+inline constexpr Purpose kForClientPort{true, false, false};
+inline constexpr Purpose kForClient{false, true, false};
 
-// tls.crt and tls.key exist, are whole and belong together. Each certificate in tls.crt is valid
-// at `now_ms`, and the first one has the usage.
-absl::Status CheckPair(const TlsFiles& files, Usage usage, int64_t now_ms);
-
-// Both checks above, and ca.crt vouches for tls.crt.
-absl::Status CheckChain(const TlsFiles& files, Usage usage, int64_t now_ms);
+// Judges a folder by the rules of a handshake at `now_ms`. The error is OUT_OF_RANGE if a
+// certificate has expired or is not valid yet, because time or a renewal fixes that.
+//
+// Returns for each file the time in which the folder can rely on it. A certificate outside the
+// verified chain does not count, such as a retired CA in a bundle.
+absl::StatusOr<Validities> CheckFolder(const TlsFiles& files, Purpose purpose, int64_t now_ms);
 
 }  // namespace quorum::tls

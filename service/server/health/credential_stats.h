@@ -7,14 +7,18 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
+
+#include "service/base/tls/certificate.h"
 
 namespace quorum::server {
 
 struct CredentialStats {
-  // A file holds something that the node has refused.
-  bool stale = false;
-  // By path: the earliest end of a certificate in the file, in seconds since the Unix epoch.
-  std::map<std::string, int64_t> ends;
+  // Each names a file that the node has refused, or that lacks a host, and says why.
+  std::vector<std::string> faults;
+  tls::Validities validities;
+  // Why the node has refused the credentials of callers in the last minutes.
+  std::vector<std::string> refusals;
   // By the value of their label.
   std::map<std::string, uint64_t> decisions;
   std::map<std::string, uint64_t> plaintext_calls;

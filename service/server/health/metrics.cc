@@ -450,11 +450,18 @@ uint64_t OpenFiles() {
 
 void AddCredentials(const CredentialStats& credentials, Page* page) {
   page->Gauge("quorum_credentials_stale",
-              "1 if a TLS or JWKS file holds something that this node has refused.");
-  page->Row(credentials.stale);
+              "1 if this node has refused a TLS or JWKS file, or a renewal has dropped a host.");
+  page->Row(!credentials.faults.empty());
   page->Gauge("quorum_certificate_expiry_seconds",
               "The earliest end of a certificate in use, by file, since the Unix epoch.");
-  for (const auto& [path, end] : credentials.ends) page->Row(end, {{"file", text::Escaped(path)}});
+  for (const auto& [path, validity] : credentials.validities) {
+    page->Row(validity.end_ms / 1000, {{"file", text::Escaped(path)}});
+  }
+  page->Gauge("quorum_certificate_renewal_seconds",
+              "The start of the last fifth of that certificate's lifetime, since the Unix epoch.");
+  for (const auto& [path, validity] : credentials.validities) {
+    page->Row(validity.renewal_ms() / 1000, {{"file", text::Escaped(path)}});
+  }
   page->Counter("quorum_access_decisions_total",
                 "Requests of clients, by the check of their rights.");
   for (const auto& [name, count] : credentials.decisions) page->Row(count, {{"decision", name}});

@@ -76,11 +76,18 @@ void ReportWork(const NodeStats& stats, NodeAnswer* report) {
 }
 
 void ReportCredentials(const CredentialStats& credentials, NodeAnswer* report) {
-  report->set_credentials_stale(credentials.stale);
-  for (const auto& [path, end] : credentials.ends) {
+  report->set_credentials_stale(!credentials.faults.empty());
+  for (const std::string& fault : credentials.faults) {
+    report->add_credential_faults(ReportedText(fault));
+  }
+  for (const std::string& refusal : credentials.refusals) {
+    report->add_refused_credentials(ReportedText(refusal));
+  }
+  for (const auto& [path, validity] : credentials.validities) {
     NodeAnswer::Certificate* certificate = report->add_certificates();
     certificate->set_file(ReportedText(path));
-    certificate->mutable_expire_time()->set_seconds(end);
+    certificate->mutable_start_time()->set_seconds(validity.start_ms / 1000);
+    certificate->mutable_expire_time()->set_seconds(validity.end_ms / 1000);
   }
 }
 

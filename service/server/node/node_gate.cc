@@ -18,7 +18,7 @@ std::shared_ptr<transport::Gate> MakeGate(const Front::Parts& parts) {
   const transport::SecurityConfig& config = security->config();
   auto gate = std::make_shared<transport::Gate>(
       transport::GateParts{config, parts.node.node, parts.catalog.Access(), parts.clock,
-                           [security] { return security->FirstToEnd(); },
+                           [security] { return security->Validities(); },
                            [](const std::string& line) { LOG(INFO) << line; }});
   if (config.jwt_keys_file.empty()) return gate;
   const access::JwtClaims claims{config.jwt_issuer, config.jwt_audience};
@@ -40,6 +40,7 @@ void AddCounts(const transport::Gate& gate, CredentialStats* stats) {
   for (size_t i = 0; i < state.decisions.size(); ++i) {
     stats->decisions[Name(static_cast<transport::Decision>(i))] = state.decisions.at(i).load();
   }
+  stats->refusals = state.refused_credentials.Reasons(state.clock.Now());
   stats->plaintext_calls = {{"node", state.plaintext_of_nodes.load()},
                             {"client", state.plaintext_of_clients.load()}};
 }

@@ -21,6 +21,8 @@ namespace {
 constexpr Duration kReloadPeriod = std::chrono::seconds(1);
 constexpr Duration kSessionLifeMax = std::chrono::minutes(10);
 constexpr Duration kEndWarningPeriod = std::chrono::hours(1);
+// By default each client connects again within this time.
+constexpr Duration kDroppedHostReportTime = std::chrono::hours(1);
 
 std::optional<FatalError> AsConfigError(const absl::Status& status) {
   if (status.ok()) return std::nullopt;
@@ -46,6 +48,19 @@ std::optional<FatalError> CheckWithoutTls(const ServeConfig& config, const Secur
   return std::nullopt;
 }
 
+// A supervisor does not restart a node after BAD_CONFIG, so the node waits for a certificate that
+// is out of date. It then waits through all faults, because a renewal writes one file at a time.
+absl::Status LoadOrWait(ReloadedSet<tls::TlsFiles>& set, const NodeSecurity::Pause& pause) {
+  absl::Status loaded = set.Load();
+  if (!pause || !absl::IsOutOfRange(loaded)) return loaded;
+  for (absl::Status logged; !loaded.ok(); loaded = set.Load()) {
+    LOG_IF(WARNING, std::exchange(logged, loaded) != loaded)
+        << "this node waits for a valid certificate: " << loaded.message();
+    pause(kReloadPeriod);
+  }
+  return loaded;
+}
+
 }  // namespace
 
 NodeSecurity::NodeSecurity(const ServeConfig& config, const Clock& clock)
@@ -54,6 +69,7 @@ NodeSecurity::NodeSecurity(const ServeConfig& config, const Clock& clock)
 }
 
 std::optional<FatalError> NodeSecurity::Load(const ServeConfig& config, const Clock& clock,
+                                             const Pause& pause,
                                              std::unique_ptr<NodeSecurity>* security) {
   SecurityFile noted;
   if (!config.data_dir.empty()) {
@@ -61,26 +77,26 @@ std::optional<FatalError> NodeSecurity::Load(const ServeConfig& config, const Cl
   }
   if (!config.security.has_value()) return CheckWithoutTls(config, noted);
   std::unique_ptr<NodeSecurity> made(new NodeSecurity(config, clock));
-  if (auto error = AsConfigError(made->LoadDirectories())) return error;
+  if (auto error = AsConfigError(made->LoadDirectories(pause))) return error;
   *security = std::move(made);
   return std::nullopt;
 }
 
-absl::Status NodeSecurity::LoadDirectories() {
+absl::Status NodeSecurity::LoadDirectories(const Pause& pause) {
   MutexLock lock(&mutex_);
   const std::string& own = config().tls_dir;
   node_set_.emplace(
       own, [&own] { return tls::ReadTlsDirectory(own); },
       [this](const tls::TlsFiles& files)
-          ABSL_NO_THREAD_SAFETY_ANALYSIS { return TakeNodeFiles(files); });
-  const absl::Status loaded = node_set_->Load();
+          ABSL_NO_THREAD_SAFETY_ANALYSIS { return TakeFiles(files, &node_files_); });
+  const absl::Status loaded = LoadOrWait(*node_set_, pause);
   const std::string& other = config().client_tls_dir;
   if (!loaded.ok() || other.empty()) return loaded;
   client_set_.emplace(
       other, [&other] { return tls::ReadTlsDirectory(other); },
       [this](const tls::TlsFiles& files)
-          ABSL_NO_THREAD_SAFETY_ANALYSIS { return TakeClientFiles(files); });
-  return client_set_->Load();
+          ABSL_NO_THREAD_SAFETY_ANALYSIS { return TakeFiles(files, &client_files_); });
+  return LoadOrWait(*client_set_, pause);
 }
 
 absl::Status NodeSecurity::CheckNames(const tls::TlsFiles& files) const {
@@ -97,27 +113,51 @@ absl::Status NodeSecurity::CheckNames(const tls::TlsFiles& files) const {
   return AboutFile(files.PathOf(tls::kCertificateFile), absl::InvalidArgumentError(fault));
 }
 
-absl::Status NodeSecurity::TakeNodeFiles(const tls::TlsFiles& files) {
-  absl::Status checked = tls::CheckChain(files, tls::Usage::kServer, clock_.WallTimeMs());
-  if (checked.ok()) checked = tls::CheckChain(files, tls::Usage::kClient, clock_.WallTimeMs());
-  if (checked.ok()) checked = CheckNames(files);
-  if (!checked.ok()) return checked;
-  WarnOfHabits(files, /*serves_clients=*/config().client_tls_dir.empty());
-  node_files_ = files;
-  peer_port_.Set(files);
-  if (config().DialsTls()) transport::DialPeersWithTls(files, config().peer_names);
-  Publish();
+// A node knows that clients call its advertised host and the name of all nodes. It keeps the old
+// certificate for them, while that is valid. Any other host may have been dropped on purpose.
+absl::Status NodeSecurity::CheckHosts(const tls::TlsFiles& files, const tls::TlsFiles& in_use) {
+  if (in_use.certificate.empty()) return absl::OkStatus();
+  const auto is_dropped = [&](const std::string& host) {
+    return tls::NamesHost(in_use.certificate, host) && !tls::NamesHost(files.certificate, host);
+  };
+  const std::string path = files.PathOf(tls::kCertificateFile);
+  const std::string advertised = ParseAddress(serve_.advertised_address).value_or(Address()).host;
+  for (const std::string& host : {advertised, std::string(tls::kNameOfAllNodes)}) {
+    if (!is_dropped(host) || clock_.WallTimeMs() >= Validities().at(path).end_ms) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat(text::Escaped(path), " lacks the host ", host,
+                     ", which clients call; add it, or restart the node if that is meant"));
+  }
+  const tls::Names before = tls::ParseCertificates(in_use.certificate)->front().names;
+  for (const std::vector<std::string>* hosts : {&before.dns_names, &before.ip_addresses}) {
+    for (const std::string& host : *hosts) {
+      if (!is_dropped(host)) continue;
+      LOG(WARNING) << "the new " << path << " lacks the host " << text::Shown(host);
+      dropped_hosts_[host] = clock_.Now() + kDroppedHostReportTime;
+    }
+  }
   return absl::OkStatus();
 }
 
-// The CAs of this directory vouch for clients, so they need not know its certificate.
-absl::Status NodeSecurity::TakeClientFiles(const tls::TlsFiles& files) {
-  absl::Status checked = tls::CheckPair(files, tls::Usage::kServer, clock_.WallTimeMs());
-  if (checked.ok() && !files.authorities.empty()) checked = tls::CheckAuthorities(files);
+absl::Status NodeSecurity::TakeFiles(const tls::TlsFiles& files, tls::TlsFiles* in_use) {
+  const bool of_node = in_use == &node_files_;
+  const bool serves_clients = !of_node || config().client_tls_dir.empty();
+  const absl::StatusOr<tls::Validities> validities =
+      tls::CheckFolder(files, of_node ? tls::kForNode : tls::kForClientPort, clock_.WallTimeMs());
+  absl::Status checked = validities.status();
+  if (checked.ok() && of_node) checked = CheckNames(files);
+  if (checked.ok() && serves_clients) checked = CheckHosts(files, *in_use);
   if (!checked.ok()) return checked;
-  WarnOfHabits(files, /*serves_clients=*/true);
-  client_files_ = files;
-  Publish();
+  WarnOfHabits(files, serves_clients);
+  *in_use = files;
+  if (of_node) peer_port_.Set(files);
+  if (of_node && config().DialsTls()) transport::DialPeersWithTls(files, config().peer_names);
+  tls::TlsFiles served = client_files_.certificate.empty() ? node_files_ : client_files_;
+  if (served.authorities.empty()) served.authorities = node_files_.authorities;
+  client_port_.Set(std::move(served));
+  MutexLock lock(&published_mutex_);
+  validities_.erase(files.PathOf(tls::kAuthoritiesFile));
+  for (const auto& [path, validity] : *validities) validities_[path] = validity;
   return absl::OkStatus();
 }
 
@@ -131,21 +171,27 @@ void NodeSecurity::WarnOfHabits(const tls::TlsFiles& files, bool serves_clients)
       << advertised->host << ", so clients need another server name for this node";
 }
 
-void NodeSecurity::Publish() {
-  tls::TlsFiles served = client_files_.certificate.empty() ? node_files_ : client_files_;
-  if (served.authorities.empty()) served.authorities = node_files_.authorities;
-  client_port_.Set(std::move(served));
-  std::map<std::string, tls::Validity> validities;
-  for (const tls::TlsFiles* files : {&node_files_, &client_files_}) {
-    const auto add = [&](const char* name, const std::string& pem) {
-      if (pem.empty()) return;
-      validities[files->PathOf(name)] = tls::FirstToEnd(*tls::ParseCertificates(pem));
-    };
-    add(tls::kCertificateFile, files->certificate);
-    add(tls::kAuthoritiesFile, files->authorities);
+void NodeSecurity::PublishFaults() {
+  std::vector<std::string> faults;
+  const auto add = [&faults](const auto& set) {
+    if (set.has_value() && !set->fault().ok()) faults.emplace_back(set->fault().message());
+  };
+  add(node_set_);
+  add(client_set_);
+  add(jwt_set_);
+  const tls::TlsFiles& served = client_set_.has_value() ? client_files_ : node_files_;
+  for (auto next = dropped_hosts_.begin(); next != dropped_hosts_.end();) {
+    if (clock_.Now() >= next->second || tls::NamesHost(served.certificate, next->first)) {
+      next = dropped_hosts_.erase(next);
+      continue;
+    }
+    faults.push_back(absl::StrCat(text::Escaped(served.PathOf(tls::kCertificateFile)),
+                                  " is in use, but has lost the host ", text::Shown(next->first),
+                                  ", so clients that call this host fail"));
+    ++next;
   }
   MutexLock lock(&published_mutex_);
-  validities_ = std::move(validities);
+  faults_ = std::move(faults);
 }
 
 std::optional<FatalError> NodeSecurity::Bind(NodeId node) {
@@ -174,8 +220,7 @@ void NodeSecurity::WatchJwtKeys(std::function<absl::Status(const std::string&)> 
   const absl::Status loaded = jwt_set_->Load();
   if (loaded.ok()) return;
   LOG(WARNING) << "this node refuses all JWTs until their keys are mended: " << loaded.message();
-  MutexLock published(&published_mutex_);
-  stale_ = true;
+  PublishFaults();
 }
 
 void NodeSecurity::Start() {
@@ -189,15 +234,9 @@ void NodeSecurity::Start() {
 
 MonoTime NodeSecurity::Round() {
   MutexLock lock(&mutex_);
-  bool stale = false;
-  const auto reload = [&stale](auto& set) {
-    if (!set.has_value()) return;
-    set->Round();
-    stale = stale || set->stale();
-  };
-  reload(node_set_);
-  reload(client_set_);
-  reload(jwt_set_);
+  if (node_set_.has_value()) node_set_->Round();
+  if (client_set_.has_value()) client_set_->Round();
+  if (jwt_set_.has_value()) jwt_set_->Round();
   const MonoTime now = clock_.Now();
   if (now >= end_sessions_at_) {
     end_sessions_at_ = now + std::min(kSessionLifeMax, config().connection_age);
@@ -205,15 +244,14 @@ MonoTime NodeSecurity::Round() {
     peer_port_.EndSessions();
   }
   WarnOfEnds(now);
-  MutexLock published(&published_mutex_);
-  stale_ = stale;
+  PublishFaults();
   return now + kReloadPeriod;
 }
 
 void NodeSecurity::WarnOfEnds(MonoTime now) {
   const int64_t now_ms = clock_.WallTimeMs();
   for (const auto& [path, validity] : Validities()) {
-    if (!validity.IsInLastFifth(now_ms)) continue;
+    if (!validity.IsDue(now_ms)) continue;
     const auto [warned, is_first] = warned_of_end_at_.emplace(path, now);
     if (!is_first && now < warned->second + kEndWarningPeriod) continue;
     warned->second = now;
@@ -223,31 +261,23 @@ void NodeSecurity::WarnOfEnds(MonoTime now) {
   }
 }
 
-std::map<std::string, tls::Validity> NodeSecurity::Validities() const {
+tls::Validities NodeSecurity::Validities() const {
   MutexLock lock(&published_mutex_);
   return validities_;
-}
-
-tls::Validity NodeSecurity::FirstToEnd() const {
-  MutexLock lock(&published_mutex_);
-  const auto ends_earlier = [](const auto& a, const auto& b) {
-    return a.second.end_ms < b.second.end_ms;
-  };
-  return std::min_element(validities_.begin(), validities_.end(), ends_earlier)->second;
 }
 
 CredentialStats NodeSecurity::Stats() const {
   MutexLock lock(&published_mutex_);
   CredentialStats stats;
-  stats.stale = stale_;
-  for (const auto& [path, validity] : validities_) stats.ends[path] = validity.end_ms / 1000;
+  stats.faults = faults_;
+  stats.validities = validities_;
   return stats;
 }
 
 std::optional<FatalError> CheckSecurityFiles(const ServeConfig& config) {
   const SystemClock clock;
   std::unique_ptr<NodeSecurity> security;
-  if (auto error = NodeSecurity::Load(config, clock, &security)) return error;
+  if (auto error = NodeSecurity::Load(config, clock, /*pause=*/nullptr, &security)) return error;
   if (security == nullptr || config.security->jwt_keys_file.empty()) return std::nullopt;
   const std::string& path = config.security->jwt_keys_file;
   const absl::StatusOr<std::string> keys = tls::ReadCredentialFile(path);

@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
@@ -31,10 +32,14 @@ namespace quorum::server {
 
 class NodeSecurity {
  public:
+  using Pause = std::function<void(Duration)>;
+
   // Reads and checks the files. Leaves `security` null if the node has no --tls-dir. Returns
   // BAD_CONFIG for a faulty file, and for a data directory that has run with TLS if there is none
-  // now. `config` and `clock` must outlive the result.
+  // now. With a `pause`, it waits while a certificate has expired or is not valid yet. `config` and
+  // `clock` must outlive the result.
   static std::optional<FatalError> Load(const ServeConfig& config, const Clock& clock,
+                                        const Pause& pause,
                                         std::unique_ptr<NodeSecurity>* security);
 
   // From now on the certificate must fit this node. Node 0 has no id yet. Returns BAD_CONFIG if the
@@ -57,22 +62,24 @@ class NodeSecurity {
   // file. The node then warns and counts as stale. `take` must own all that it uses.
   void WatchJwtKeys(std::function<absl::Status(const std::string&)> take);
 
-  // The validity that ends first, among all certificates and CAs in use.
-  tls::Validity FirstToEnd() const;
+  // Those of the certificates and CAs that the node depends on.
+  tls::Validities Validities() const;
   CredentialStats Stats() const;
 
  private:
   NodeSecurity(const ServeConfig& config, const Clock& clock);
 
-  absl::Status LoadDirectories();
-  absl::Status TakeNodeFiles(const tls::TlsFiles& files) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  absl::Status TakeClientFiles(const tls::TlsFiles& files) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status LoadDirectories(const Pause& pause);
+  // `in_use` is node_files_ or client_files_, and `files` replace them.
+  absl::Status TakeFiles(const tls::TlsFiles& files, tls::TlsFiles* in_use)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // For a renewal of the certificate that clients see.
+  absl::Status CheckHosts(const tls::TlsFiles& files, const tls::TlsFiles& in_use)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status CheckNames(const tls::TlsFiles& files) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void WarnOfHabits(const tls::TlsFiles& files, bool serves_clients) const;
-  // Gives the files in use to the client port, and publishes their validities.
-  void Publish() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void PublishFaults() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void WarnOfEnds(MonoTime now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  std::map<std::string, tls::Validity> Validities() const;
 
   const ServeConfig& serve_;
   const Clock& clock_;
@@ -90,14 +97,15 @@ class NodeSecurity {
   std::optional<ReloadedSet<tls::TlsFiles>> client_set_ ABSL_GUARDED_BY(mutex_);
   std::optional<ReloadedSet<std::string>> jwt_set_ ABSL_GUARDED_BY(mutex_);
   MonoTime end_sessions_at_ ABSL_GUARDED_BY(mutex_);
+  // Hosts that a renewal has dropped, each with the time until which the node reports it.
+  std::map<std::string, MonoTime> dropped_hosts_ ABSL_GUARDED_BY(mutex_);
   // By path.
   std::map<std::string, MonoTime> warned_of_end_at_ ABSL_GUARDED_BY(mutex_);
 
   // A lock of its own, so that a disk that does not answer holds up no call.
   mutable Mutex published_mutex_;
-  // By path.
-  std::map<std::string, tls::Validity> validities_ ABSL_GUARDED_BY(published_mutex_);
-  bool stale_ ABSL_GUARDED_BY(published_mutex_) = false;
+  tls::Validities validities_ ABSL_GUARDED_BY(published_mutex_);
+  std::vector<std::string> faults_ ABSL_GUARDED_BY(published_mutex_);
 
   Waker waker_;
   std::unique_ptr<LoopThread> thread_;

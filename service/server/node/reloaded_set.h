@@ -44,8 +44,8 @@ class ReloadedSet {
       return;
     }
     if (seen_.ok() && in_use_ == *seen_) {
-      LOG_IF(INFO, stale_) << name_ << " holds the files in use again";
-      stale_ = false;
+      LOG_IF(INFO, !fault_.ok()) << name_ << " holds the files in use again";
+      fault_ = absl::OkStatus();
       return;
     }
     const absl::Status taken = TakeSeen();
@@ -55,15 +55,14 @@ class ReloadedSet {
     warned_ = !taken.ok();
   }
 
-  // The files hold something that was refused.
-  bool stale() const { return stale_; }
+  // Why the content of the files was refused; OK if it is in use.
+  const absl::Status& fault() const { return fault_; }
 
  private:
   absl::Status TakeSeen() {
-    const absl::Status taken = seen_.ok() ? take_(*seen_) : seen_.status();
-    if (taken.ok()) in_use_ = *seen_;
-    stale_ = !taken.ok();
-    return taken;
+    fault_ = seen_.ok() ? take_(*seen_) : seen_.status();
+    if (fault_.ok()) in_use_ = *seen_;
+    return fault_;
   }
 
   const std::string name_;
@@ -71,7 +70,7 @@ class ReloadedSet {
   const Take take_;
   absl::StatusOr<Content> seen_;
   std::optional<Content> in_use_;
-  bool stale_ = false;
+  absl::Status fault_;
   // The caller of Load reports its error.
   bool warned_ = true;
 };

@@ -187,7 +187,10 @@ struct Server::Node {
 };
 
 std::optional<FatalError> Server::Node::OpenStore() {
-  if (auto error = NodeSecurity::Load(config, clock, &security)) return error;
+  const auto pause = [](Duration time) {
+    if (WaitForStopSignal(time)) EndOfStop();
+  };
+  if (auto error = NodeSecurity::Load(config, clock, pause, &security)) return error;
   if (security != nullptr) security->Start();
   if (!config.trace_file.empty()) {
     if (auto error = TraceFile::Open(config.trace_file, &clock, &trace)) return error;
@@ -204,10 +207,7 @@ std::optional<FatalError> Server::Node::OpenStore() {
   options.reader_threads = static_cast<int>(config.reader_threads);
   options.images.fold_memory = config.fold_memory;
   options.tuning = TuningOf(config);
-  options.obtain_node_id = [this](storage::NodeIdentity* node) {
-    const auto pause = [](Duration time) {
-      if (WaitForStopSignal(time)) EndOfStop();
-    };
+  options.obtain_node_id = [this, pause](storage::NodeIdentity* node) {
     const auto unfit = security == nullptr ? std::nullopt : security->Bind(NodeId(0));
     return unfit.has_value() ? unfit : ObtainNodeId(config.bootstrap, pause, node);
   };

@@ -48,7 +48,7 @@ Credential OnClientPort(const ServerCall& call, const SecurityConfig& config, Ri
   if (!origin.certificate.has_value()) return {Kind::kConnection, access::kAnonymous};
   const tls::Names& names = *origin.certificate;
   const absl::StatusOr<std::string> principal =
-      access::PrincipalOfCertificate(names.uris, names.common_name, names.dns_names);
+      access::PrincipalOfCertificate(names.uris, names.common_names, names.dns_names);
   if (!principal.ok()) return {Kind::kFaulty, std::string(principal.status().message())};
   return {Kind::kConnection, *principal};
 }

@@ -41,7 +41,7 @@ std::optional<Role> LeastRole(const Need& need) {
 }
 
 // Continues a sentence that begins with the principal.
-std::string ExplainLack(const std::string& principal, const Need& need) {
+std::string ExplainLack(const Need& need) {
   const std::optional<Role> role = LeastRole(need);
   if (!role.has_value()) {
     return "may not make this call: it is only for nodes, on the port of --peer-listen-address";
@@ -55,8 +55,8 @@ std::string ExplainLack(const std::string& principal, const Need& need) {
   if (need.right == Right::kAnyGrant || need.right == Right::kDescribe) {
     lack = need.topic.has_value() ? "has no role on " + *need.topic : "has no grant";
   }
-  return absl::StrCat(lack, ": an administrator can run `quorumctl access grant ", principal, " ",
-                      name, on_topic ? " " + need.topic.value_or("TOPIC") : "", "`");
+  // Only quorumctl composes the command, because it quotes the names for a shell.
+  return absl::StrCat(lack, ": ask an administrator to grant the role ", name);
 }
 
 }  // namespace
@@ -93,7 +93,7 @@ CallError DenialOf(const std::string& principal, bool has_a_grant, const Need& n
                              "has no grant: send the credentials of a principal with the role ",
                              RoleFor(need)))
           : CallError(v1::ERROR_REASON_ACCESS_DENIED,
-                      absl::StrCat(principal, " ", ExplainLack(principal, need)));
+                      absl::StrCat(principal, " ", ExplainLack(need)));
   error.With("principal", principal).With("role", RoleFor(need)).Refused();
   if (need.topic.has_value()) error.With("topic", *need.topic);
   return error;

@@ -23,6 +23,7 @@
 #include "service/transport/common/security_config.h"
 #include "service/transport/gate/audit_log.h"
 #include "service/transport/gate/quota_ledger.h"
+#include "service/transport/gate/recent_refusals.h"
 
 namespace quorum::transport {
 
@@ -32,8 +33,8 @@ struct GateParts {
   NodeId node;
   const access::CurrentTable& tables;
   const Clock& clock;
-  // The validity that ends first among the node's certificates.
-  std::function<tls::Validity()> first_to_end;
+  // Those of the node's own certificates.
+  std::function<tls::Validities()> validities;
   std::function<void(const std::string&)> write_audit_line;
 };
 
@@ -56,6 +57,7 @@ class GateState : public GateParts {
 
   AuditLog audit;
   QuotaLedger quotas;
+  RecentRefusals refused_credentials;
   // By Decision.
   std::array<std::atomic<uint64_t>, 3> decisions{};
   // Each request of a stream counts, because a node may keep one stream for hours.

@@ -81,7 +81,7 @@ std::optional<CallError> JudgedCaller::Admit() {
   if (is_node()) principal_ = access::kNode;
   if (const auto& names = call_.origin().certificate;
       names.has_value() && credential_.kind == Credential::Kind::kStranger) {
-    principal_ = access::PrincipalOfCertificate(names->uris, names->common_name, names->dns_names)
+    principal_ = access::PrincipalOfCertificate(names->uris, names->common_names, names->dns_names)
                      .value_or(access::kAnonymous);
   }
   if (auto error = Check()) return error;
@@ -171,6 +171,9 @@ std::optional<CallError> JudgedCaller::CheckIdentity() {
         .Refused();
   }
   unnamed_ = unnamed_ || !admitted_;
+  if (credential_.kind == Credential::Kind::kFaulty) {
+    gate_.refused_credentials.Note(credential_.text, gate_.clock.Now());
+  }
   if (absl::IsUnavailable(identity.status())) return Postpone();
   if (identity.ok() && unnamed_) {
     waived_ = true;
@@ -319,9 +322,17 @@ void JudgedCaller::Describe(v1::DescribeCallerResponse* response) const {
   response->set_principal(principal_);
   response->set_tls_mode(Name(gate_.config.tls_mode));
   response->set_access_mode(Name(gate_.config.access));
-  const tls::Validity validity = gate_.first_to_end();
-  *response->mutable_certificate_start_time() = TimestampAt(validity.start_ms);
-  *response->mutable_certificate_expire_time() = TimestampAt(validity.end_ms);
+  std::optional<tls::Validity> first;
+  int64_t due_ms = INT64_MAX;
+  for (const auto& [path, validity] : gate_.validities()) {
+    if (!first.has_value() || validity.end_ms < first->end_ms) first = validity;
+    if (validity.IsDue(gate_.clock.WallTimeMs())) due_ms = std::min(due_ms, validity.end_ms);
+  }
+  if (first.has_value()) {
+    *response->mutable_certificate_start_time() = TimestampAt(first->start_ms);
+    *response->mutable_certificate_expire_time() = TimestampAt(first->end_ms);
+  }
+  if (due_ms != INT64_MAX) *response->mutable_due_certificate_expire_time() = TimestampAt(due_ms);
   MutexLock lock(&mutex_);
   if (expires_ms_.has_value()) *response->mutable_token_expire_time() = TimestampAt(*expires_ms_);
   const std::shared_ptr<const access::Table> table = gate_.tables.Get();

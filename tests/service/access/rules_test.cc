@@ -21,7 +21,7 @@ using testing::Not;
 
 std::string NameCertificate(const std::vector<std::string>& uris, const std::string& common_name,
                             const std::vector<std::string>& dns_names) {
-  const auto principal = PrincipalOfCertificate(uris, common_name, dns_names);
+  const auto principal = PrincipalOfCertificate(uris, {common_name}, dns_names);
   EXPECT_TRUE(principal.ok() || absl::IsUnauthenticated(principal.status()));
   return principal.value_or("refused");
 }
@@ -44,6 +44,27 @@ TEST(PrincipalTest, AnUnfitNameIsRefusedAndNeverFallsBackToTheNext) {
     EXPECT_EQ(NameCertificate({}, name, {"a"}), "refused");
     EXPECT_EQ(NameCertificate({}, "", {name, "a"}), "refused");
   }
+}
+
+TEST(PrincipalTest, SeveralCommonNamesAreRefusedWhereTheyDecide) {
+  const std::vector<std::string> dns = {"a"};
+  const std::vector<std::string> names = {"Users", "billing"};
+  EXPECT_THAT(std::string(PrincipalOfCertificate({}, names, dns).status().message()),
+              HasSubstr("several common names ('Users', 'billing')"));
+  EXPECT_FALSE(PrincipalOfCertificate({}, {"", "billing"}, dns).ok());
+  EXPECT_EQ(PrincipalOfCertificate({"urn:a"}, names, dns).value_or(""), "uri:urn:a");
+  EXPECT_EQ(PrincipalOfCertificate({}, {}, dns).value_or(""), "dns:a");
+}
+
+TEST(PrincipalTest, AGrantCanNameEachCallerAlone) {
+  EXPECT_EQ(NameCertificate({}, "*.shop", {}), "cn:\\x2a.shop");
+  for (const char* name : {"*", "a*", "a*b", "*.shop"}) {
+    const std::string principal = MakePrincipal(kJwtKind, name).value_or("");
+    EXPECT_EQ(FindPrincipalPatternFault(principal), "") << name;
+    EXPECT_TRUE(MatchesPrincipal("jwt:*", principal)) << name;
+    EXPECT_FALSE(MatchesPrincipal(principal, "jwt:ab")) << name;
+  }
+  EXPECT_EQ(NameCertificate({}, "\\x2a.shop", {}), "refused");
 }
 
 TEST(PrincipalTest, OnlyCallersArePrincipals) {

@@ -24,7 +24,8 @@ TEST(NodeReportTest, AddsUpTheShardsAndKeepsItsTextsUtf8) {
   stats.shards = {&shard, &shard};
   stats.why_not_ready = "first\nsecond \xff\n";
   stats.reachable = {{NodeId(2), true}, {NodeId(3), false}};
-  stats.credentials.emplace().ends["/\xff/tls.crt"] = 17;
+  stats.credentials.emplace().validities["/\xff/tls.crt"] = {5'000, 17'000};
+  stats.credentials->faults = {"/\xff/tls.key is empty"};
   const v1::DescribeNodeResponse report = NodeReport(stats);
   EXPECT_EQ(report.appended_record_count(), 10u);
   EXPECT_EQ(report.leaderless_replica_count(), 2u);
@@ -32,6 +33,8 @@ TEST(NodeReportTest, AddsUpTheShardsAndKeepsItsTextsUtf8) {
   ASSERT_EQ(report.peers_size(), 2);
   EXPECT_FALSE(report.peers(1).reached());
   EXPECT_EQ(report.certificates(0).expire_time().seconds(), 17);
+  EXPECT_EQ(report.certificates(0).start_time().seconds(), 5);
+  EXPECT_TRUE(report.credentials_stale());
   EXPECT_TRUE(v1::DescribeNodeResponse().ParseFromString(report.SerializeAsString()));
   const auto details = NodeDetails(stats, {{"data-dir", "\xff"}}, {"\xff"});
   EXPECT_TRUE(text::IsUtf8(details.flags().at("data-dir") + details.warnings(0)));

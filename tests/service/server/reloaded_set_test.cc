@@ -34,7 +34,7 @@ TEST_F(ReloadedSetTest, AContentCountsOnceWhenItWasReadTwice) {
   Rounds(1);
   on_disk_ = absl::NotFoundError("missing");
   Rounds(1);
-  EXPECT_FALSE(set_.stale());
+  EXPECT_TRUE(set_.fault().ok());
   on_disk_ = "second ";
   Rounds(1);
   EXPECT_EQ(taken_, "first ");
@@ -47,10 +47,10 @@ TEST_F(ReloadedSetTest, AContentCountsOnceWhenItWasReadTwice) {
 TEST_F(ReloadedSetTest, AFaultIsStaleUntilTheOldContentReturns) {
   on_disk_ = absl::NotFoundError("missing");
   Rounds(2);
-  EXPECT_TRUE(set_.stale());
+  EXPECT_FALSE(set_.fault().ok());
   on_disk_ = "first ";
   Rounds(2);
-  EXPECT_FALSE(set_.stale());
+  EXPECT_TRUE(set_.fault().ok());
   EXPECT_EQ(taken_, "first ");
 }
 
@@ -58,10 +58,10 @@ TEST_F(ReloadedSetTest, ARefusedContentIsTakenWhenItBecomesValid) {
   on_disk_ = "early ";
   refuses_ = true;
   Rounds(5);
-  EXPECT_TRUE(set_.stale());
+  EXPECT_FALSE(set_.fault().ok());
   refuses_ = false;
   Rounds(1);
-  EXPECT_FALSE(set_.stale());
+  EXPECT_TRUE(set_.fault().ok());
   EXPECT_EQ(taken_, "first early ");
 }
 

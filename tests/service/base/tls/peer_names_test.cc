@@ -10,7 +10,7 @@
 namespace quorum::tls {
 namespace {
 
-Names WithUri(const std::string& uri) { return {"", {uri}, {}, {}}; }
+Names WithUri(const std::string& uri) { return {{}, {uri}, {}, {}}; }
 
 TEST(PeerNamesTest, ANameWithAnIdFitsOnlyThatNode) {
   const auto right = PeerNames::DefaultOf("demo").Match(WithUri("urn:quorum:demo:node:12"));
@@ -35,11 +35,11 @@ TEST(PeerNamesTest, AnIdHasOneSpelling) {
 
 TEST(PeerNamesTest, NamesAreComparedAsBytes) {
   const PeerNames names = *PeerNames::Parse("*.svc,n{id}.example");
-  EXPECT_TRUE(names.Match({"", {}, {"*.svc"}, {}}));
-  EXPECT_TRUE(names.Match({"", {}, {"other", "n3.example"}, {}})->Fits(NodeId(3)));
-  EXPECT_FALSE(names.Match({"", {}, {"a.svc", "N3.example", "n3.example.org"}, {}}));
+  EXPECT_TRUE(names.Match({{}, {}, {"*.svc"}, {}}));
+  EXPECT_TRUE(names.Match({{}, {}, {"other", "n3.example"}, {}})->Fits(NodeId(3)));
+  EXPECT_FALSE(names.Match({{}, {}, {"a.svc", "N3.example", "n3.example.org"}, {}}));
   EXPECT_FALSE(names.Match(WithUri(std::string("n3.example\0.org", 15))));
-  EXPECT_FALSE(names.Match({"n3.example", {}, {}, {"*.svc"}}));
+  EXPECT_FALSE(names.Match({{"n3.example"}, {}, {}, {"*.svc"}}));
 }
 
 TEST(PeerNamesTest, AClusterIdCannotPoseAsPartOfAnotherName) {

@@ -222,6 +222,17 @@ TEST_F(GateTest, TheLedgerForgetsOnlyIdlePrincipals) {
   EXPECT_GT(ledger.Wait("indebted", Meter::kWrites, 1, clock_.Now()), seconds(90));
 }
 
+TEST(RecentRefusalsTest, KeepsTheLatestFewForTenMinutes) {
+  RecentRefusals refusals;
+  MonoTime now;
+  for (const char* reason : {"a", "b", "c", "d", "e", "a", "f"}) {
+    now += std::chrono::seconds(1);
+    refusals.Note(reason, now);
+  }
+  EXPECT_EQ(refusals.Reasons(now), (std::vector<std::string>{"a", "c", "d", "e", "f"}));
+  EXPECT_EQ(refusals.Reasons(now + std::chrono::seconds(599)), std::vector<std::string>{"f"});
+}
+
 TEST_F(GateTest, EqualRefusalsMakeOneLineInTenSeconds) {
   for (int i = 0; i < 35; ++i) {
     if (i < 15) gate_.audit.NoteRefusal(Refusal("two\nlines", /*port=*/i));
