@@ -256,17 +256,25 @@ tests:
     input_series:
       - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="bad"}', values: 604799+0x40}
       - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="good"}', values: 605700+0x40}
+      - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="new-day"}', values: 86400+0x40}
+      - {series: 'quorum_certificate_renewal_seconds{job="quorum",instance="new-day"}', values: 69120+0x40}
+      - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="old-year"}', values: 6307200+0x40}
+      - {series: 'quorum_certificate_renewal_seconds{job="quorum",instance="old-year"}', values: 0+0x40}
     promql_expr_test:
       - {eval_time: 14m, expr: &CertificateEndsSoon 'count by (job, instance) (ALERTS{alertname="QuorumCertificateEndsSoon",alertstate="firing"})'}
-      - {eval_time: 15m, expr: *CertificateEndsSoon, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+      - {eval_time: 15m, expr: *CertificateEndsSoon, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}, {labels: '{job="quorum",instance="old-year"}', value: 1}]}
   - name: QuorumCertificateEnds
     interval: 1m
     input_series:
       - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="bad"}', values: 172799+0x40}
       - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="good"}', values: 172860+0x40}
+      - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="new-day"}', values: 86400+0x40}
+      - {series: 'quorum_certificate_renewal_seconds{job="quorum",instance="new-day"}', values: 69120+0x40}
+      - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="old-day"}', values: 17280+0x40}
+      - {series: 'quorum_certificate_renewal_seconds{job="quorum",instance="old-day"}', values: 0+0x40}
     promql_expr_test:
       - {eval_time: 0m, expr: &CertificateEnds 'count by (job, instance) (ALERTS{alertname="QuorumCertificateEnds",alertstate="firing"})'}
-      - {eval_time: 1m, expr: *CertificateEnds, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+      - {eval_time: 1m, expr: *CertificateEnds, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}, {labels: '{job="quorum",instance="old-day"}', value: 1}]}
   - name: QuorumCredentialsStale
     interval: 1m
     input_series:

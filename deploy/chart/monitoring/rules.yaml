@@ -244,14 +244,21 @@ groups:
   - name: quorum-security
     rules:
       - alert: QuorumCertificateEndsSoon
-        expr: quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time() < 7 * 86400
+        # The second half is for nodes of 0.2.0, which do not say when a renewal is due.
+        expr: |-
+          (quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time()
+            and quorum_certificate_renewal_seconds{job=~".*quorum.*"} <= time())
+          or (quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time() < 7 * 86400
+            unless quorum_certificate_renewal_seconds{job=~".*quorum.*"})
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.file }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}."
           runbook: docs/operations/troubleshooting.md, "A certificate ends"
       - alert: QuorumCertificateEnds
-        expr: quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time() < 2 * 86400
+        expr: |-
+          quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time() < 2 * 86400
+          unless quorum_certificate_renewal_seconds{job=~".*quorum.*"} > time()
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -262,7 +269,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has refused new TLS or JWKS files, and uses the old ones."
+          summary: "{{ $labels.instance }} has refused new TLS or JWKS files, or its new certificate lacks a host."
           runbook: docs/operations/troubleshooting.md, "New credentials are not used"
       - alert: QuorumCallsDenied
         expr: rate(quorum_access_decisions_total{job=~".*quorum.*", decision="deny"}[5m]) > 1
