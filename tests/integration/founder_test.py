@@ -56,6 +56,15 @@ class FounderTest(ProgramsTest):
         self.addCleanup(released.set)
         self.api.after = lambda seen: seen == method and released.wait()
 
+    def test_the_apiserver_may_have_a_numeric_ipv6_address(self) -> None:
+        try:
+            self.api = MockApiserver(f"{self.folder}/six", "::1", host="::1")
+        except OSError:
+            self.skipTest("this machine has no IPv6")
+        self.addCleanup(self.api.close)
+        self.expect_end(self.format(1), FOUNDS)
+        self.assertIn(MARK, self.api.objects)
+
     def test_life_of_a_cluster(self) -> None:
         founder = self.format(1, WITNESSES)
         founder.await_log("the witness 127.0.0.2:7201")

@@ -3,6 +3,7 @@
 import http.server
 import json
 import os
+import socket
 import ssl
 import subprocess
 import threading
@@ -43,6 +44,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def _decide(self, posted: Any) -> tuple[int, Any]:
         api = self.server
+        if self.headers["Host"] != api.authority:
+            return 400, {"message": "malformed Host header"}
         if self.headers["Authorization"] != f"Bearer {api.token}":
             return 401, {"message": "Unauthorized"}
         if self.command in api.forbidden:
@@ -63,8 +66,11 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 class MockApiserver(http.server.ThreadingHTTPServer):
     """Fills `account` with the files of a service account."""
 
-    def __init__(self, account: str, certified_address: str = "127.0.0.1") -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
+    def __init__(self, account: str, certified_address: str = "127.0.0.1",
+                 host: str = "127.0.0.1") -> None:
+        self.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        super().__init__((host, 0), _Handler)
+        self.authority = (f"[{host}]" if ":" in host else host) + f":{self.server_port}"
         self.account = account
         self.objects: dict[str, Any] = {}
         # The methods of all requests, and the methods that get 403.
@@ -88,8 +94,7 @@ class MockApiserver(http.server.ThreadingHTTPServer):
             stream.write(text)
 
     def flags(self) -> list[str]:
-        url = f"https://127.0.0.1:{self.server_port}"
-        return [f"--kube-api={url}", f"--kube-account-dir={self.account}"]
+        return [f"--kube-api=https://{self.authority}", f"--kube-account-dir={self.account}"]
 
     def close(self) -> None:
         self.shutdown()
