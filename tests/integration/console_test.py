@@ -269,7 +269,8 @@ class ConsoleTest(QuorumctlCase):
         self.see("#owners", f"^Owners of orders billing .* {re.escape(MARKUP)} worker:80 0–3 ")
 
     def test_08_a_slow_disk_and_a_certificate_that_ends_tomorrow(self) -> None:
-        copy_files(self.cluster.authority.issue_node(3, (-DAY, DAY)), self.cluster.tls_dirs[3])
+        due = self.cluster.authority.issue_node(3, (-5 * DAY, DAY))
+        copy_files(due, self.cluster.tls_dirs[3])
         self.cluster.slow_file(2).with_suffix(".new").write_text("300")
         self.cluster.slow_file(2).with_suffix(".new").rename(self.cluster.slow_file(2))
         self.addCleanup(self.cluster.slow_file(2).unlink)

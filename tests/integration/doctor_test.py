@@ -231,7 +231,7 @@ class SecuredTest(DoctorCase):
         bench.wait(PATIENCE)
 
     def give_certificate(self, node: int, seconds: int) -> None:
-        issued = Path(self.cluster.authority.issue_node(node, (-DAY, seconds)))
+        issued = Path(self.cluster.authority.issue_node(node, (-5 * DAY, seconds)))
         for name in ("tls.key", "tls.crt"):
             replace_file(f"{self.cluster.tls_dirs[node]}/{name}", (issued / name).read_bytes())
 

@@ -221,7 +221,7 @@ class MonitoringTest(unittest.TestCase):
                          {f"node3 {self.cluster.tls_dirs[3]}/tls.crt"})
 
     def give_certificate(self, node: int, seconds: int) -> None:
-        issued = Path(self.cluster.authority.issue_node(node, (-DAY, seconds)))
+        issued = Path(self.cluster.authority.issue_node(node, (-5 * DAY, seconds)))
         for name in ("tls.key", "tls.crt"):
             replace_file(f"{self.cluster.tls_dirs[node]}/{name}", (issued / name).read_bytes())
 

@@ -236,7 +236,7 @@ class RightsTest(unittest.TestCase):
         outcome = call(self.channel("write"), "Append", **record("other"))
         self.assertEqual(outcome.metadata, {"outcome": "refused", "principal": "jwt:write",
                                             "role": "write", "topic": "other"})
-        self.assertIn("quorumctl access grant jwt:write write other", outcome.message)
+        self.assertIn("jwt:write lacks the role write on other", outcome.message)
         caller = must(self.channel("write"), "DescribeCaller")
         self.assertEqual((caller.principal, caller.tls_mode, caller.access_mode, caller.node_id),
                          ("jwt:write", "all", "enforce", self.away))

@@ -17,7 +17,7 @@ from pathlib import Path
 import case_report
 import generated_stubs
 import grpc
-from local_cluster import CLUSTER_ID, WAIT_SECONDS, LocalCluster, free_port, wait_until
+from local_cluster import CLUSTER_ID, LocalCluster, free_port, wait_until
 from secure_cluster import BOTH_USAGES, DAY, HOSTS, Authority, SecureCluster, node_uri
 from tcp_proxy import Proxy
 from tls_support import (PATIENT, Files, Load, append, await_log, client_context, connect,
@@ -246,7 +246,7 @@ class RotationTest(ClusterTest):
                 copy_files(cluster.authority.issue_node(node, (-2 * DAY, -DAY)), directory)
             shutil.rmtree(cluster.authority.folder)
             cluster.start_node(1)
-            self.assertEqual(cluster.processes.pop(1).wait(WAIT_SECONDS), 2)
+            await_log(cluster, 1, "waits for a valid certificate")
             new = Authority(f"{self.folder}/new")
             cluster.trusted, cluster.admin_dir = new.root, new.issue("admin")
             for node, directory in cluster.tls_dirs.items():
