@@ -33,23 +33,32 @@ def has_case(path, name):
                for pattern in (case, reported))
 
 
+def bullets(text):
+    return [part for part in re.split(r"\n(?=\* |\n)", text) if part.startswith("* ")]
+
+
 def promises():
-    """The bullets of guarantees.md, except those in the section about what is not promised."""
-    text = read("docs/guarantees.md").split("\n## Not promised")[0]
-    paragraphs = re.split(r"\n(?=\* |\n)", text)
-    return [paragraph for paragraph in paragraphs if paragraph.startswith("* ")]
+    """Yields a folder and a bullet: all of SECURITY.md, and the promises of guarantees.md."""
+    for bullet in bullets(read("docs/guarantees.md").split("\n## Not promised")[0]):
+        yield "docs", bullet
+    for bullet in bullets(read("SECURITY.md")):
+        yield ".", bullet
+
+
+def named_tests(promise):
+    return [link for link in LINK.findall(promise) if not link[1].endswith(".md")]
 
 
 class GuaranteesTest(unittest.TestCase):
     def test_every_promise_names_a_test(self):
-        self.assertGreater(len(promises()), 20)
-        for promise in promises():
-            self.assertTrue(LINK.search(promise), promise)
+        self.assertGreater(len(list(promises())), 20)
+        for _, promise in promises():
+            self.assertTrue(named_tests(promise), promise)
 
     def test_every_named_test_exists(self):
-        for promise in promises():
-            for words, target in LINK.findall(promise):
-                path = os.path.normpath(os.path.join("docs", target))
+        for folder, promise in promises():
+            for words, target in named_tests(promise):
+                path = os.path.normpath(os.path.join(folder, target))
                 name, case = words.split()
                 if name != "simulator":
                     self.assertEqual(name, os.path.splitext(os.path.basename(path))[0], words)
@@ -262,7 +271,7 @@ class ErrorsTest(unittest.TestCase):
         schema = read("proto/quorum/v1/error.proto").split("enum ErrorReason {")[1]
         wanted = {}
         for comment, reason in re.findall(
-            r"((?:  // .*\n)+)  ERROR_REASON_(\w+) = [1-9]\d*;", schema
+            r"((?:  //.*\n)+)  ERROR_REASON_(\w+) = [1-9]\d*;", schema
         ):
             wanted[reason] = set(re.findall(r"[A-Z_]{5,}", comment.split(":")[0])) & CODES
         rows = re.findall(r"^\| ([A-Z_]+) \| ([A-Z_, ]+) \|", read("docs/api.md"), re.MULTILINE)
