@@ -72,6 +72,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   if (hosted.points().Newest() != nullptr) {
     description.log_bytes = hosted.log.derived.BytesAbove(hosted.points().start().state.get());
   }
+  description.log_time_ms = hosted.log.derived.producers().timestamp_ms();
   description.promised_end = replica.election().promised_end;
   description.alarm = agenda_.Alarms(hosted.id);
   plans_.Describe(hosted, &description);

@@ -13,6 +13,7 @@
 #include "service/base/overloaded.h"
 #include "service/base/plant.h"
 #include "service/raft/first_election.h"
+#include "service/shard/peers/agreement.h"
 
 namespace quorum::shard {
 namespace {
@@ -151,6 +152,9 @@ void Router::Run(HostedReplica& hosted, StepWanted* wanted) {
 
 void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const StepInput& input) {
   using Outcome = AppendResult::Outcome;
+  const auto time_ms = [&](bool starts_epoch) {
+    return TimeOfBatch(context_, leader_sessions_, links_.vote_clocks(), hosted, starts_epoch);
+  };
   std::visit(
       Overloaded{
           [&](const raft::PersistElection& e) {
@@ -161,8 +165,12 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, const S
             writer_.TouchElection(hosted.id);
             if (!Planted(Plant::kVoteLeavesBeforeSync)) hosted.election_write = writer_.number();
           },
-          [&](const raft::AppendClientBatch& e) { log_.Append(hosted, e, input.draft); },
-          [&](const raft::AppendControlBatch& e) { log_.Append(hosted, e); },
+          [&](const raft::AppendClientBatch& e) {
+            log_.Append(hosted, e, time_ms(false), input.draft);
+          },
+          [&](const raft::AppendControlBatch& e) {
+            log_.Append(hosted, e, time_ms(e.starts_epoch));
+          },
           [&](const raft::AppendFetchedBatches& e) { log_.Append(hosted, e, *input.fetched); },
           [&](const raft::TruncateTo& e) {
             if (!log_.TruncateTo(hosted, e.end, input.border)) cut_inside_batch_ = true;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "gtest/gtest.h"
@@ -334,6 +335,83 @@ TEST_F(Retention, C172_TheClockOfAnObserverDoesNotCount) {
   for (const int32_t node : {1, kObserver}) cluster_->SetClockError(node, kYear);
   Wait(3 * kMinute);
   EXPECT_FALSE(Read(1, first).below_log_start);
+}
+
+class LogTime : public Retention {
+ protected:
+  LogTime() {
+    Begin(Kind::kNone);
+    Put("first", "value");
+    began_ms_ = Describe(1).log_time_ms;
+    Wait(kHour);
+  }
+
+  // Whole hours since the first record, by the timestamps of the last batch.
+  int64_t Hours() {
+    const int32_t leader = Leader();
+    const RecordBatch last = Read(leader, End(leader) + -1).batches.at(0);
+    EXPECT_EQ(last.max_timestamp_ms(), last.base_timestamp_ms());
+    EXPECT_EQ(Describe(leader).log_time_ms, last.base_timestamp_ms());
+    return (last.base_timestamp_ms() - began_ms_) / (kHour / Ms(1));
+  }
+  int64_t HoursOfNewRecord() {
+    Put("key", "value");
+    return Hours();
+  }
+
+  static constexpr Duration kHour = 60 * kMinute;
+  int64_t began_ms_ = 0;
+};
+
+TEST_F(LogTime, C172_ALeaderThatIsAheadTakesTheTimeOfItsFollowers) {
+  cluster_->SetClockError(1, kYear);
+  EXPECT_EQ(HoursOfNewRecord(), 1);
+  Wait(kHour);
+  EXPECT_EQ(HoursOfNewRecord(), 2);
+}
+
+TEST_F(LogTime, C172_ANewLeaderThatIsAheadKnowsItBeforeTheFirstFetch) {
+  cluster_->SetClockError(3, kYear);
+  // One voter is enough for the election, and the answers of the other one are lost.
+  cluster_->SetTap([](const LaneRequest& request, LaneResponse* response) {
+    return !std::holds_alternative<VoteBatch>(request.body) || response->responder.key != Key(2);
+  });
+  ASSERT_TRUE(
+      cluster_->shard(1).Post(ResignCall{kLog, Key(3), [](raft::RaftError, LeaderHint) {}}));
+  ASSERT_TRUE(Until([&] { return Replica(3).role() == raft::RoleKind::kLeader; }));
+  ASSERT_FALSE(Replica(3).is_ready_leader());
+  EXPECT_EQ(Await(Post<AppendResult>(3, AppendOf("early", "value"))).outcome,
+            AppendResult::Outcome::kCommitted);
+  EXPECT_EQ(Hours(), 1);
+}
+
+TEST_F(LogTime, C172_AnElectionByVotersThatNameNoClockKeepsTheTime) {
+  cluster_->SetClockError(3, kYear);
+  cluster_->SetTap([](const LaneRequest&, LaneResponse* response) {
+    response->wall_time_ms.reset();
+    return true;
+  });
+  HandOver(3);
+  Wait(Ms(100));
+  EXPECT_EQ(Hours(), 0);
+  EXPECT_EQ(HoursOfNewRecord(), 1);
+}
+
+TEST_F(LogTime, C172_OneFollowerDoesNotOutvoteTheLeader) {
+  cluster_->SetClockError(2, -kHour);
+  cluster_->SetClockError(3, kYear);
+  Wait(kMinute);
+  EXPECT_EQ(HoursOfNewRecord(), 1);
+  cluster_->Stop(3);
+  Wait(kHour);
+  EXPECT_EQ(HoursOfNewRecord(), 2);
+}
+
+TEST_F(LogTime, C172_TheTimeNeverFalls) {
+  EXPECT_EQ(HoursOfNewRecord(), 1);
+  for (const int32_t node : {2, 3}) cluster_->SetClockError(node, -kYear);
+  Wait(kMinute);
+  EXPECT_EQ(HoursOfNewRecord(), 1);
 }
 
 TEST_F(Retention, SettingsThatMayBeOutOfDateDeleteNothing) {

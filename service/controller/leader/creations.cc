@@ -160,7 +160,7 @@ void Creations::Mark() {
   if (builder.record_count() == 0) return;
   shard::AppendCall call;
   call.partition = kMetadataPartition;
-  call.draft = builder.Finish(loop_.seams.clock.WallTimeMs());
+  call.draft = builder.Finish(0);
   call.leader_epoch = follower_.lead_epoch();
   marking_ = loop_.Ask(std::move(call), [this](const shard::AppendResult&) { marking_ = false; });
 }

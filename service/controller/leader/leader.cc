@@ -47,7 +47,7 @@ void CatalogLeader::Append(const std::vector<RecordFields>& records) {
   for (const RecordFields& record : records) builder.Add(record);
   shard::AppendCall call;
   call.partition = kMetadataPartition;
-  call.draft = builder.Finish(loop_.seams.clock.WallTimeMs());
+  call.draft = builder.Finish(0);
   call.leader_epoch = follower_.lead_epoch();
   const auto appended = [this](const shard::AppendResult& result) { OnAppended(result); };
   if (!loop_.Ask(std::move(call), appended)) {

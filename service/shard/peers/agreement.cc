@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
 #include <map>
 #include <optional>
 #include <string>
@@ -59,6 +60,25 @@ int64_t ToMs(Duration time) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
 }
 
+std::optional<ClockReading> FetchClock(const LeaderSessions& sessions, const HostedReplica& hosted,
+                                       const ReplicaKey& voter) {
+  const LeaderSession* session = sessions.FindFollower(voter, hosted.lane);
+  if (session == nullptr || !session->wall_time_ms().has_value()) return std::nullopt;
+  return ClockReading{*session->wall_time_ms(), session->executed_at()};
+}
+
+// Returns the present time of that clock. Absent if the reading is too old.
+std::optional<int64_t> ClockNow(const ShardContext& context,
+                                const std::optional<ClockReading>& reading) {
+  // A peer may name any number, so it is checked before anything is added to it.
+  if (!reading.has_value() || reading->wall_time_ms < 0 || reading->wall_time_ms >> 62 != 0) {
+    return std::nullopt;
+  }
+  const Duration age = context.now - reading->at;
+  if (age > context.config.snapshots.clock_age_max) return std::nullopt;
+  return reading->wall_time_ms + ToMs(age);
+}
+
 }  // namespace
 
 Offset AgreedPoint(const HostedReplica& hosted) {
@@ -108,22 +128,16 @@ Tally TallyImages(const HostedReplica& hosted, const ImageId& offered,
 
 std::optional<AgreedTime> AgreeOnTime(const ShardContext& context, const LeaderSessions& sessions,
                                       const HostedReplica& hosted) {
-  const SnapshotConfig& config = context.config.snapshots;
   const int64_t own = context.seams.clock.WallTimeMs();
   if (own < 0) return std::nullopt;
   if (Planted(Plant::kRetentionTrustsOneClock)) return AgreedTime{own, own};
-  const int64_t skew = ToMs(config.clock_skew_max);
+  const int64_t skew = ToMs(context.config.snapshots.clock_skew_max);
   const VoterSet& voters = hosted.replica.voters().Latest();
   std::vector<int64_t> clocks = {own};
   for (const Voter& voter : voters) {
-    const LeaderSession* session = sessions.FindFollower(voter.key, hosted.lane);
-    if (voter.key == context.config.self || session == nullptr) continue;
-    const Duration age = context.now - session->executed_at();
-    const int64_t named = session->wall_time_ms().value_or(-1);
-    // A peer may name any number, so it is compared before anything is added to it.
-    const int64_t own_then = own - ToMs(age);
-    if (named < 0 || age > config.clock_age_max) continue;
-    if (named >= own_then - skew && named <= own_then + skew) clocks.push_back(named + ToMs(age));
+    if (voter.key == context.config.self) continue;
+    const std::optional<int64_t> clock = ClockNow(context, FetchClock(sessions, hosted, voter.key));
+    if (clock.has_value() && std::abs(*clock - own) <= skew) clocks.push_back(*clock);
   }
   const size_t majority = voters.Majority();
   if (clocks.size() < majority) return std::nullopt;
@@ -131,6 +145,36 @@ std::optional<AgreedTime> AgreeOnTime(const ShardContext& context, const LeaderS
   // A reading of another node is late by the time of its way, so a point never gets an earlier time
   // than the leader's own.
   return AgreedTime{clocks[clocks.size() - majority], std::max(own, clocks[majority - 1])};
+}
+
+int64_t TimeOfBatch(const ShardContext& context, const LeaderSessions& sessions,
+                    const VoteClocks& votes, const HostedReplica& hosted, bool starts_epoch) {
+  const int64_t own = context.seams.clock.WallTimeMs();
+  const int64_t skew = ToMs(context.config.snapshots.clock_skew_max);
+  const VoterSet& voters = hosted.replica.voters().Latest();
+  std::vector<int64_t> behind;
+  size_t unheard = 0;
+  for (const Voter& voter : voters) {
+    if (voter.key == context.config.self) continue;
+    std::optional<ClockReading> reading = FetchClock(sessions, hosted, voter.key);
+    const auto vote = votes.find(voter.key.id);
+    if (vote != votes.end() && (!reading.has_value() || reading->at < vote->second.at)) {
+      reading = vote->second;
+    }
+    const std::optional<int64_t> clock = ClockNow(context, reading);
+    if (!clock.has_value()) ++unheard;
+    if (clock.has_value() && *clock < own - skew) behind.push_back(*clock);
+  }
+  std::sort(behind.begin(), behind.end());
+  const size_t majority = voters.Majority();
+  if (behind.size() >= majority) return behind[majority - 1];
+  const auto* leader = std::get_if<raft::Leader>(&hosted.replica.state().role);
+  const bool is_new =
+      leader != nullptr && context.now - leader->since < context.config.raft.election_timeout;
+  if (!is_new || behind.size() + unheard < majority) return own;
+  if (!behind.empty()) return behind.back();
+  // Voters of 0.2.0 name their clocks only in their Fetches.
+  return starts_epoch ? 0 : own;
 }
 
 }  // namespace quorum::shard

@@ -9,11 +9,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
 #include "service/base/ids.h"
 #include "service/base/log_point.h"
+#include "service/base/time.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"
@@ -52,5 +54,21 @@ struct AgreedTime {
 // Absent unless a majority, with the leader, has lately named clocks near the leader's.
 std::optional<AgreedTime> AgreeOnTime(const ShardContext& context, const LeaderSessions& sessions,
                                       const HostedReplica& hosted);
+
+// The clock of another node, and when this node has read it.
+struct ClockReading {
+  int64_t wall_time_ms = 0;
+  MonoTime at;
+};
+// The clock that each voter has named in its latest answer to a Vote.
+using VoteClocks = std::map<NodeId, ClockReading>;
+
+// The time for a batch that this replica appends now. The time of a log never falls, so a clock
+// that is far ahead would spoil all later batches. The result is this node's clock, unless a
+// majority of the voters is far behind it. A new leader has not heard all voters yet, so during its
+// first election timeout one such voter is enough, unless a majority confirms its clock. 0 keeps
+// the time of the log, which only the first batch of an epoch may do.
+int64_t TimeOfBatch(const ShardContext& context, const LeaderSessions& sessions,
+                    const VoteClocks& votes, const HostedReplica& hosted, bool starts_epoch);
 
 }  // namespace quorum::shard

@@ -45,7 +45,9 @@ void PeerAnswers::Close(uint64_t request) {
   if (--found->second.outstanding > 0) return;
   Pending done = std::move(found->second);
   requests_.erase(found);
-  done.reply(Respond(context_, std::move(done.answer)));
+  LaneResponse response = Respond(context_, std::move(done.answer));
+  response.wall_time_ms = context_.seams.clock.WallTimeMs();
+  done.reply(std::move(response));
 }
 
 void PeerAnswers::Answer(const HostedReplica& hosted, raft::Token token,

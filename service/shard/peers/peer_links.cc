@@ -189,7 +189,12 @@ void PeerLinks::SendBatch(PeerOutbox::Batch batch, bool may_vote) {
   PeerDone done = OnShardThread(
       context_, [this, to = batch.to, kind = KindOf(batch.body),
                  correlations = std::move(batch.correlations)](PeerResult result, Steps& steps) {
-        AddResponses(kind, correlations, Judge(to, std::move(result)).response, steps);
+        const std::optional<LaneResponse> response = Judge(to, std::move(result)).response;
+        if (std::holds_alternative<VoteBatch>(kind) && response.has_value() &&
+            response->wall_time_ms.has_value()) {
+          vote_clocks_[to.id] = ClockReading{*response->wall_time_ms, context_.now};
+        }
+        AddResponses(kind, correlations, response, steps);
       });
   if (stays) return done(raft::PeerFailure::kUnknown);
   LaneRequest request{MakeEnvelope(batch.to, batch.lane, std::nullopt), std::move(batch.body)};

@@ -21,6 +21,7 @@
 #include "service/shard/api/disk_room.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/peer_transport.h"
+#include "service/shard/peers/agreement.h"
 #include "service/shard/peers/follower_session.h"
 #include "service/shard/peers/peer_outbox.h"
 #include "service/shard/peers/replica_timers.h"
@@ -75,6 +76,7 @@ class PeerLinks {
 
   // When FindSilentLeaders has something to do.
   MonoTime next_deadline() const { return ask_leaders_at_; }
+  const VoteClocks& vote_clocks() const { return vote_clocks_; }
 
  private:
   // A Fetch that has no answer yet.
@@ -117,6 +119,8 @@ class PeerLinks {
   absl::flat_hash_map<PartitionId, ReplicaKey> fetch_peers_;
   // When FindSilentLeaders must look for silent leaders next.
   MonoTime ask_leaders_at_ = kNever;
+  // One for each node that was asked for a vote, so the size of the cluster bounds it.
+  VoteClocks vote_clocks_;
 };
 
 }  // namespace quorum::shard

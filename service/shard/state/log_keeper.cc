@@ -15,12 +15,20 @@ Offset FinalEnd(const HostedReplica& hosted) {
   return std::min(hosted.replica.committed(), hosted.replica.log().durable_end());
 }
 
+// No timestamp of a batch is lower than that of the batch before it. Records may carry any time. So
+// only the base timestamp, which comes from the leaders' clocks, lets producers expire.
+void Stamp(const HostedReplica& hosted, int64_t time_ms, BatchDraft* draft) {
+  draft->base_timestamp_ms = std::max(hosted.log.derived.producers().timestamp_ms(), time_ms);
+  draft->max_timestamp_ms =
+      std::max({draft->max_timestamp_ms, hosted.log.last_timestamp_ms, draft->base_timestamp_ms});
+}
+
 }  // namespace
 
 void LogKeeper::Append(HostedReplica& hosted, const raft::AppendClientBatch& effect,
-                       BatchDraft* draft) {
+                       int64_t time_ms, BatchDraft* draft) {
   CHECK(draft != nullptr);
-  Stamp(hosted, draft);
+  Stamp(hosted, time_ms, draft);
   AddHere(hosted, RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, *draft));
   if (effect.starts_epoch) {
     writer_.Add(storage::PutLeaderEpoch{hosted.id, effect.epoch, effect.base_offset});
@@ -33,9 +41,10 @@ void LogKeeper::Append(HostedReplica& hosted, const raft::AppendClientBatch& eff
   writer_.MeasureAppend();
 }
 
-void LogKeeper::Append(HostedReplica& hosted, const raft::AppendControlBatch& effect) {
+void LogKeeper::Append(HostedReplica& hosted, const raft::AppendControlBatch& effect,
+                       int64_t time_ms) {
   BatchDraft draft = EncodeControlBatch(effect.records, 0);
-  Stamp(hosted, &draft);
+  Stamp(hosted, time_ms, &draft);
   AddHere(hosted, RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, draft));
   if (effect.starts_epoch) {
     writer_.Add(storage::PutLeaderEpoch{hosted.id, effect.epoch, effect.base_offset});
@@ -98,15 +107,6 @@ void LogKeeper::Replace(HostedReplica& hosted, const LogStart& start) {
   }
   writer_.Add(storage::ReplaceLog{hosted.id, start});
   writer_.TouchLog(hosted.id);
-}
-
-// No timestamp of a batch is lower than that of the batch before it. Records may carry any time. So
-// only the base timestamp, which comes from the leaders' clocks, lets producers expire.
-void LogKeeper::Stamp(const HostedReplica& hosted, BatchDraft* draft) const {
-  draft->base_timestamp_ms =
-      std::max(hosted.log.derived.producers().timestamp_ms(), context_.seams.clock.WallTimeMs());
-  draft->max_timestamp_ms =
-      std::max({draft->max_timestamp_ms, hosted.log.last_timestamp_ms, draft->base_timestamp_ms});
 }
 
 void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {

@@ -10,6 +10,7 @@
 
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <vector>
 
@@ -35,9 +36,11 @@ class LogKeeper {
 
   const LogCache& cache() const { return cache_; }
 
-  // Appends what the effect names. `draft` gets its timestamps in place, because it may be large.
-  void Append(HostedReplica& hosted, const raft::AppendClientBatch& effect, BatchDraft* draft);
-  void Append(HostedReplica& hosted, const raft::AppendControlBatch& effect);
+  // Appends what the effect names. The batch gets the time `time_ms`, or the time of the log if
+  // that is later. `draft` gets its timestamps in place, because it may be large.
+  void Append(HostedReplica& hosted, const raft::AppendClientBatch& effect, int64_t time_ms,
+              BatchDraft* draft);
+  void Append(HostedReplica& hosted, const raft::AppendControlBatch& effect, int64_t time_ms);
   void Append(HostedReplica& hosted, const raft::AppendFetchedBatches& effect,
               const std::vector<RecordBatch>& fetched);
   // Truncates the log to `end`. Returns false and changes nothing if no batch is known to end
@@ -67,7 +70,6 @@ class LogKeeper {
   MonoTime next_deadline() const { return bound_deadlines_.next(); }
 
  private:
-  void Stamp(const HostedReplica& hosted, BatchDraft* draft) const;
   void Add(HostedReplica& hosted, const RecordBatch& batch);
   void AddHere(HostedReplica& hosted, const RecordBatch& batch);
   void NoteWatermark(HostedReplica& hosted);

@@ -170,6 +170,7 @@ bool DescribeQuorumTraits::Fill(const ClientParts& parts, const shard::Partition
   if (own.high_watermark.has_value()) answer->set_high_watermark(own.high_watermark->value());
   answer->set_log_start_offset(own.log_start.value());
   answer->set_log_end_offset(own.log_end.value());
+  answer->set_log_time_ms(own.log_time_ms);
   answer->set_epoch_committed(own.ready_leader);
   answer->set_stale(stale);
   EncodeStart(own, answer);

@@ -38,7 +38,7 @@ std::variant<FoundPartition, CallError> AppendFlow::Find() const {
 
 void AppendFlow::TryHere() {
   const bool compacted = partition().policy == CleanupPolicy::Kind::kCompact;
-  auto encoded = EncodeRecords(entry_, compacted, parts_.limits, parts_.clock.WallTimeMs());
+  auto encoded = EncodeRecords(entry_, compacted, parts_.limits);
   if (auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
   shard::AppendCall call;
   call.partition = partition().id;

@@ -78,7 +78,7 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry) {
 }
 
 std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool compacted,
-                                                  const ClientLimits& limits, int64_t now_ms) {
+                                                  const ClientLimits& limits) {
   if (entry.records.size() > limits.batch_records_max) {
     return InvalidField("records", absl::StrCat("at most ", limits.batch_records_max)).Refused();
   }
@@ -101,7 +101,7 @@ std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool
     return std::nullopt;
   };
   if (const auto error = entry.records.ForEach(limits, add)) return *error;
-  BatchDraft draft = builder.Finish(now_ms);
+  BatchDraft draft = builder.Finish(0);
   if (entry.producer != nullptr) {
     draft.producer = ProducerStamp{entry.producer->producer_id(), entry.producer->producer_epoch(),
                                    entry.producer->base_sequence()};

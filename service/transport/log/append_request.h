@@ -51,10 +51,10 @@ void AddTo(const AppendEntry& entry, v1::AppendBatchRequest::Topic* topic);
 // Returns an error if a field is missing or out of range. EncodeRecords checks the sizes.
 std::optional<CallError> CheckEntry(const AppendEntry& entry);
 
-// Encodes the records as one batch with the time `now_ms` and the producer's stamp. Returns an
-// error if a record is malformed, if a record or the batch is too large, or if a record of a
+// Encodes the records as one batch with the producer's stamp. The shard gives it its time. Returns
+// an error if a record is malformed, if a record or the batch is too large, or if a record of a
 // `compacted` topic has no key.
 std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry, bool compacted,
-                                                  const ClientLimits& limits, int64_t now_ms);
+                                                  const ClientLimits& limits);
 
 }  // namespace quorum::transport

@@ -23,7 +23,7 @@
 
 namespace quorum::transport {
 
-// Only the answer to a Vote says whether it grants anything.
+// Only the answer to a Vote says whether it grants anything, and names a clock.
 template <typename Message>
 constexpr bool kGrants = std::is_same_v<Message, v1::VoteResponse>;
 
@@ -60,8 +60,12 @@ absl::StatusOr<shard::LaneResponse> Decode(const Message& message) {
         return absl::OkStatus();
       });
   if (!status.ok()) return status;
-  return shard::LaneResponse{*responder, std::move(answer),
-                             DecodeAddresses(message.node_endpoints())};
+  shard::LaneResponse response{*responder, std::move(answer),
+                               DecodeAddresses(message.node_endpoints())};
+  if constexpr (kGrants<Message>) {
+    if (message.has_wall_time_ms()) response.wall_time_ms = message.wall_time_ms();
+  }
+  return response;
 }
 
 // `answer` has one piece for each entry of `request`.

@@ -26,6 +26,10 @@ void VoterService::Serve(const ServedCall<Request, Response>& call) {
   PostToLane(shards_, *std::move(decoded), self_, call.answer, [this, call](auto answer) {
     workers_.Run(std::get<shard::HeaderAnswer>(answer->body).entries.size(), [this, call, answer] {
       Encode(answer->responder, std::get<shard::HeaderAnswer>(answer->body), call.response);
+      if constexpr (kGrants<Response>) {
+        const std::optional<int64_t> time_ms = answer->wall_time_ms;
+        if (time_ms.has_value()) call.response->set_wall_time_ms(*time_ms);
+      }
       EncodeAddresses(LeaderAddresses(addresses_, *answer),
                       call.response->mutable_node_endpoints());
       call.Finish(grpc::Status::OK);

@@ -75,10 +75,10 @@ std::vector<raft::Effect> PartWorld::CarryOut(HostedReplica& hosted,
                      writer.TouchElection(hosted.id);
                      hosted.election_write = writer.number();
                    },
-                   [&](const raft::AppendControlBatch& e) { log.Append(hosted, e); },
+                   [&](const raft::AppendControlBatch& e) { log.Append(hosted, e, 0); },
                    [&](const raft::AppendClientBatch& e) {
                      BatchDraft draft = DraftOf();
-                     log.Append(hosted, e, &draft);
+                     log.Append(hosted, e, 0, &draft);
                    },
                    [](const auto&) {},
                },

@@ -116,7 +116,8 @@ TEST_F(AppendTest, CommittedHere) {
   ASSERT_EQ(records.size(), 2u);
   EXPECT_EQ(records[0].fields.key, "k1");
   EXPECT_EQ(records[0].fields.value, "v1");
-  EXPECT_EQ(records[0].timestamp_ms, one_.clock.WallTimeMs());
+  EXPECT_EQ(records[0].timestamp_ms, 0);
+  EXPECT_EQ(draft.max_timestamp_ms, 5) << "only the shard knows whether this node's clock counts";
   EXPECT_EQ(records[1].fields.key, "");
   EXPECT_FALSE(records[1].fields.value.has_value());
   EXPECT_EQ(records[1].fields.headers[0].name, "h");
