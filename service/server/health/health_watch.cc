@@ -154,8 +154,8 @@ bool HealthWatch::Update(HealthInputs inputs) {
 
 size_t HealthWatch::CountUnreached() const {
   std::set<NodeId> lost;
-  for (const auto& [node, reached] : reachable()) {
-    if (!reached) lost.insert(node);
+  for (const auto& [node, reach] : reachable()) {
+    if (!reach.reached) lost.insert(node);
   }
   if (lost.empty()) return 0;
   const auto is_lost = [&lost](const ReplicaKey& key) { return lost.count(key.id) > 0; };
@@ -252,9 +252,7 @@ HealthWatch::Heard HealthWatch::ExchangeReports(MonoTime now, const Census& cens
     poll_.Ask(others, partners, oldest);
   }
   Heard heard = poll_.Collect(others);
-  std::map<NodeId, bool> reachable;
-  for (const auto& [node, at] : heard.reached) reachable[node] = at.has_value();
-  reachable_.Set(std::move(reachable));
+  reachable_.Set(heard.peers);
   const transport::MarginReport own{census.margin, census.as_of, heard.reached};
   parts_.board.Set(own);
   heard.reports[self_.key.id] = own;

@@ -77,8 +77,8 @@ class HealthWatch {
   // The sum over all partitions whose leaders have reported.
   transport::VoterMargin margin() const { return cluster_margin_.Get(); }
 
-  // For each other node, whether it has answered the last question of this one.
-  std::map<NodeId, bool> reachable() const { return reachable_.Get(); }
+  // How each other node answers the questions of this one.
+  std::map<NodeId, transport::PeerReach> reachable() const { return reachable_.Get(); }
 
   // The partitions of the catalog whose replicas are all on nodes that this one does not reach.
   size_t CountUnreached() const;
@@ -119,7 +119,7 @@ class HealthWatch {
   // The cuts that all shards know; absent if the shards differ.
   std::optional<shard::Cuts> told_cuts_ = shard::Cuts();
   Board<transport::VoterMargin> cluster_margin_;
-  Board<std::map<NodeId, bool>> reachable_;
+  Board<std::map<NodeId, transport::PeerReach>> reachable_;
   Board<std::vector<std::string>> lost_files_;
   // When each replica was first seen quarantined; kNever once it is logged. Bounded by the replicas
   // of this node.

@@ -199,8 +199,8 @@ void AddTraffic(const NodeStats& stats, Page* page) {
   page->Counter("quorum_topic_appended_bytes_total", "Bytes of these records, by topic.");
   for (const auto& row : stats.meters.topics) page->Row(row.bytes, {{"topic", row.name}});
   page->Gauge("quorum_peer_reachable", "1 if the peer has answered this node's last question.");
-  for (const auto& [peer, reached] : stats.reachable) {
-    page->Row(reached ? 1.0 : 0.0, {{"peer", absl::StrCat(peer.value())}});
+  for (const auto& [peer, reach] : stats.reachable) {
+    page->Row(reach.reached ? 1.0 : 0.0, {{"peer", absl::StrCat(peer.value())}});
   }
 }
 

@@ -21,6 +21,7 @@
 #include "service/server/health/shard_stats.h"
 #include "service/shard/api/disk_room.h"
 #include "service/transport/common/lead_stats.h"
+#include "service/transport/peers/margin_answers.h"
 #include "service/transport/peers/voter_margin.h"
 #include "service/transport/runtime/call_meter.h"
 #include "storage/directory/data_directory.h"
@@ -44,7 +45,7 @@ struct NodeStats {
   uint64_t many_tails = 0;
   transport::LeadStats lead;
   // See HealthWatch::reachable.
-  std::map<NodeId, bool> reachable;
+  std::map<NodeId, transport::PeerReach> reachable;
   // See HealthWatch::CountUnreached.
   size_t unreached_partitions = 0;
   // How long the present sync has taken so far.

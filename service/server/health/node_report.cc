@@ -113,10 +113,12 @@ v1::DescribeNodeResponse NodeReport(const NodeStats& stats) {
   }
   ReportDisk(stats, report.mutable_disk());
   ReportWork(stats, &report);
-  for (const auto& [node, reached] : stats.reachable) {
+  for (const auto& [node, reach] : stats.reachable) {
     NodeAnswer::Peer* peer = report.add_peers();
     peer->set_node_id(node.value());
-    peer->set_reached(reached);
+    peer->set_reached(reach.reached);
+    peer->set_recent_answer_count(reach.answers);
+    peer->set_late_answer_count(reach.late);
   }
   if (stats.credentials.has_value()) ReportCredentials(*stats.credentials, &report);
   report.set_suspected_bug_count(stats.bugs);

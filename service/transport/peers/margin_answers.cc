@@ -11,6 +11,12 @@ bool CountsNothing(const VoterMargin& margin) {
   return margin.short_of_voters == 0 && margin.at_last_majority == 0 && margin.nodes.empty();
 }
 
+uint32_t CountLate(const std::vector<Duration>& times) {
+  const auto fastest = std::min_element(times.begin(), times.end());
+  const auto is_late = [&](Duration time) { return time - *fastest >= MarginAnswers::kLateBy; };
+  return static_cast<uint32_t>(std::count_if(times.begin(), times.end(), is_late));
+}
+
 }  // namespace
 
 std::vector<MarginAnswers::Question> MarginAnswers::Begin(const std::set<NodeId>& nodes,
@@ -47,8 +53,14 @@ std::vector<MarginAnswers::Question> MarginAnswers::Begin(const std::set<NodeId>
   return questions;
 }
 
-void MarginAnswers::End(NodeId node, const v1::DescribeVoterMarginResponse* response) {
+void MarginAnswers::End(NodeId node, const v1::DescribeVoterMarginResponse* response,
+                        MonoTime now) {
   Answer& answer = answers_[node];
+  // The first answer, and one after a failure, also had to wait for the connection.
+  if (response != nullptr && answer.concluded && !answer.failed) {
+    if (answer.times.size() == kTimedAnswers) answer.times.erase(answer.times.begin());
+    answer.times.push_back(now - answer.asked_at);
+  }
   answer.asking = false;
   answer.concluded = true;
   answer.failed = response == nullptr;
@@ -67,6 +79,8 @@ MarginAnswers::Heard MarginAnswers::Collect(const std::set<NodeId>& wanted, Mono
     }
     const Answer& answer = found->second;
     heard.reached[node] = answer.failed ? std::nullopt : std::make_optional(answer.of);
+    heard.peers[node] = {!answer.failed, static_cast<uint32_t>(answer.times.size()),
+                         CountLate(answer.times)};
     if (answer.report.has_value() && now - answer.of <= kAnswerAgeMax) {
       heard.reports[node] = *answer.report;
     }

@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
@@ -23,12 +24,25 @@
 
 namespace quorum::transport {
 
+// How another node answers the questions of this one.
+struct PeerReach {
+  // It has answered the last question.
+  bool reached = false;
+  // Its latest answers, and those among them that came late, as after a lost packet.
+  uint32_t answers = 0;
+  uint32_t late = 0;
+};
+
 class MarginAnswers {
  public:
   // An older answer does not count, because voters may have been lost since.
   static constexpr Duration kAnswerAgeMax = std::chrono::seconds(5);
   // So many of the nodes that take turns are asked at a time.
   static constexpr size_t kTurns = 32;
+  // PeerReach covers so many answers. One is late if it took kLateBy longer than the fastest, which
+  // is the least time that TCP waits before it retransmits.
+  static constexpr size_t kTimedAnswers = 20;
+  static constexpr Duration kLateBy = std::chrono::milliseconds(200);
 
   struct Question {
     NodeId node;
@@ -40,13 +54,15 @@ class MarginAnswers {
   std::vector<Question> Begin(const std::set<NodeId>& nodes, const std::set<NodeId>& partners,
                               std::optional<MonoTime> wanted_as_of, MonoTime now);
   // `response` is null if the question has failed.
-  void End(NodeId node, const v1::DescribeVoterMarginResponse* response);
+  void End(NodeId node, const v1::DescribeVoterMarginResponse* response, MonoTime now);
 
   struct Heard {
     // The answers that are new enough.
     std::map<NodeId, MarginReport> reports;
     // For the report of this node; see MarginReport.
     std::map<NodeId, std::optional<MonoTime>> reached;
+    // The same nodes, for people.
+    std::map<NodeId, PeerReach> peers;
     // True if a question to each wanted node has ended, with an answer or with an error.
     bool complete = true;
   };
@@ -63,6 +79,8 @@ class MarginAnswers {
     // The newest answer, and the time of its question.
     std::optional<MarginReport> report;
     MonoTime of;
+    // How long the latest answers took, oldest first.
+    std::vector<Duration> times;
   };
 
   // One per node, so the size of the cluster bounds it.

@@ -46,7 +46,7 @@ void MarginPoll::AskOne(NodeId node, bool count_again) {
         if (route != nullptr) channels_.OnDone(node, *route, status, answers);
         if (stranger) channels_.OnMisrouted(node, *route, answers);
         MutexLock lock(&mutex_);
-        answers_.End(node, status.ok() && !stranger ? &response : nullptr);
+        answers_.End(node, status.ok() && !stranger ? &response : nullptr, clock_.Now());
       },
       std::move(context));
 }

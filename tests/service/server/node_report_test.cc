@@ -23,7 +23,7 @@ TEST(NodeReportTest, AddsUpTheShardsAndKeepsItsTextsUtf8) {
   stats.cluster_id = "old\xff";
   stats.shards = {&shard, &shard};
   stats.why_not_ready = "first\nsecond \xff\n";
-  stats.reachable = {{NodeId(2), true}, {NodeId(3), false}};
+  stats.reachable = {{NodeId(2), {true, 20, 6}}, {NodeId(3), {}}};
   stats.credentials.emplace().validities["/\xff/tls.crt"] = {5'000, 17'000};
   stats.credentials->faults = {"/\xff/tls.key is empty"};
   const v1::DescribeNodeResponse report = NodeReport(stats);
@@ -31,6 +31,8 @@ TEST(NodeReportTest, AddsUpTheShardsAndKeepsItsTextsUtf8) {
   EXPECT_EQ(report.leaderless_replica_count(), 2u);
   ASSERT_EQ(report.not_ready_reasons_size(), 2);
   ASSERT_EQ(report.peers_size(), 2);
+  EXPECT_EQ(report.peers(0).recent_answer_count(), 20u);
+  EXPECT_EQ(report.peers(0).late_answer_count(), 6u);
   EXPECT_FALSE(report.peers(1).reached());
   EXPECT_EQ(report.certificates(0).expire_time().seconds(), 17);
   EXPECT_EQ(report.certificates(0).start_time().seconds(), 5);

@@ -31,7 +31,7 @@ class MarginAnswersTest : public testing::Test {
       v1::DescribeVoterMarginResponse response;
       response.set_age_ms(0);
       response.set_short_of_voters(short_of_voters_[node]);
-      answers_.End(node, node == silent_ ? nullptr : &response);
+      answers_.End(node, node == silent_ ? nullptr : &response, now_ + delay_);
       asked.insert(node);
     }
     return asked;
@@ -39,12 +39,33 @@ class MarginAnswersTest : public testing::Test {
 
   MarginAnswers answers_;
   MonoTime now_;
+  Duration delay_ = Duration::zero();
   std::set<NodeId> nodes_;
   std::set<NodeId> partners_ = {NodeId(7), NodeId(900)};
   std::optional<MonoTime> wanted_as_of_;
   std::map<NodeId, uint32_t> short_of_voters_;
   std::optional<NodeId> silent_;
 };
+
+TEST_F(MarginAnswersTest, AnswersAreLateIfTheyTakeARetransmissionLongerThanTheFastest) {
+  const NodeId peer(7);
+  nodes_ = {peer};
+  const auto late_after = [&](int rounds, int delay_ms) {
+    delay_ = std::chrono::milliseconds(delay_ms);
+    for (int i = 0; i < rounds; ++i) Round();
+    return answers_.Collect(nodes_, now_).peers.at(peer).late;
+  };
+  EXPECT_EQ(late_after(1, 900), 0u) << "the first answer has waited for the connection";
+  EXPECT_EQ(late_after(5, 300), 0u) << "a long link is no lossy one";
+  EXPECT_EQ(late_after(2, 499), 0u);
+  EXPECT_EQ(late_after(3, 500), 3u);
+  silent_ = peer;
+  EXPECT_EQ(late_after(2, 900), 3u) << "a node that is down loses no packets";
+  silent_.reset();
+  EXPECT_EQ(late_after(1, 900), 3u);
+  EXPECT_EQ(late_after(MarginAnswers::kTimedAnswers, 300), 0u);
+  EXPECT_EQ(answers_.Collect(nodes_, now_).peers.at(peer).answers, MarginAnswers::kTimedAnswers);
+}
 
 TEST_F(MarginAnswersTest, PartnersAreAskedEachTimeAndAllOthersInTurn) {
   EXPECT_EQ(Round(), nodes_);
