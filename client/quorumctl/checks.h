@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/quorumctl/findings.h"
@@ -24,16 +25,26 @@ void CheckClocks(const Survey& survey, Findings* found);
 void CheckSyncs(const Survey& survey, Findings* found);
 void CheckRoom(const Survey& survey, Findings* found);
 void CheckCertificates(const Survey& survey, Findings* found);
-// Must be the last check, because it is silent about nodes whose fault is named already.
+// Must follow the other checks, because it is silent about nodes whose fault is named already.
 void CheckReadiness(const Survey& survey, Findings* found);
+// Must be the last check, because it replaces the findings whose advice cannot help.
+void CheckRestoredDisks(const Survey& survey, Findings* found);
 
 // checks_of_links.cc
 void CheckAnswers(const Survey& survey, Findings* found);
 void CheckLinks(const Survey& survey, Findings* found);
+void CheckPacketLoss(const Survey& survey, Findings* found);
 
 // checks_of_partitions.cc
 void CheckPartitions(const Survey& survey, Findings* found);
+void CheckLogTimes(const Survey& survey, Findings* found);
 void CheckRacks(const Survey& survey, Findings* found);
+
+// From here on, retention by time stops (the alarm clocks_disagree).
+inline constexpr double kClockFarApartSeconds = 600;
+// The offset and the doubt (SurveyedNode) of the clock in the middle. It counts as right, because
+// that of this machine may be the wrong one.
+std::pair<Duration, Duration> MiddleClock(const Survey& survey);
 
 // True if the node has answered this process, another node or the controller, or if none of them
 // has asked it.

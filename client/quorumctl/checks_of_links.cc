@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <map>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -14,6 +15,10 @@ namespace {
 
 // A network that splits in two has a cut link for each pair of nodes.
 constexpr size_t kNamedLinksMax = 10;
+
+// A link loses packets if so many of its recent answers are late, and one in kLateShare.
+constexpr uint64_t kLateAnswersMin = 4;
+constexpr uint64_t kLateShare = 8;
 
 // By (caller, callee): whether the caller has reached the callee.
 using LinkStates = std::map<std::pair<int32_t, int32_t>, bool>;
@@ -192,6 +197,55 @@ void CheckLinks(const Survey& survey, Findings* found) {
   if (pairs <= kNamedLinksMax) return;
   AddCut({}, absl::StrCat("further links that are cut: ", pairs - kNamedLinksMax),
          "whether the network has split", found);
+}
+
+// A lost packet delays the calls of both directions, so these are judged together. A node with
+// several such links is the likely cause of them.
+void CheckPacketLoss(const Survey& survey, Findings* found) {
+  struct Answers {
+    uint64_t all = 0;
+    uint64_t late = 0;
+  };
+  std::map<int32_t, std::map<int32_t, Answers>> links;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const int32_t own = node.entry.node_id();
+    for (const auto& peer : node.report->peers()) {
+      if (!peer.reached()) continue;
+      for (Answers* answers : {&links[own][peer.node_id()], &links[peer.node_id()][own]}) {
+        answers->all += peer.recent_answer_count();
+        answers->late += peer.late_answer_count();
+      }
+    }
+  }
+  for (size_t named = 0; named < kNamedLinksMax; ++named) {
+    int32_t worst = 0;
+    std::set<int32_t> others;
+    Answers sum;
+    for (const auto& [node, peers] : links) {
+      std::set<int32_t> lossy;
+      Answers own;
+      for (const auto& [peer, answers] : peers) {
+        if (answers.late < kLateAnswersMin || answers.late * kLateShare < answers.all) continue;
+        lossy.insert(peer);
+        own = {own.all + answers.all, own.late + answers.late};
+      }
+      if (lossy.size() > others.size()) std::tie(worst, others, sum) = std::tie(node, lossy, own);
+    }
+    if (others.empty()) return;
+    links.erase(worst);
+    for (const int32_t peer : others) links[peer].erase(worst);
+    Finding& finding = found->emplace_back();
+    finding.check = "links";
+    finding.nodes = {worst};
+    if (others.size() == 1) finding.nodes.push_back(*others.begin());
+    finding.summary = absl::StrCat("node ", worst, " seems to lose packets: ", sum.late, " of ",
+                                   sum.all, " recent calls between it and ", NodesNamed(others),
+                                   " were 200 ms or more late");
+    finding.advice = "check its network, and that its processors are not overloaded or throttled";
+    finding.command = "ss --tcp --info";
+    finding.heading = "A node loses packets";
+  }
 }
 
 }  // namespace quorum::client::quorumctl

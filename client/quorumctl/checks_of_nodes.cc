@@ -21,8 +21,6 @@ namespace quorum::client::quorumctl {
 namespace {
 
 constexpr double kClockApartSeconds = 1;
-// From here on, retention by time stops (the alarm clocks_disagree).
-constexpr double kClockFarApartSeconds = 600;
 
 // A sync is slow above the first time. Above the second one, it is slow if the other nodes are
 // faster by the factor.
@@ -196,15 +194,18 @@ void CheckVersions(const Survey& survey, Findings* found) {
   }
 }
 
-// The clock in the middle counts as right, because that of this machine may be the wrong one.
-void CheckClocks(const Survey& survey, Findings* found) {
+std::pair<Duration, Duration> MiddleClock(const Survey& survey) {
   std::vector<std::pair<Duration, Duration>> clocks;
   for (const SurveyedNode& node : survey.nodes) {
     if (node.report.has_value()) clocks.emplace_back(node.clock_offset, node.clock_doubt);
   }
   if (clocks.size() % 2 == 0) clocks.emplace_back(Duration::zero(), Duration::zero());
   std::sort(clocks.begin(), clocks.end());
-  const auto [middle, doubt] = clocks[clocks.size() / 2];
+  return clocks[clocks.size() / 2];
+}
+
+void CheckClocks(const Survey& survey, Findings* found) {
+  const auto [middle, doubt] = MiddleClock(survey);
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;
     const double apart = InSeconds(node.clock_offset - middle);
@@ -255,6 +256,11 @@ void CheckSyncs(const Survey& survey, Findings* found) {
       continue;
     }
     found->back().advice = "on its machine, look for other users of the disk and a used-up quota";
+    if (survey.cluster.controller_id() == node.entry.node_id() && survey.nodes.size() > 1) {
+      found->back().advice +=
+          "; changes of topics wait for this disk until you move the controller with `quorumctl "
+          "elect __metadata:0 --to=NODE`";
+    }
     found->back().command = "iostat -dx 1 5";
     found->back().heading = "A disk is slow";
     OfferDrain(survey, node, &found->back());
@@ -337,6 +343,44 @@ void CheckReadiness(const Survey& survey, Findings* found) {
     bug.command = "quorumctl doctor --bundle=quorum-bundle.json";
     bug.heading = "The node suspects a bug";
   }
+}
+
+// A node refuses a disk that lacks writes of which it has heard. So after a restore of snapshots
+// from different moments, the disks that nobody refuses are the newest. One refused disk among
+// three is an ordinary lost disk, and a node that does not answer may have the newest one.
+void CheckRestoredDisks(const Survey& survey, Findings* found) {
+  if (!survey.partitions_error.has_value()) return;
+  std::set<int32_t> refused;
+  std::set<int32_t> newest;
+  std::string inspections;
+  std::string lost;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value() || node.report->not_ready_reasons().empty()) return;
+    const bool is_old = !node.report->refused_by().empty();
+    (is_old ? refused : newest).insert(node.entry.node_id());
+    if (is_old) absl::StrAppend(&lost, " --lost=", ShellWord(node.report->directory_id()));
+    if (!is_old) absl::StrAppend(&inspections, " node", node.entry.node_id(), ".inspection");
+  }
+  if (newest.empty() || refused.size() < std::min<size_t>(2, newest.size())) return;
+  const auto is_effect = [](const Finding& finding) {
+    return finding.check == "partitions" || finding.heading == "A node is not ready" ||
+           finding.heading == "A peer refuses the data directory";
+  };
+  found->erase(std::remove_if(found->begin(), found->end(), is_effect), found->end());
+  Finding& finding = found->emplace_back();
+  finding.severity = Severity::kCritical;
+  finding.check = "nodes";
+  finding.nodes.assign(refused.begin(), refused.end());
+  finding.summary = absl::StrCat("the cluster cannot start: the disks of ", NodesNamed(refused),
+                                 " lack writes that others remember, as after a restore of volume "
+                                 "snapshots; the newest disk is on ",
+                                 NodesNamed(newest));
+  finding.advice =
+      absl::StrCat("waiting does not help: stop all nodes, run `quorumd recover inspect` on ",
+                   NodesNamed(newest), ", and recover with the older disks as lost");
+  finding.command =
+      absl::StrCat("quorumctl recover plan", inspections, lost, " --to=recovery.plan");
+  finding.heading = "All volumes were restored from snapshots";
 }
 
 }  // namespace quorum::client::quorumctl

@@ -1,6 +1,7 @@
 // The checks of the partitions: their leaders, their voters, and the racks of these.
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <map>
 #include <utility>
@@ -170,6 +171,31 @@ void CheckPartitions(const Survey& survey, Findings* found) {
     f->advice = "if that lasts, see why they wait";
     f->heading = "Voters do not change";
   }
+}
+
+// The catalog is left out, because no user reads its times, and nothing could reset them.
+void CheckLogTimes(const Survey& survey, Findings* found) {
+  const double now = static_cast<double>(survey.taken_ms) / 1000 +
+                     std::chrono::duration<double>(MiddleClock(survey).first).count();
+  Finding finding;
+  double most = 0;
+  for (const StatusRow& row : survey.partitions) {
+    const double ahead = static_cast<double>(row.quorum.log_time_ms()) / 1000 - now;
+    if (ahead <= kClockFarApartSeconds || row.partition.topic == "__metadata") continue;
+    finding.partitions.push_back(row.partition);
+    most = std::max(most, ahead);
+  }
+  if (finding.partitions.empty()) return;
+  finding.check = "clocks";
+  finding.summary = absl::StrCat("new records of ", PartitionsNamed(finding.partitions),
+                                 " get times up to ", RoughTime(most), " in the future");
+  finding.advice =
+      "a leader's clock was ahead, and the time of a log never falls: correct the clock, then wait "
+      "or move to a new topic";
+  finding.command = absl::StrCat("quorumctl tail ", finding.partitions.front().ToString(),
+                                 " --last=1 --until-end -o json");
+  finding.heading = "Records have times in the future";
+  found->push_back(std::move(finding));
 }
 
 void CheckRacks(const Survey& survey, Findings* found) {

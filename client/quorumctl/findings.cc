@@ -14,9 +14,9 @@ namespace quorum::client::quorumctl {
 std::vector<Finding> Diagnose(const Survey& survey) {
   Findings found;
   // Causes come before their effects.
-  for (const auto check :
-       {CheckAnswers, CheckLinks, CheckRoom, CheckSyncs, CheckCertificates, CheckClocks,
-        CheckVersions, CheckPartitions, CheckRacks, CheckReadiness}) {
+  for (const auto check : {CheckAnswers, CheckLinks, CheckPacketLoss, CheckRoom, CheckSyncs,
+                           CheckCertificates, CheckClocks, CheckLogTimes, CheckVersions,
+                           CheckPartitions, CheckRacks, CheckReadiness, CheckRestoredDisks}) {
     check(survey, &found);
   }
   std::stable_sort(found.begin(), found.end(),

@@ -1,14 +1,19 @@
 // `quorumctl recover plan` (service/base/recovery_plan.h).
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <ctime>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/checks.h"
 #include "client/quorumctl/file.h"
+#include "client/quorumctl/roles.h"
 #include "client/quorumctl/table.h"
 #include "client/quorumctl/verbs.h"
 #include "service/base/generation.h"
@@ -123,6 +128,45 @@ std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
                       " --accept-loss=", plan.partitions.size(), " --data-dir=DIR");
 }
 
+// Inspections do not show that the nodes refuse each other's disks, so the advice for that case
+// comes with a condition. The newest disk is the one that has the greatest log most often.
+std::string AdviceForSnapshots(const RecoverPlan& command, const std::vector<Inspection>& disks) {
+  std::map<PartitionId, OffsetAndEpoch> greatest;
+  const auto is_sound = [](const InspectedReplica& replica) {
+    return replica.condition == InspectedReplica::Condition::kSound;
+  };
+  for (const Inspection& disk : disks) {
+    for (const InspectedReplica& replica : disk.replicas) {
+      if (!is_sound(replica)) continue;
+      greatest[replica.partition] = std::max(greatest[replica.partition], replica.end);
+    }
+  }
+  std::vector<size_t> leads;
+  for (const Inspection& disk : disks) {
+    size_t& count = leads.emplace_back(0);
+    for (const InspectedReplica& replica : disk.replicas) {
+      if (is_sound(replica) && replica.end == greatest[replica.partition]) ++count;
+    }
+  }
+  const auto newest =
+      static_cast<size_t>(std::max_element(leads.begin(), leads.end()) - leads.begin());
+  const std::vector<InspectedReplica>& kept = disks[newest].replicas;
+  const size_t lacked =
+      greatest.size() - static_cast<size_t>(std::count_if(kept.begin(), kept.end(), is_sound));
+  std::string text = absl::StrCat(
+      "start the nodes. If they run and refuse each other, as after a restore of volume "
+      "snapshots, keep only the newest disk, that of node ",
+      disks[newest].key.id.value());
+  if (lacked > 0) {
+    absl::StrAppend(&text, " (it lacks ", Counted(lacked, "partition"), ", which would be lost)");
+  }
+  absl::StrAppend(&text, ": quorumctl recover plan ", ShellWord(command.inspections[newest]));
+  for (const Inspection& disk : disks) {
+    if (&disk != &disks[newest]) absl::StrAppend(&text, " --lost=", disk.key.directory.ToString());
+  }
+  return absl::StrCat(text, " --to=", ShellWord(command.plan_file));
+}
+
 }  // namespace
 
 ExitCode RunVerb(const RecoverPlan& command, Session& session) {
@@ -144,7 +188,9 @@ ExitCode RunVerb(const RecoverPlan& command, Session& session) {
   }
   if (plan->partitions.empty()) {
     session.Explain(kFailure, "each partition with a sound survivor still has its majority",
-                    "start the nodes, and replace the lost disks");
+                    command.lost.empty() && inspections.size() > 1
+                        ? AdviceForSnapshots(command, inspections)
+                        : "start the nodes, and replace the lost disks");
     return ExitCode::kRefused;
   }
   if (const std::optional<Error> error = WritePlanFile(*plan, command.plan_file)) {

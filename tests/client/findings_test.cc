@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <iterator>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -143,6 +144,74 @@ class FindingsTest : public testing::Test {
 TEST_F(FindingsTest, AHealthyClusterHasNone) {
   EXPECT_EQ(Found(), Lines{});
   EXPECT_EQ(Code(), ExitCode::kDone);
+}
+
+TEST_F(FindingsTest, LateAnswersNameTheNodeThatLosesPackets) {
+  const auto set_late = [&](int32_t a, int32_t b, uint32_t late) {
+    for (const auto& [caller, callee] : {std::pair(a, b), std::pair(b, a)}) {
+      for (Report::Peer& peer : *Node(caller).report->mutable_peers()) {
+        if (peer.node_id() != callee) continue;
+        peer.set_recent_answer_count(20);
+        peer.set_late_answer_count(late);
+      }
+    }
+  };
+  set_late(1, 2, 2);
+  EXPECT_EQ(Found(), Lines{});
+  set_late(1, 2, 6);
+  EXPECT_EQ(Found(), Lines{"warning links 1,2"});
+  set_late(2, 3, 5);
+  EXPECT_EQ(Found(), Lines{"warning links 2"});
+  EXPECT_EQ(First().summary,
+            "node 2 seems to lose packets: 22 of 80 recent calls between it and nodes 1, 3 were "
+            "200 ms or more late");
+  Stop(2);
+  EXPECT_EQ(Found(), Lines{"warning nodes 2"});
+}
+
+TEST_F(FindingsTest, TheTimeOfALogLiesInTheFuture) {
+  AddPartition("__metadata", {1, 2, 3}).quorum.set_log_time_ms(1000 * (kNow + 365 * kDay));
+  survey_.partitions[0].quorum.set_log_time_ms(1000 * (kNow + 590));
+  EXPECT_EQ(Found(), Lines{});
+  survey_.partitions[0].quorum.set_log_time_ms(1000 * (kNow + 365 * kDay));
+  EXPECT_EQ(Found(), Lines{"warning clocks"});
+  EXPECT_EQ(First().summary,
+            "new records of 1 partition (orders:0) get times up to 365 days in the future");
+  // The clock of this machine is the wrong one.
+  for (SurveyedNode& node : survey_.nodes) node.clock_offset = seconds(365 * kDay);
+  EXPECT_EQ(Found(), Lines{"note clocks"});
+}
+
+TEST_F(FindingsTest, RestoredVolumesGetTheWayOutAndNoAdviceToWait) {
+  survey_.partitions.clear();
+  survey_.partitions_error = NotSentError("the catalog has no leader");
+  for (int32_t id = 1; id <= 3; ++id) {
+    Node(id).report->set_directory_id(absl::StrCat("d", id));
+    Node(id).report->add_not_ready_reasons("not registered");
+    Node(id).report->set_leaderless_replica_count(2);
+  }
+  const auto advises_recovery = [&] {
+    const std::vector<Finding> found = Diagnose(survey_);
+    return std::any_of(found.begin(), found.end(), [](const Finding& finding) {
+      return absl::StrContains(finding.command, "recover plan");
+    });
+  };
+  Node(1).report->add_refused_by()->set_node_id(2);
+  EXPECT_FALSE(advises_recovery()) << "the two others are a majority";
+  Node(3).report->add_refused_by()->set_node_id(2);
+  EXPECT_EQ(Found(), Lines{"critical nodes 1,3"});
+  EXPECT_TRUE(absl::StrContains(First().advice, "loses each partition without a replica"));
+  EXPECT_EQ(First().command,
+            "quorumctl recover plan node2.inspection --lost=d1 --lost=d3 --to=recovery.plan");
+  Stop(2);
+  EXPECT_FALSE(advises_recovery());
+}
+
+TEST_F(FindingsTest, OnlyTheControllerIsWorthMovingAwayFromASlowDisk) {
+  SetSyncs(2, 1500, 20);
+  EXPECT_FALSE(absl::StrContains(First().advice, "elect"));
+  survey_.cluster.set_controller_id(2);
+  EXPECT_TRUE(absl::StrContains(First().advice, "quorumctl elect __metadata:0"));
 }
 
 TEST_F(FindingsTest, ADiskIsSlowBesideTheOthersOrAtAll) {

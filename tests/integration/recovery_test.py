@@ -28,6 +28,7 @@ QUORUMD, QUORUMCTL, RECORDED_LOAD = (os.path.abspath(path) for path in sys.argv[
 ADDRESSES = [f"127.0.0.1:710{node}" for node in (1, 2, 3)]
 CLIENT_TOPICS = ["cpp-log", "cpp-table", "python-log", "python-table"]
 LOST = "--lost=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a0"
+BLOCKS = operations_document.blocks("recover.md")
 
 
 class Writer:
@@ -148,8 +149,18 @@ class RecoveryTest(unittest.TestCase):
 
         wait_until(f"all voters have {topic}", lambda: len(set(found := ends())) == 1 < len(found))
 
+    def test_all_volumes_are_restored_from_snapshots(self):
+        restore, recover = BLOCKS[6:]
+        said = self.shell.run(restore)
+        self.assertIn(f"recover plan node3.inspection {LOST}1 {LOST}2 ", said)
+        self.assertNotRegex(self.run_line("quorumctl doctor || true"), "start the voters|wait if")
+        self.shell.run(recover)
+        self.run_line("rm -r node1 node2")
+        self.shell.run(Block(BLOCKS[5].commands.replace("in 2 3", "in 1 2"), []))
+        self.run_line("quorumctl elect orders:0 --to=1; quorumctl append orders:0 restored")
+
     def test_two_disks_of_three_are_lost(self):
-        loss, inspect, plan, apply, returning, replace = operations_document.blocks("recover.md")
+        loss, inspect, plan, apply, returning, replace = BLOCKS[:6]
         self.run_line("quorumctl topic create ledger --replicas=3")
         self.run_line("quorumctl topic create recorded --partitions=3 --replicas=3")
         for topic in CLIENT_TOPICS:
