@@ -277,6 +277,7 @@ class ReleasedExamplesTest(unittest.TestCase):
                 sources.extractall(root)
             if not os.path.isdir(os.path.join(root, "client", "examples", folder)):
                 continue
+            shutil.rmtree(os.path.join(root, "client", "go"), ignore_errors=True)
             shutil.copytree(os.path.join(ROOT, "client", "go"), os.path.join(root, "client", "go"))
             steps, program = commands(language, root)
             for command in steps:
@@ -300,6 +301,11 @@ class ReleasedExamplesTest(unittest.TestCase):
             except AssertionError as error:
                 if left == 0 or "UNKNOWN: channel closed" not in str(error):
                     raise
+
+    def test_examples_of_the_packages(self):
+        python = run(".ci/dev/install_python_client_tools.sh").splitlines()[-1]
+        words = ["tests/releases/run.sh", "packages_test.py", QUORUMD, QUORUMCTL, python]
+        subprocess.run(words, cwd=ROOT, check=True)
 
     def test_go(self):
         self.run_controllers("Go", "go")

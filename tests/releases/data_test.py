@@ -18,10 +18,20 @@ import unittest
 import case_report
 import generated_stubs
 import grpc
+import interface
 import operations_document
 from local_cluster import wait_until
-from mixed_cluster import BOOTSTRAP, NODES, MixedCluster, Programs, address, json_lines
+from mixed_cluster import (
+    BOOTSTRAP,
+    NODES,
+    MixedCluster,
+    Programs,
+    SecuredCluster,
+    address,
+    json_lines,
+)
 from release import Release
+from secured_data import CLIENTS
 from stamped import OPTIONS, Stamp, answer_of, connect, reason_of
 
 RELEASE = Release(sys.argv[1])
@@ -89,17 +99,18 @@ class DataCase(unittest.TestCase):
     def check_producers(self, note):
         log = connect()
         for repeat in note["repeats"]:
-            answer = Stamp(**repeat["stamp"]).append(log, b"once")
+            answer = Stamp(**repeat["stamp"]).append(log, b"once", b"owner")
             self.assertEqual((answer.base_offset, answer.duplicate), (repeat["offset"], True))
         for stamp in note["fenced"]:
             with self.assertRaises(grpc.RpcError) as caught:
-                Stamp(**stamp).append(log, b"fenced")
+                Stamp(**stamp).append(log, b"fenced", b"owner")
             self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
 
     def check_work_goes_on(self, note):
         log = connect()
         for repeat in note["repeats"]:
-            self.assertFalse(Stamp(**repeat["stamp"]).next().append(log, b"next").duplicate)
+            answer = Stamp(**repeat["stamp"]).next().append(log, b"next", b"owner")
+            self.assertFalse(answer.duplicate)
         if CLOCK_BACK:
             offset = json.loads(self.ctl("append orders:0 now -o json"))["baseOffset"]
             record = json.loads(self.ctl(f"tail orders:0 --from={offset} --max=1 -o json"))
@@ -153,6 +164,21 @@ class DataCase(unittest.TestCase):
             owner.next().append(connect(), b"fenced")
         self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
 
+    def check_lead_is_refused(self, nodes, owner):
+        with self.assertRaises(grpc.RpcError) as caught:
+            self.join_group()
+        self.assertEqual(reason_of(caught.exception), "FORMAT_LEVEL_TOO_LOW")
+        self.assertIn("needs format level 2", self.bind(nodes, owner).error.message)
+
+    def check_next_owner(self, old):
+        new = self.programs.take_grant("shards")
+        self.assertGreater((new["epoch"], new["token"]), (old["epoch"], old["token"]))
+        self.assertGreater(new["token"], old["token"])
+        with self.assertRaises(grpc.RpcError) as caught:
+            Stamp("shards", 0, old["producer_id"], old["producer_epoch"], 2).append(
+                connect(), b"fenced", b"owner")
+        self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
+
     def start(self, nodes):
         if nodes == NODES:
             self.cluster.start(self.programs)
@@ -168,12 +194,10 @@ class DataCase(unittest.TestCase):
             self.start(nodes)
             self.check_answers(note)
             self.check_producers(note)
-            with self.assertRaises(grpc.RpcError) as caught:
-                self.join_group()
-            self.assertEqual(reason_of(caught.exception), "FORMAT_LEVEL_TOO_LOW")
             fenced = Stamp(**note["fenced"][0])
             owner = dataclasses.replace(fenced, producer_epoch=fenced.producer_epoch + 1)
-            self.assertIn("needs format level 2", self.bind(nodes, owner).error.message)
+            if "grant" not in note:
+                self.check_lead_is_refused(nodes, owner)
             lost = "".join(f" --without={node}" for node in NODES if node not in nodes)
             self.programs.insist(f"quorumctl cluster upgrade{lost}")
             self.cluster.kill(nodes)
@@ -183,6 +207,8 @@ class DataCase(unittest.TestCase):
             self.check_work_goes_on(note)
             self.check_grant_replaces(nodes, fenced, owner)
             self.assertEqual(self.join_group(), "joined")
+            if "grant" in note:
+                self.check_next_owner(note["grant"])
             self.cluster.stop(nodes)
         for node in nodes:
             self.programs.output(f"quorumd verify --data-dir=node{node}")
@@ -211,6 +237,77 @@ if RELEASE.has("backup"):
                 self.ctl(f"restore {' '.join(note['topics'])} --from=backup")
                 # A restored topic has a new id, and its leaders have new epochs.
                 self.check_answers(note, ignored=("topicId", "leaderEpoch"))
+
+
+if RELEASE.has("series"):
+
+    class SeriesTest(DataCase):
+        def setUp(self):
+            super().setUp()
+            self.backups = RELEASE.read("series")["backups"]
+            RELEASE.unpack("series", self.folder)
+
+        def check_restore(self, source, name, values):
+            self.ctl(f"verify {source}")
+            self.ctl(f"restore orders --from={source} --as={name}")
+            self.assertEqual(self.ctl(f"tail {name}:0 --until-end --linearizable -o raw"), values)
+
+        def test_restore_each_backup_into_a_new_cluster(self):
+            with self.cluster:
+                self.cluster.found(self.programs)
+                for number, (name, values) in enumerate(self.backups.items()):
+                    self.check_restore(f"series/{name}", f"copy-{number}", values)
+                self.check_restore("series", "newest", self.backups[max(self.backups)])
+
+        def test_the_series_goes_on(self):
+            RELEASE.unpack("stopped", self.folder)
+            with self.cluster:
+                self.start(NODES)
+                self.ctl("append orders:0 today")
+                done = self.ctl("backup --all --into=series --keep=2")
+                self.assertIn("from the base", done)
+                names = sorted(path.name for path in (self.folder / "series").iterdir())
+                self.assertEqual(names[:-1], [max(self.backups)])
+                self.check_restore("series", "copy", self.backups[names[0]] + "today\n")
+
+
+if RELEASE.has("secured"):
+
+    class SecuredTest(DataCase):
+        """The nodes have today's time, because new certificates are not valid in the past."""
+
+        def setUp(self):
+            super().setUp()
+            self.note = RELEASE.read("secured")
+            RELEASE.unpack("secured", self.folder)
+            self.cluster = SecuredCluster(self.folder)
+
+        def check_cluster(self):
+            admin = SecuredCluster.as_admin(self.programs)
+            shutil.copy(self.folder / "pki/ca/ca.crt", self.folder / "trust")
+            with self.cluster:
+                self.start(NODES)
+                for command, recorded in self.note["answers"].items():
+                    found = json_lines(admin.insist(command))
+                    self.assertEqual(part_of(found, recorded), recorded, command)
+                missing = []
+                for command, facts in self.note["calls"].items():
+                    found = interface.command_facts(self.programs, command)
+                    missing += [f"{command}: {fact}" for fact in facts if fact not in found]
+                pages = interface.page_facts()
+                missing += [fact for fact in self.note["pages"] if fact not in pages]
+                self.assertEqual(missing, [])
+                self.cluster.stop()
+
+        def test_with_new_certificates(self):
+            shutil.rmtree(self.folder / "pki")
+            SecuredCluster.issue_certificates(self.programs, *CLIENTS)
+            self.check_cluster()
+
+        @unittest.skipIf(time.time() > RECORDED + 3600 * 86400, "the recorded CA has expired")
+        def test_with_the_certificates_and_the_ca_of_the_release(self):
+            self.ctl("certs node 1 --dir=pki --renew --days=1")
+            self.check_cluster()
 
 
 if RELEASE.has("recovery"):

@@ -3,11 +3,13 @@
 usage: examples_test.py RELEASE QUORUMD [CPP_EXAMPLE...]
 
 The C++ programs are compiled against today's client library. The Python programs use stubs of the
-release's own schemas. ./dev polyglot runs the examples in Go, Java and Node.js.
+release's own schemas. ./dev polyglot runs the examples in Go, Java and Node.js, and those of the
+Python package.
 """
 
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -28,7 +30,13 @@ NODES = ",".join(CLUSTER.addresses.values())
 
 
 def setUpModule():
-    subprocess.run(["bash", PYTHON / "generate.sh", FOLDER / "old_stubs"], check=True)
+    # The release's generate.sh does the same, but with the paths of Debian.
+    schemas, stubs = FOLDER / "source/proto", FOLDER / "old_stubs"
+    stubs.mkdir()
+    protos = [*schemas.glob("quorum/v1/*.proto"), *schemas.glob("google/rpc/*.proto")]
+    subprocess.run(["protoc", f"-I{schemas}", f"--python_out={stubs}", f"--grpc_python_out={stubs}",
+                    f"--plugin=protoc-gen-grpc_python={shutil.which('grpc_python_plugin')}",
+                    *protos], check=True)
     generated_stubs.make(str(FOLDER / "stubs"))
     unittest.addModuleCleanup(CLUSTER.__exit__)
 
@@ -80,6 +88,18 @@ if "controller" in CPP:
         def test_append_of_the_bazel_workspace(self):
             CLUSTER.create_topic(self.topic)
             self.output([CPP["append"], NODES, f"{self.topic}:0", "hello"])
+
+
+if "member" in CPP:
+
+    class CppMemberTest(ExampleCase):
+        def test_member(self):
+            CLUSTER.create_topic(self.topic)
+            with subprocess.Popen([CPP["member"], NODES, self.topic, "a"], text=True,
+                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE) as member:
+                self.assertRegex(member.stdout.readline(), r"^own 0 \d+ 0 0$")
+                self.assertRegex(member.communicate(timeout=WAIT_SECONDS)[0],
+                                 r"end 0 \d+\nexit ok\n$")
 
 
 if (PYTHON / "follow.py").exists():

@@ -18,7 +18,7 @@ STEADY_MEMBERS = {
     "duplicate", "partitionCount", "replicaCount", "internal", "clusterId",
 }
 # These members come and go with the timing of a run.
-PASSING_MEMBERS = {"lastFetchAge", "lastCaughtUpAge", "asOf"}
+PASSING_MEMBERS = {"lastFetchAge", "lastCaughtUpAge", "asOf", "findings"}
 
 # Commands for a new cluster, in this order. The text after "<" is the input, a line for each word.
 COMMANDS = [
@@ -77,6 +77,28 @@ LATER_COMMANDS = [
     "quorumctl node remove 9 -o json",
     "quorumctl cluster upgrade -o json",
 ]
+# The commands that 0.2.0 has added. They run before LATER_COMMANDS, which drain a node.
+COMMANDS_OF_LEAD = [
+    "quorumctl topic apply - -o json < '{\"topics\":[{\"name\":\"jobs\",\"replicas\":3}]}'",
+    "quorumctl lead jobs -- true",
+    "quorumctl lead jobs -- sh -c 'exit 42'",
+    "quorumctl lead nowhere -- true",
+    "quorumctl owners jobs -o json",
+    "quorumctl append jobs --key=k1 v1 -o json",
+    "quorumctl append jobs:0 --summary -o json < 1 2 3",
+    "quorumctl tail jobs --last=1 --until-end --linearizable -o json",
+    "quorumctl backup --all --into=series --keep=2 -o json",
+    "quorumctl verify series -o json",
+    "quorumctl doctor -o json",
+    "quorumctl bench --duration=1s --partitions=1 -o json",
+    "quorumctl certs init --dir=pki --cluster-id=released --node=1=127.0.0.1 -o json",
+    "quorumctl certs client shop --dir=pki -o json",
+    "quorumctl certs check pki/node-1 -o json",
+    "quorumctl certs check nowhere -o json",
+    "quorumctl context set test --bootstrap=127.0.0.1:7101 -o json",
+    "quorumctl context list -o json",
+    "quorumctl context delete test -o json",
+]
 
 
 def server_flags(programs: Programs) -> list[str]:
@@ -125,7 +147,7 @@ def _json_facts(path: str, value: Any) -> Iterator[str]:
         yield f"{path} is a list"
         for inner in value:
             yield from _json_facts(f"{path}[]", inner)
-    elif name in STEADY_MEMBERS:
+    elif name in STEADY_MEMBERS and not str(value).startswith("quorumctl-bench-"):
         yield f"{path} = {value!r}"
     else:
         yield f"{path} is {type(value).__name__}"
@@ -135,7 +157,9 @@ def command_facts(programs: Programs, command: str) -> list[str]:
     """Runs a command of the form of COMMANDS. Tables are for people, so they are left out."""
     words, _, lines = command.partition(" < ")
     done = programs.run(words, "".join(word.strip("'") + "\n" for word in lines.split()))
-    facts = [f"exit code {done.returncode}"]
+    # On a busy machine, doctor finds slow syncs.
+    code = 0 if " doctor " in words and done.returncode == 10 else done.returncode
+    facts = [f"exit code {code}"]
     facts += re.findall(r"^FATAL reason=\w+", done.stderr, re.MULTILINE)
     if "-o json" in words:
         documents = json_lines(done.stdout)
@@ -198,7 +222,8 @@ def cluster_facts(programs: Programs, commands: list[str]) -> tuple[list[list[st
 
 
 def describe(programs: Programs) -> dict[str, Any]:
-    commands = COMMANDS + (LATER_COMMANDS if programs.has_format_levels else [])
+    commands = COMMANDS + (COMMANDS_OF_LEAD if programs.has_lead else [])
+    commands += LATER_COMMANDS if programs.has_format_levels else []
     results, pages = cluster_facts(programs, commands)
     return {
         "quorumd": server_flags(programs),

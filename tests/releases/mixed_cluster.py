@@ -14,7 +14,7 @@ import re
 import shlex
 import signal
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from local_cluster import QUICK, WAIT_SECONDS, wait_until
@@ -25,6 +25,10 @@ CLUSTER_ID = "released"
 
 def address(node: int) -> str:
     return f"127.0.0.1:710{node}"
+
+
+def peer_address(node: int) -> str:
+    return f"127.0.0.1:730{node}"
 
 
 def directory_id(node: int) -> str:
@@ -58,15 +62,17 @@ class Programs:
     quorumd: pathlib.Path
     quorumctl: pathlib.Path
     folder: pathlib.Path
+    # Further variables of each command.
+    variables: dict[str, str] = dataclasses.field(default_factory=dict)
 
     def run(self, command: str, lines: str = "") -> subprocess.CompletedProcess[str]:
         """Runs a command that begins with the word quorumd or quorumctl."""
         name, *words = shlex.split(command)
         program = {"quorumd": self.quorumd, "quorumctl": self.quorumctl}[name]
+        own = {"QUORUM_BOOTSTRAP": BOOTSTRAP, "XDG_CONFIG_HOME": str(self.folder / "config")}
         return subprocess.run(
             [program, *words], input=lines, cwd=self.folder, text=True, capture_output=True,
-            env=dict(os.environ, QUORUM_BOOTSTRAP=BOOTSTRAP), check=False,
-            timeout=4 * WAIT_SECONDS,
+            env=os.environ | own | self.variables, check=False, timeout=4 * WAIT_SECONDS,
         )
 
     def output(self, command: str, lines: str = "") -> str:
@@ -96,6 +102,23 @@ class Programs:
         """False only for 063c612. It has no cleanup, backup, move, recovery or rolling upgrade."""
         return "upgrade" in self.verbs("quorumctl cluster")
 
+    @property
+    def has_lead(self) -> bool:
+        """True from 0.2.0 on, which also has TLS, backup series and client packages."""
+        return "lead" in self.verbs()
+
+    def take_grant(self, topic: str) -> dict[str, int]:
+        """Becomes the owner of a topic with one partition for a moment, and returns the grant."""
+        names = ["epoch", "token", "producer_id", "producer_epoch"]
+        shown = " ".join(f"$QUORUM_LEAD_{name.upper()}" for name in names)
+        line = self.insist(f"quorumctl lead {topic} -- sh -c 'echo {shown}'").splitlines()[-1]
+        return dict(zip(names, map(int, line.split()), strict=True))
+
+
+def _initial_voters(address_of: Callable[[int], str]) -> str:
+    voters = (f"{node}@{address_of(node)}:{directory_id(node)}" for node in NODES)
+    return "--initial-voters=" + ",".join(voters)
+
 
 class MixedCluster:
     """Node N has its data in the folder nodeN, and its log in nodeN.log."""
@@ -119,11 +142,13 @@ class MixedCluster:
     def identity(node: int) -> str:
         return f"--data-dir=node{node} --cluster-id={CLUSTER_ID} --node-id={node}"
 
+    def format_flags(self) -> str:
+        return _initial_voters(address)
+
     def found(self, programs: Programs) -> None:
-        voters = ",".join(f"{node}@{address(node)}:{directory_id(node)}" for node in NODES)
         for node in NODES:
             programs.output(f"quorumd format {self.identity(node)} "
-                            f"--directory-id={directory_id(node)} --initial-voters={voters}")
+                            f"--directory-id={directory_id(node)} {self.format_flags()}")
         self.start(programs)
 
     def serve_words(self, node: int) -> list[str]:
@@ -170,3 +195,26 @@ class MixedCluster:
         for process in ending.values():
             process.send_signal(how)
         return {node: process.wait(WAIT_SECONDS) for node, process in ending.items()}
+
+
+class SecuredCluster(MixedCluster):
+    """A cluster with mTLS and grants. The certificates are in the folder pki, and cn:admin is the
+    administrator."""
+
+    @staticmethod
+    def issue_certificates(programs: Programs, *clients: str) -> None:
+        nodes = " ".join(f"--node={node}=127.0.0.1" for node in NODES)
+        for words in (f"init --cluster-id={CLUSTER_ID} {nodes}", *map("client {}".format, clients)):
+            programs.output(f"quorumctl certs {words} --dir=pki --days=3650")
+
+    @staticmethod
+    def as_admin(programs: Programs) -> Programs:
+        return dataclasses.replace(programs, variables={"QUORUM_TLS_DIR": "pki/admin"})
+
+    def format_flags(self) -> str:
+        return f"{_initial_voters(peer_address)} --admin=cn:admin"
+
+    def serve_words(self, node: int) -> list[str]:
+        return [*super().serve_words(node), f"--tls-dir=pki/node-{node}",
+                f"--peer-listen-address={peer_address(node)}",
+                "--bootstrap=" + ",".join(map(peer_address, NODES))]

@@ -14,7 +14,8 @@ import generated_stubs
 import interface
 import operations_document
 from mixed_cluster import Programs
-from release import FOLDER, SOURCES, Release
+from release import FOLDER, PACKAGES, SOURCES, Release
+from secured_data import record_secured
 from stored_data import Recorder
 
 BUILD_FILE = """\
@@ -26,8 +27,8 @@ release_tests(cpp_examples = [
 """
 
 
-def keep_sources(release: Release, scratch: pathlib.Path) -> None:
-    command = ["git", "-c", "safe.directory=*", "archive", release.name, *SOURCES]
+def keep_sources(release: Release, scratch: pathlib.Path, paths_kept: list[str]) -> None:
+    command = ["git", "-c", "safe.directory=*", "archive", release.name, *paths_kept]
     tar = subprocess.run(command, cwd=FOLDER.parents[1], check=True, stdout=subprocess.PIPE).stdout
     (release.folder / "source.tar.gz").write_bytes(gzip.compress(tar, mtime=0))
     examples = release.unpack("source", scratch) / "client" / "examples"
@@ -39,11 +40,14 @@ def keep_sources(release: Release, scratch: pathlib.Path) -> None:
 def record(release: Release, quorumd: pathlib.Path, quorumctl: pathlib.Path) -> None:
     with tempfile.TemporaryDirectory() as name:
         scratch = pathlib.Path(name)
-        for part in ("source", "data", "interface"):
+        for part in ("source", "data", "secured", "interface"):
             (scratch / part).mkdir()
         generated_stubs.make(str(scratch / "stubs"))
-        keep_sources(release, scratch / "source")
-        Recorder(release, Programs(quorumd, quorumctl, scratch / "data")).record()
+        programs = Programs(quorumd, quorumctl, scratch / "data")
+        keep_sources(release, scratch / "source", SOURCES + (PACKAGES if programs.has_lead else []))
+        Recorder(release, programs).record()
+        if programs.has_lead:
+            record_secured(release, Programs(quorumd, quorumctl, scratch / "secured"))
         facts = interface.describe(Programs(quorumd, quorumctl, scratch / "interface"))
         release.write("interface", facts)
 

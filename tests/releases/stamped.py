@@ -24,12 +24,26 @@ OPTIONS = [
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 200),
 ]
+_CHANNELS: list[grpc.Channel] = []
 
 
-def connect(addresses: str = BOOTSTRAP) -> Any:
+def connect(addresses: str = BOOTSTRAP, credentials: grpc.ChannelCredentials | None = None) -> Any:
     from quorum.v1 import log_pb2_grpc
 
-    return log_pb2_grpc.LogServiceStub(grpc.insecure_channel(f"ipv4:{addresses}", OPTIONS))
+    target = f"ipv4:{addresses}"
+    if credentials is None:
+        channel = grpc.insecure_channel(target, OPTIONS)
+    else:
+        options = [*OPTIONS, ("grpc.ssl_target_name_override", "quorum")]
+        channel = grpc.secure_channel(target, credentials, options)
+    _CHANNELS.append(channel)
+    return log_pb2_grpc.LogServiceStub(channel)
+
+
+def disconnect() -> None:
+    """Closes the channels of `connect`, which would otherwise call the next test's nodes."""
+    while _CHANNELS:
+        _CHANNELS.pop().close()
 
 
 def answer_of(method: Any, request: Any) -> Any:

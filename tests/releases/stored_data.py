@@ -7,6 +7,7 @@ data_test.py reads the notes. A note has these members:
   repeats    stamps of appends that are in the log, with their offsets
   fenced     stamps of producers that have a successor
   deleted    names of deleted topics, with their ids
+  grant      the last grant of Lead in the topic `shards`; only from format level 2 on
   time       of the recording, in seconds since 1970
 """
 
@@ -51,6 +52,10 @@ class Recorder:
             self._store_logs()
             if self._programs.has_format_levels:
                 self._store_short_logs()
+            if self._programs.has_lead:
+                self._store_lead()
+                self._keep_series()
+            if self._programs.has_format_levels:
                 self._keep_backup()
             self._note_answers()
             self._cluster.stop()
@@ -61,6 +66,8 @@ class Recorder:
             self._append("orders:0", numbers(100, 4), "--batch=2")
             self._store_producers("orders", 1, "second")
             self._delete("late")
+            if self._programs.has_lead:
+                self._replace_owner()
             self._note_answers()
             self._cluster.kill()
             self._keep("killed", DIRECTORIES)
@@ -115,6 +122,16 @@ class Recorder:
         request = {"topic": "orders", "partition": 1, "records": ODD_RECORDS}
         connect().Append(json_format.ParseDict(request, log_pb2.AppendRequest()), timeout=30)
 
+    def _fold(self, partition: str) -> None:
+        end = self._offset(partition, "latest")
+
+        def folded() -> bool:
+            self._ctl(f"append {partition} --key=filler " + "x" * 5000)
+            return self._offset(partition, "earliest") > end
+
+        wait_until("a fold", folded, pause=0.3)
+        self._ctl(f"append {partition} --key=filler --tombstone")
+
     def _store_short_logs(self) -> None:
         """Stores a trimmed log, a fold, an uploaded snapshot, and a log whose voters have moved."""
         create = "quorumctl topic create {} --config=cleanup.policy={} --config=segment.bytes=4096"
@@ -126,14 +143,7 @@ class Recorder:
         self._ctl("append owners:0 --key=deleted v1")
         self._ctl("append owners:0 --key=deleted --tombstone")
         self._append("owners:0", numbers(0, 4, "shard-{0}:node-{0}"), "--key-separator=:")
-        end = self._offset("owners:0", "latest")
-
-        def folded() -> bool:
-            self._ctl("append owners:0 --key=filler " + "x" * 5000)
-            return self._offset("owners:0", "earliest") > end
-
-        wait_until("a fold", folded, pause=0.3)
-        self._ctl("append owners:0 --key=filler --tombstone")
+        self._fold("owners:0")
         self._ctl("append owners:0 --key=shard-1 after-the-fold")
 
         self._programs.output(create.format("sums", "snapshot"))
@@ -151,6 +161,38 @@ class Recorder:
             self._programs.insist(f"quorumctl quorum alter moved --replicas={nodes} --wait")
         self._logs += ["trimmed:0", "moved:0", f"sums:0 --from={end}"]
         self._tables.append("owners:0")
+
+    def _store_lead(self) -> None:
+        """Stores the settings of format level 2, and grants below and above a fold."""
+        settings = ["cleanup.policy=compact", "segment.bytes=4096", "max.compaction.lag.ms=1000",
+                    "lead.timeout.ms=20000", "lead.grace.ms=100", "lead.standbys=1"]
+        self._ctl("topic create shards " + " ".join(f"--config={each}" for each in settings))
+        self._replace_owner()
+        self._replace_owner()
+        self._fold("shards:0")
+        self._tables.append("shards:0")
+
+    def _replace_owner(self) -> None:
+        """A new owner appends once. Its predecessor is fenced from then on."""
+        repeats = self._note["repeats"]
+        for repeat in [each for each in repeats if each["stamp"]["topic"] == "shards"]:
+            repeats.remove(repeat)
+            self._note["fenced"].append(dataclasses.asdict(Stamp(**repeat["stamp"]).next()))
+        grant = self._note["grant"] = self._programs.take_grant("shards")
+        stamp = Stamp("shards", 0, grant["producer_id"], grant["producer_epoch"])
+        offset = stamp.append(connect(), b"once", b"owner").base_offset
+        repeats.append({"stamp": dataclasses.asdict(stamp), "offset": offset})
+
+    def _keep_series(self) -> None:
+        """Keeps three backups, each of which has the one before it as its base."""
+        backups = {}
+        for number in range(3):
+            self._append("orders:0", numbers(50 + 2 * number, 2))
+            self._ctl("backup --all --into=series")
+            name = max(path.name for path in (self._programs.folder / "series").iterdir())
+            backups[name] = self._ctl("tail orders:0 --until-end --linearizable -o raw")
+        self._release.pack("series", self._programs.folder, ["series"])
+        self._release.write("series", {"backups": backups})
 
     def _note_answers(self) -> None:
         # A follower may lag, and these answers must hold every acknowledged record.
@@ -172,6 +214,8 @@ class Recorder:
             commands = [f"{dump} --partition={ids['orders']}:0"]
             if "moved" in ids and directory != "node2":
                 commands.append(f"{dump} --partition={ids['moved']}:0")
+            if "shards" in ids:
+                commands.append(f"{dump} --partition={ids['shards']}:0")
             for words in [*commands, "quorumd dump quorum-state", "quorumd verify"]:
                 command = f"{words} --data-dir={directory}"
                 dumps[command] = self._programs.output(command).splitlines()

@@ -5,6 +5,7 @@ usage: upgrade_test.py OLD_QUORUMD OLD_QUORUMCTL QUORUMD QUORUMCTL
 
 The cluster rolls forward, back, forward again, and through `cluster upgrade`. Programs without
 format levels cannot run together with today's, so all their nodes stop at once, and never return.
+Programs with TLS take the same way once more, as a secured cluster.
 """
 
 import json
@@ -20,8 +21,8 @@ import generated_stubs
 import grpc
 import operations_document
 from local_cluster import WAIT_SECONDS, wait_until
-from mixed_cluster import NODES, MixedCluster, Programs, address
-from stamped import PASSING, Stamp, connect, reason_of
+from mixed_cluster import BOOTSTRAP, NODES, MixedCluster, Programs, SecuredCluster, address
+from stamped import PASSING, Stamp, connect, disconnect, reason_of
 
 PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
 PARTITIONS = 3
@@ -37,10 +38,10 @@ def records_of(message):
 class Client(threading.Thread):
     """Repeats `step` until it is stopped. `records` has the (offset, value) that it knows."""
 
-    def __init__(self, topic, partition):
+    def __init__(self, topic, partition, log=None):
         super().__init__(daemon=True)
         self.topic, self.partition = topic, partition
-        self.log = connect()
+        self.log = log or connect()
         self.records = []
         self.failure = None
         self.stopping = threading.Event()
@@ -62,8 +63,8 @@ class Client(threading.Thread):
 class Writer(Client):
     """Keeps one producer through all steps, and repeats an append until it is acknowledged."""
 
-    def __init__(self, topic, partition, name=""):
-        super().__init__(topic, partition)
+    def __init__(self, topic, partition, log=None, name=""):
+        super().__init__(topic, partition, log)
         self.stamp = Stamp.first(self.log, topic, partition, name)
 
     def step(self):
@@ -96,23 +97,32 @@ class UpgradeTest(unittest.TestCase):
         self.rolls = self.old.has_format_levels
         self.cluster = MixedCluster(folder)
         self.topics = {}
+        self.grants = []
+        self.addCleanup(disconnect)
+
+    def connect(self, addresses=BOOTSTRAP, reader=False):
+        return connect(addresses)
 
     def start_load(self):
         self.old.output(f"quorumctl topic create load --partitions={PARTITIONS} --replicas=3")
-        self.fenced = Stamp.first(connect(), "load", 0, "owner")
-        self.writers = [Writer("load", 0, "owner")]
-        self.writers += [Writer("load", partition) for partition in range(1, PARTITIONS)]
-        self.readers = [Reader("load", partition) for partition in range(PARTITIONS)]
+        self.fenced = Stamp.first(self.connect(), "load", 0, "owner")
+        self.writers = [Writer("load", 0, self.connect(), "owner")]
+        self.writers += [Writer("load", index, self.connect()) for index in range(1, PARTITIONS)]
+        self.readers = [Reader("load", index, self.connect(reader=True))
+                        for index in range(PARTITIONS)]
         self.clients = self.writers + self.readers
         if self.rolls:
             # Small segments make folds, so that a returning node loads an image of another build.
             self.old.insist("quorumctl topic create table --replicas=3 "
                             "--config=cleanup.policy=compact --config=segment.bytes=4096")
-            self.table = Writer("table", 0)
+            self.table = Writer("table", 0, self.connect())
             self.clients.append(self.table)
+        if self.old.has_lead:
+            self.old.insist("quorumctl topic create owned --replicas=3")
         for client in self.clients:
-            self.addCleanup(client.stopping.set)
             client.start()
+            self.addCleanup(client.join)
+            self.addCleanup(client.stopping.set)
 
     def await_progress(self):
         for client, count in [(client, len(client.records)) for client in self.clients]:
@@ -128,8 +138,11 @@ class UpgradeTest(unittest.TestCase):
             programs.output(f"quorumctl append {topic}:0 {shlex.quote(step)}")
             programs.output("quorumctl topic delete passing")
             self.topics[topic] = step
+            if self.old.has_lead:
+                self.grants.append(programs.take_grant("owned")["token"])
+        self.assertEqual(self.grants, sorted(set(self.grants)), "each owner has a higher token")
         with self.assertRaises(grpc.RpcError) as caught:
-            self.fenced.append(connect(), b"fenced")
+            self.fenced.append(self.connect(), b"fenced")
         self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
         count = sum(len(writer.records) for writer in self.writers)
         print(f"\n  {step}: {count} records acknowledged", end="", flush=True)
@@ -159,7 +172,8 @@ class UpgradeTest(unittest.TestCase):
                 min_offset=writer.records[-1][0] + 1, until_high_watermark=True,
             )
             for node in NODES:
-                messages = connect(address(node)).Tail(request, timeout=WAIT_SECONDS)
+                log = self.connect(address(node), reader=True)
+                messages = log.Tail(request, timeout=WAIT_SECONDS)
                 stored = [record for message in messages for record in records_of(message)]
                 self.assertEqual(stored, writer.records, f"node {node}")
         for topic, step in self.topics.items():
@@ -204,6 +218,38 @@ class UpgradeTest(unittest.TestCase):
         for node in NODES:
             self.new.output(f"quorumd verify --data-dir=node{node}")
         print()
+
+
+class SecuredUpgradeTest(UpgradeTest):
+    """The old programs make the certificates. Writers have one, and readers have a token."""
+
+    def setUp(self):
+        super().setUp()
+        if not self.old.has_lead:
+            self.skipTest("the old programs have no TLS")
+        SecuredCluster.issue_certificates(self.old, "app")
+        self.old, self.new = map(SecuredCluster.as_admin, (self.old, self.new))
+        self.cluster = SecuredCluster(self.old.folder)
+
+    def connect(self, addresses=BOOTSTRAP, reader=False):
+        root, key, certificate = ((self.old.folder / "pki/app" / name).read_bytes()
+                                  for name in ("ca.crt", "tls.key", "tls.crt"))
+        if not reader:
+            return connect(addresses, grpc.ssl_channel_credentials(root, key, certificate))
+        return connect(addresses, grpc.composite_channel_credentials(
+            grpc.ssl_channel_credentials(root), grpc.access_token_call_credentials(self.token)))
+
+    def start_load(self):
+        self.token = self.old.output("quorumctl token create reader").strip()
+        for grant in ("cn:app fence load", "cn:app write table", "token:reader read load"):
+            self.old.output(f"quorumctl access grant {grant}")
+        super().start_load()
+
+    def work(self, step):
+        super().work(step)
+        for programs in (self.old, self.new):
+            refused = programs.run("quorumctl append topic-0:0 refused --tls-dir=pki/app")
+            self.assertEqual(refused.returncode, 7, refused.stderr)
 
 
 if __name__ == "__main__":

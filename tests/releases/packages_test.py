@@ -1,0 +1,156 @@
+"""Runs the examples of the Go module and of the Python package of each release, unchanged, against
+today's server: once with the packages of the release, and once with today's.
+
+usage: packages_test.py QUORUMD QUORUMCTL PYTHON
+
+PYTHON has the libraries of client/python/requirements.txt. `./dev polyglot` runs this program,
+because it needs Go and the registries of both languages.
+"""
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import case_report
+import generated_stubs
+from controller_scenario import ControllerScenario, Program
+from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
+from release import all_releases
+
+QUORUMD, QUORUMCTL, PYTHON = map(os.path.abspath, sys.argv[1:4])
+ROOT = pathlib.Path(generated_stubs.ROOT)
+# The time limit of one build, without a cache and on a busy machine.
+BUILD_SECONDS = 900
+STUBS = tempfile.TemporaryDirectory()
+generated_stubs.make(STUBS.name)
+
+
+class Examples:
+    """The cases for one `release`. With `today`, today's packages replace those of the release."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.release.unpack("source", cls.folder)
+        # The examples of the module's reference become a program of a user.
+        reference = cls.folder / "client/examples/go/reference"
+        reference.mkdir()
+        for name in ("example_test.go", "node_test.go"):
+            shutil.copy(cls.folder / "client/go" / name, reference)
+        for package in ("client/go", "client/python/quorum_client") if cls.today else ():
+            shutil.rmtree(cls.folder / package)
+            shutil.copytree(ROOT / package, cls.folder / package)
+        cls.cluster = cls.enterClassContext(LocalCluster(QUORUMD, str(cls.folder)))
+        cls.nodes = ",".join(cls.cluster.addresses.values())
+        # Today's module may need newer libraries than the old go.mod names.
+        cls.settings = ["env", f"QUORUMD={QUORUMD}", f"QUORUM_BOOTSTRAP={cls.nodes}",
+                        f"PYTHONPATH={cls.folder}/client/python",
+                        "GOFLAGS=-buildvcs=false -mod=mod"]
+
+    def setUp(self):
+        self.cluster.start()
+
+    def output(self, *words, lines="", folder="."):
+        done = subprocess.run([*self.settings, *words], cwd=self.folder / folder, input=lines,
+                              text=True, capture_output=True, check=False, timeout=BUILD_SECONDS)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout
+
+    def spawn(self, *words):
+        program = Program([*self.settings, *words])
+        self.addCleanup(program.close)
+        return program
+
+    def stop(self, *programs):
+        for program in programs:
+            program.process.terminate()
+            self.assertEqual(program.end(), 0, program.output())
+
+    def build(self, example):
+        program = str(self.folder / f"go-{example.strip('.')}")
+        self.output("go", "build", "-o", program, f"./{example}", folder="client/examples/go")
+        return program
+
+    def create_table(self, topic):
+        self.output(QUORUMCTL, "topic", "create", topic, "--partitions=2",
+                    "--config=cleanup.policy=compact")
+
+    def values(self, topic):
+        return self.output(QUORUMCTL, "tail", topic, "--until-end", "--linearizable", "-o", "raw")
+
+    def test_go_reference(self):
+        self.assertIn("--- PASS: Example ",
+                      self.output("go", "test", "-v", "-count=1", "-run=^Example", "./reference",
+                                  folder="client/examples/go"))
+
+    def test_go_controller(self):
+        self.cluster.create_topic("controlled")
+        ControllerScenario(self, self.cluster, "controlled", [self.build(".")]).run()
+
+    def test_go_gather(self):
+        self.cluster.create_topic("gathered")
+        lines = "".join(f"line {number}\n" for number in range(3000))
+        self.output(self.build("gather"), self.nodes, "gathered", lines=lines)
+        self.assertEqual(self.values("gathered"), lines)
+
+    def test_go_lead(self):
+        self.create_table("orders")
+        self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "orders")
+        member = self.spawn(self.build("lead"), self.nodes)
+        wait_until("a decision in each partition", lambda: self.values("orders") == "v\nv\n")
+        self.stop(member)
+
+    def test_go_scheduler(self):
+        scheduler = self.build("scheduler")
+        self.create_table("jobs")
+        self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "jobs")
+        first, second = (self.spawn(scheduler, "run", name) for name in "ab")
+        self.assertIn("b owns 1", self.output(scheduler, "await", "a", "b"))
+        jobs = self.spawn(scheduler, "submit")
+        wait_until("both copies decide",
+                   lambda: all("goes to" in copy.output() for copy in (first, second)))
+        self.stop(first)
+        self.assertIn("b owns 2", self.output(scheduler, "await", "b"))
+        self.stop(jobs)
+
+        def audit():
+            program = self.spawn(scheduler, "audit")
+            return program.end() == 0 and program.output()
+
+        self.assertRegex(wait_until("all jobs are decided", audit),
+                         r"decided once: [1-9]\d*\ndecided twice: 0\n")
+        self.stop(second)
+
+    def test_python_manual(self):
+        page = (self.folder / "docs/clients.md").read_text()
+        section = page.split("\n## Python\n")[1].split("\n## ")[0]
+        plain, with_asyncio, test, controller, election = re.findall(
+            r"(?s)```python\n(.*?)```", section.replace("127.0.0.1:7101", self.nodes))
+        self.assertEqual(self.output(PYTHON, "-Bc", plain), "b'order-7' b'paid'\nb'paid'\n")
+        self.assertEqual(self.output(PYTHON, "-Bc", with_asyncio), "b'running'\n")
+        for text, line in [(controller, "owner 1 of"), (controller, "owner 2 of"),
+                           (election, "in charge")]:
+            member = self.spawn(PYTHON, "-Bc", text)
+            wait_until(f"two lines {line!r}", lambda m=member, s=line: m.output().count(s) >= 2,
+                       2 * WAIT_SECONDS)
+            self.stop(member)
+        (self.folder / "test_app.py").write_text(test)
+        self.output(PYTHON, "-Bm", "unittest", "test_app.OrdersTest")
+
+
+def load_tests(loader, suite, unused_pattern):
+    for release in all_releases():
+        for today in (False, True) if release.has_packages else ():
+            name = f"{release.name}_with_{'todays' if today else 'its_own'}_packages"
+            case = type(name, (Examples, unittest.TestCase), {"release": release, "today": today})
+            suite.addTests(loader.loadTestsFromTestCase(case))
+    return suite
+
+
+if __name__ == "__main__":
+    case_report.main()
