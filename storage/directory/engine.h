@@ -55,6 +55,11 @@ class Engine {
   // Opens an existing database for reading. Nothing on disk changes.
   virtual std::optional<FatalError> OpenReadOnly(const std::string& path,
                                                  std::unique_ptr<Database>* database) const = 0;
+
+  // As OpenReadOnly, for a database that it refuses. The result may lack acknowledged writes, and
+  // some of its reads may fail, so no node may start from it.
+  virtual std::optional<FatalError> Salvage(const std::string& path,
+                                            std::unique_ptr<Database>* database) const = 0;
 };
 
 }  // namespace quorum::storage

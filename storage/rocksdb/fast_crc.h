@@ -1,4 +1,4 @@
-// Gives RocksDB our CRC-32C. Debian 12 and 13 build RocksDB without the CRC instruction of the
+// Gives RocksDB our CRC-32C. conda-forge builds RocksDB without the CRC instruction of the
 // processor, and its tables take a fifth of the CPU time of a catch-up.
 //
 // RocksDB has no interface for this. So fast_crc.cc defines a private function of RocksDB again,

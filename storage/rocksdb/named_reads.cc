@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "rocksdb/system_clock.h"
 
 namespace quorum::storage {
@@ -23,14 +22,6 @@ Name& LastName() {
 constexpr uint64_t kCacheAgeSecondsMax = 600;
 
 thread_local int cold_readers = 0;
-thread_local rocksdb::IOStatus failed_read;
-thread_local rocksdb::IOStatus refusal;
-
-// RocksDB reports each error of a blob file, and a missing one concerns only its own batches.
-rocksdb::IOStatus Noted(const std::string& name, rocksdb::IOStatus status) {
-  if (!status.ok() && failed_read.ok() && absl::EndsWith(name, ".sst")) failed_read = status;
-  return status;
-}
 
 class NamedFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
@@ -44,9 +35,8 @@ class NamedFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
     LastName() = name_;
-    if (!refusal.ok()) return refusal;
     if (cold_readers > 0) DropOldCache();
-    return Noted(*name_, target()->Read(offset, size, options, result, scratch, debug));
+    return target()->Read(offset, size, options, result, scratch, debug);
   }
 
  private:
@@ -76,7 +66,7 @@ class NamingFileSystem : public rocksdb::FileSystemWrapper {
                                         rocksdb::IODebugContext* debug) override {
     std::unique_ptr<rocksdb::FSRandomAccessFile> file;
     rocksdb::IOStatus status = FileSystemWrapper::NewRandomAccessFile(name, options, &file, debug);
-    if (!status.ok()) return Noted(name, status);
+    if (!status.ok()) return status;
     uint64_t written_at = 0;
     if (!GetFileModificationTime(name, options.io_options, &written_at, debug).ok()) written_at = 0;
     *result = std::make_unique<NamedFile>(std::move(file), name, written_at);
@@ -91,10 +81,6 @@ std::unique_ptr<rocksdb::Env> NameReads(rocksdb::Env* env) {
 }
 
 std::string LastFileRead() { return LastName() == nullptr ? "" : *LastName(); }
-
-rocksdb::Status TakeFailedRead() { return std::exchange(failed_read, rocksdb::IOStatus::OK()); }
-
-void RefuseReads(const rocksdb::IOStatus& status) { refusal = status; }
 
 ColdReads::ColdReads() { ++cold_readers; }
 

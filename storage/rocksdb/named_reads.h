@@ -1,13 +1,11 @@
-// Remembers which file each thread has read last, and whether a read has failed. If a batch in a
-// blob file is damaged, RocksDB does not report the name of the file, but an operator needs it. And
-// RocksDB before 8.7 can lose the error of a read (table_check.h).
+// Remembers which file each thread has read last. If a batch in a blob file is damaged, RocksDB
+// does not report the name of the file, but an operator needs it.
 //
 // Thread: any.
 
 #pragma once
 
 #include <rocksdb/env.h>
-#include <rocksdb/io_status.h>
 
 #include <memory>
 #include <string>
@@ -20,13 +18,6 @@ std::unique_ptr<rocksdb::Env> NameReads(rocksdb::Env* env);
 
 // The path of the file that this thread has read last; empty if it has read none.
 std::string LastFileRead();
-
-// Returns the first error that the operating system has given this thread for a table since the
-// last call. RocksDB reads some tables only for their statistics, so call this before the work too.
-rocksdb::Status TakeFailedRead();
-
-// All reads of this thread fail with `status`, until this is called again with OK.
-void RefuseReads(const rocksdb::IOStatus& status);
 
 // While an object exists, the reads of its thread through such an Env see the disk as it was at
 // most ten minutes ago. Otherwise the page cache could hide damage from a scrub permanently. A fold

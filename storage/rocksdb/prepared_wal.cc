@@ -39,7 +39,24 @@ class PreparingFileSystem : public rocksdb::FileSystemWrapper {
     return status;
   }
 
+  // RocksDB splits a record that exceeds its buffer at any byte. The kernel could write a sector
+  // between the two parts, and a power cut would leave a half of that sector, which looks like
+  // damage (torn_tail.cc). The buffer grows only to the size of the largest record.
+  rocksdb::FileOptions OptimizeForLogWrite(const rocksdb::FileOptions& options,
+                                           const rocksdb::DBOptions& database) const override {
+    return Unsplit(target()->OptimizeForLogWrite(options, database));
+  }
+  rocksdb::FileOptions OptimizeForManifestWrite(
+      const rocksdb::FileOptions& options) const override {
+    return Unsplit(target()->OptimizeForManifestWrite(options));
+  }
+
  private:
+  static rocksdb::FileOptions Unsplit(rocksdb::FileOptions options) {
+    options.writable_file_max_buffer_size = size_t{1} << 30;
+    return options;
+  }
+
   const size_t step_bytes_;
 };
 

@@ -20,6 +20,7 @@
 #include "storage/rocksdb/background_pace.h"
 #include "storage/rocksdb/rocks_options.h"
 #include "storage/rocksdb/torn_tail.h"
+#include "storage/rocksdb/write_mark.h"
 
 namespace quorum::storage {
 
@@ -29,7 +30,7 @@ class RocksDatabase;
 class RocksSink : public AtomicWrite {
  public:
   // `database` must outlive the sink.
-  explicit RocksSink(const RocksDatabase* database) : database_(*database) {}
+  explicit RocksSink(RocksDatabase* database) : database_(*database) {}
 
   void Put(ColumnFamily family, absl::string_view key, absl::string_view value) override;
   void Delete(ColumnFamily family, absl::string_view key) override;
@@ -39,7 +40,7 @@ class RocksSink : public AtomicWrite {
   [[nodiscard]] absl::Status Commit() override;
 
  private:
-  const RocksDatabase& database_;
+  RocksDatabase& database_;
   rocksdb::WriteBatch batch_;
 };
 
@@ -55,10 +56,13 @@ class RocksDatabase : public Database {
                                         const FatalHandler& fatal,
                                         std::unique_ptr<RocksDatabase>* database);
   // Opens an existing one for reading, after checking that its WAL has no hole (wal_check.h). If a
-  // power cut has interrupted the last write, that write is left out, see torn_tails(). Nothing on
+  // power cut has interrupted the last write, that write is left out, see whole_sizes(). Nothing on
   // disk changes.
   static std::optional<FatalError> OpenReadOnly(const std::string& path, const RocksTuning& tuning,
                                                 std::unique_ptr<RocksDatabase>* database);
+  // As Engine::Salvage. The manifest and the WALs are read up to their first damage.
+  static std::optional<FatalError> Salvage(const std::string& path, const RocksTuning& tuning,
+                                           std::unique_ptr<RocksDatabase>* database);
   ~RocksDatabase() override;
   RocksDatabase(const RocksDatabase&) = delete;
   RocksDatabase& operator=(const RocksDatabase&) = delete;
@@ -83,29 +87,30 @@ class RocksDatabase : public Database {
   }
   rocksdb::DB* db() const { return db_.get(); }
   BackgroundPace& pace() const { return *pace_; }
-  // The unfinished last writes that were left out. They must be cut off before the database at this
-  // path is opened for writing. Empty if the database is open for writing.
-  const TornTails& torn_tails() const { return torn_tails_; }
+  // The parts of the log files that were read. The files must be cut to them before the database at
+  // this path is opened for writing. Empty if the database is open for writing.
+  const WholeSizes& whole_sizes() const { return whole_sizes_; }
 
  private:
-  enum class Mode { kCreate, kReadWrite, kReadOnly };
+  friend class RocksSink;
+  enum class Mode { kCreate, kReadWrite, kReadOnly, kSalvage };
 
   RocksDatabase() = default;
 
-  // `wal_filter` may be null.
-  static rocksdb::Status OpenAs(Mode mode, const std::string& path, const RocksTuning& tuning,
-                                const FatalHandler& fatal, rocksdb::WalFilter* wal_filter,
-                                std::unique_ptr<RocksDatabase>* database);
-  static std::optional<FatalError> CheckWal(const std::string& path, const RocksTuning& tuning);
-  // As OpenReadOnly, but an unfinished last write counts as damage.
-  static std::optional<FatalError> OpenWholeReadOnly(const std::string& path,
-                                                     const RocksTuning& tuning,
-                                                     std::unique_ptr<RocksDatabase>* database);
+  // RocksDB sees the log files cut to `sizes`. `wal_filter` may be null.
+  static std::optional<FatalError> OpenAs(Mode mode, const std::string& path,
+                                          const RocksTuning& tuning, const FatalHandler& fatal,
+                                          const WholeSizes& sizes, rocksdb::WalFilter* wal_filter,
+                                          std::unique_ptr<RocksDatabase>* database);
+  // For kReadOnly and kSalvage.
+  static std::optional<FatalError> OpenToRead(Mode mode, const std::string& path,
+                                              const RocksTuning& tuning,
+                                              std::unique_ptr<RocksDatabase>* database);
 
-  TornTails torn_tails_;
-  // The files without their torn tails; null when there are none. Outlives db_.
-  std::unique_ptr<rocksdb::Env> without_torn_tails_;
-  // Both outlive the database, which uses the first through the second.
+  WholeSizes whole_sizes_;
+  WriteMark last_mark_;
+  // Each of the three wraps the one before it, and all outlive the database.
+  std::unique_ptr<rocksdb::Env> cutting_env_;
   std::unique_ptr<rocksdb::Env> preparing_env_;
   std::unique_ptr<rocksdb::Env> env_;
   std::shared_ptr<BackgroundPace> pace_;

@@ -22,7 +22,15 @@ std::optional<FatalError> RocksEngine::OpenReadOnly(const std::string& path,
                                                     std::unique_ptr<Database>* database) const {
   std::unique_ptr<RocksDatabase> opened;
   if (auto error = RocksDatabase::OpenReadOnly(path, tuning_, &opened)) return error;
-  if (torn_tails_ != nullptr) *torn_tails_ = opened->torn_tails();
+  if (whole_sizes_ != nullptr) *whole_sizes_ = opened->whole_sizes();
+  *database = std::move(opened);
+  return std::nullopt;
+}
+
+std::optional<FatalError> RocksEngine::Salvage(const std::string& path,
+                                               std::unique_ptr<Database>* database) const {
+  std::unique_ptr<RocksDatabase> opened;
+  if (auto error = RocksDatabase::Salvage(path, tuning_, &opened)) return error;
   *database = std::move(opened);
   return std::nullopt;
 }

@@ -20,19 +20,21 @@ namespace quorum::storage {
 
 class RocksEngine : public Engine {
  public:
-  // OpenReadOnly stores RocksDatabase::torn_tails() in `torn_tails`, unless that is null.
-  explicit RocksEngine(const RocksTuning& tuning = RocksTuning(), TornTails* torn_tails = nullptr)
-      : tuning_(tuning), torn_tails_(torn_tails) {}
+  // OpenReadOnly stores RocksDatabase::whole_sizes() in `whole_sizes`, unless that is null.
+  explicit RocksEngine(const RocksTuning& tuning = RocksTuning(), WholeSizes* whole_sizes = nullptr)
+      : tuning_(tuning), whole_sizes_(whole_sizes) {}
 
   bool Exists(const std::string& path) const override;
   std::optional<FatalError> Create(const std::string& path,
                                    std::unique_ptr<Database>* database) const override;
   std::optional<FatalError> OpenReadOnly(const std::string& path,
                                          std::unique_ptr<Database>* database) const override;
+  std::optional<FatalError> Salvage(const std::string& path,
+                                    std::unique_ptr<Database>* database) const override;
 
  private:
   const RocksTuning tuning_;
-  TornTails* const torn_tails_;
+  WholeSizes* const whole_sizes_;
 };
 
 }  // namespace quorum::storage

@@ -15,9 +15,8 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "storage/layout/image.h"
+#include "storage/layout/store_error.h"
 #include "storage/rocksdb/background_pace.h"
-#include "storage/rocksdb/named_reads.h"
-#include "storage/rocksdb/table_check.h"
 
 namespace quorum::storage {
 namespace {
@@ -51,50 +50,23 @@ class FatalListener : public rocksdb::EventListener {
  public:
   explicit FatalListener(FatalHandler fatal) : fatal_(std::move(fatal)) {}
 
-  // A compaction must not skip a damaged table (table_check.h). A listener cannot cancel it, so all
-  // its reads are refused. RocksDB reports the error of the first one, and changes nothing.
-  void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override {
+  void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo& job) override {
     compacts_log = job.cf_name == NameOf(ColumnFamily::kLog);
-    for (const std::string& path : job.input_files) {
-      const rocksdb::Status status = CheckTable(db->GetEnv(), path);
-      if (status.ok()) continue;
-      const std::string reason =
-          absl::StrCat("The table ", path, " cannot be read: ", status.ToString());
-      // The first blocks of the other families may come from the cache, without a read.
-      if (!compacts_log || MayPass(status)) {
-        fatal_(DamageError(MayPass(status) ? kIoError : kCorrupt, reason));
-      }
-      RefuseReads(rocksdb::IOStatus::Corruption(reason));
-      break;
-    }
-  }
-
-  void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo&) override {
-    TakeFailedRead().PermitUncheckedError();
-  }
-
-  // RocksDB calls this before it replaces the inputs by the result.
-  void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& job) override {
-    const rocksdb::Status read = TakeFailedRead();
-    if (read.ok() || !job.status.ok()) return;
-    fatal_(DamageError(kIoError, absl::StrCat("A compaction could not read: ", read.ToString())));
-  }
-
-  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
-    RefuseReads(rocksdb::IOStatus::OK());
   }
 
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
     // Closing the database has interrupted this job. The next opening repeats it.
     if (error->IsShutdownInProgress()) return;
-    if (reason == rocksdb::BackgroundErrorReason::kCompaction && compacts_log &&
-        (error->IsCorruption() || error->IsPathNotFound())) {
+    const bool old_damage = reason == rocksdb::BackgroundErrorReason::kCompaction &&
+                            (error->IsCorruption() || error->IsPathNotFound());
+    if (old_damage && compacts_log) {
       // Otherwise RocksDB would refuse all writes from now on.
       *error = rocksdb::Status::OK();
       return;
     }
-    fatal_(DamageError(kIoError, absl::StrCat("The database failed in the background (reason ",
-                                              static_cast<int>(reason), "): ", error->ToString())));
+    fatal_(DamageError(old_damage ? kCorrupt : kIoError,
+                       absl::StrCat("The database failed in the background (reason ",
+                                    static_cast<int>(reason), "): ", error->ToString())));
   }
 
  private:
@@ -160,6 +132,8 @@ rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHan
   options.recycle_log_file_num = 0;
   options.track_and_verify_wals_in_manifest = true;
   options.paranoid_checks = true;
+  // A compaction that has read fewer keys than its inputs hold must not replace them.
+  options.compaction_verify_record_count = true;
   // The content of the WAL is flushed to synced tables before the database is used.
   options.avoid_flush_during_recovery = false;
   // All column families are flushed together. So the tables never contain the number of a synced
@@ -185,6 +159,7 @@ rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHan
 std::vector<rocksdb::ColumnFamilyDescriptor> MakeColumnFamilies(const RocksTuning& tuning) {
   rocksdb::BlockBasedTableOptions table_options;
   table_options.block_cache = rocksdb::NewLRUCache(tuning.block_cache_bytes);
+  // The RocksDB 9.10 of release 0.2.0 must read our tables after a rollback.
   table_options.format_version = 5;
   const std::shared_ptr<rocksdb::TableFactory> table(
       rocksdb::NewBlockBasedTableFactory(table_options));

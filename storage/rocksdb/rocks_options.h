@@ -1,4 +1,4 @@
-// How the database is opened. The defaults of RocksDB 7.8 are wrong for a voter
+// How the database is opened. The defaults of RocksDB are wrong for a voter
 // (docs/internals/architecture.md, "Strict storage"): they drop synced records after damage, do not
 // sync writes, do not notice a missing WAL, and resume by themselves after an error.
 //

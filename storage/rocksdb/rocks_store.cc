@@ -57,8 +57,8 @@ uint64_t OpeningBytesMax(const RocksTuning& tuning) {
 std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
                                            std::unique_ptr<RocksStore>* store) {
   CHECK_NE(options.start_nonce, 0u);
-  TornTails torn_tails;
-  const RocksEngine engine(options.tuning, &torn_tails);
+  WholeSizes whole_sizes;
+  const RocksEngine engine(options.tuning, &whole_sizes);
   std::unique_ptr<ReadOnlyStore> found;
   if (auto error = ReadOnlyStore::Open(options.directory, engine, &found)) return error;
   FoundStore recovered;
@@ -76,7 +76,7 @@ std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
   found.reset();
   const std::string path = DatabasePath(options.directory);
   // RocksDB does not open a database for writing with an unfinished last write in it.
-  if (auto error = CutTornTails(path, torn_tails)) return error;
+  if (auto error = SettleLogFiles(options.tuning.env, path, whole_sizes)) return error;
   opened->reserve_ =
       std::make_unique<DiskReserve>(options.directory, OpeningBytesMax(options.tuning));
   opened->reserve_->Release();

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <string>
 
 #include "absl/strings/str_cat.h"
 
@@ -35,12 +36,32 @@ void NarrowToDamage(rocksdb::Env* env, const std::string& path, DamagedKeys* key
   keys->last = last;
 }
 
-}  // namespace
-
 rocksdb::Status CheckTable(rocksdb::Env* env, const std::string& path) {
   rocksdb::SstFileReader reader(ReaderOptions(env));
   const rocksdb::Status opened = reader.Open(path);
   return opened.ok() ? reader.VerifyChecksum() : opened;
+}
+
+// Whether an error may pass, for example a lack of file descriptors.
+bool MayPass(const rocksdb::Status& status) {
+  return status.IsIOError() && !status.IsPathNotFound();
+}
+
+}  // namespace
+
+std::optional<FatalError> FindLostTable(rocksdb::DB* db) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db->GetLiveFilesMetaData(&tables);
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    const std::string path = absl::StrCat(table.directory, "/", table.relative_filename);
+    uint64_t size = 0;
+    const rocksdb::Status found = db->GetEnv()->GetFileSize(path, &size);
+    if (MayPass(found)) return DamageError(kIoError, found.ToString());
+    if (found.ok() && size == table.size) continue;
+    return DamageError(kCorrupt,
+                       absl::StrCat("The table ", path, " is missing or has lost bytes."));
+  }
+  return std::nullopt;
 }
 
 absl::StatusOr<std::vector<DamagedKeys>> CheckTables(rocksdb::DB* db) {

@@ -8,15 +8,19 @@
 // 1. The write breaks off: the file ends inside the fragment, or has only zeros from there on.
 // 2. A sector of the fragment is still zero. Disks write whole sectors, but in any order.
 //
-// A record may hold zeros of its own, so damage can show these signs too. Two findings overrule
-// them. If one changed bit makes the record whole, that bit has flipped. And in a WAL each record
-// is synced before the next one is written, so a whole record behind a missing sector is damage.
+// A value may hold zeros of its own, so damage can show these signs too. Three findings overrule
+// them:
+//
+// * One changed bit makes the record whole. Then that bit has flipped.
+// * The mark of the write (write_mark.h) shows that no byte has turned into a zero.
+// * A later write follows. In a WAL each write is synced before the next one begins.
+//
+// No finding may rest on bytes that a client has chosen. All replicas write the same value at the
+// same moment, so one power cut would make all of them refuse their disks.
 
 #include "storage/rocksdb/torn_tail.h"
 
-#include <fcntl.h>
 #include <rocksdb/file_system.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cstddef>
@@ -26,21 +30,22 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "service/base/crc32c.h"
 #include "service/base/little_endian.h"
-#include "storage/directory/data_directory.h"
+#include "storage/rocksdb/write_mark.h"
 
 namespace quorum::storage {
 namespace {
 
 // RocksDB's log files consist of blocks. A record is stored as one or more fragments, each with a
 // header of checksum (4 bytes), length (2) and type (1). A fragment never crosses the border of a
-// block.
+// block, and only the last fragment of a record ends before that border.
 constexpr size_t kBlockSize = 32'768;
 constexpr size_t kHeaderSize = 7;
 constexpr char kFull = 1;
 constexpr char kFirst = 2;
-constexpr char kMiddle = 3;
+// Type 3 is a middle fragment.
 constexpr char kLast = 4;
 
 // The smallest sector size of disks. Larger sectors consist of several of these.
@@ -65,47 +70,56 @@ bool IsBlank(absl::string_view bytes, size_t from) {
   return bytes.find_first_not_of('\0', from) == absl::string_view::npos;
 }
 
+size_t EndOfBlock(size_t at) { return at - at % kBlockSize + kBlockSize; }
+
+// The place of the next header, which skips the end of a block if no header fits there.
+size_t HeaderPlace(size_t at) { return EndOfBlock(at) - at < kHeaderSize ? EndOfBlock(at) : at; }
+
+bool StartsRecord(char type) { return type == kFull || type == kFirst; }
+bool EndsRecord(char type) { return type == kFull || type == kLast; }
+
 // The size of the whole fragment that starts at `at`; 0 if there is none.
 size_t FragmentSize(absl::string_view bytes, size_t at) {
-  const size_t block_end = std::min(bytes.size(), at - at % kBlockSize + kBlockSize);
-  const absl::string_view rest = bytes.substr(at, block_end - at);
+  const absl::string_view rest = bytes.substr(at, EndOfBlock(at) - at);
   if (rest.size() < kHeaderSize || rest[6] < kFull || rest[6] > kLast) return 0;
   const size_t size = kHeaderSize + ReadLittleEndian(rest.substr(4, 2));
-  if (size > rest.size()) return 0;
+  if (size > rest.size() || (!EndsRecord(rest[6]) && at + size != EndOfBlock(at))) return 0;
   return NamedCrc(rest) == Crc32c(rest.substr(6, size - 6)) ? size : 0;
 }
 
 // How far a log file is whole.
 struct WholePart {
-  // The end of the last record before the first broken one.
+  // The end of the last record before the first broken one, and the mark of that record.
   size_t records_end = 0;
-  // The beginning of the first broken fragment; at least the size of the file if there is none.
+  std::optional<WriteMark> mark;
+  // The first broken fragment, or the whole record if only its mark shows that it is broken. They
+  // lie behind the end of the file if nothing is broken.
   size_t broken_at = 0;
-  // Whether earlier fragments have begun the broken record.
-  bool inside = false;
+  size_t broken_end = 0;
 };
 
 // A record must start at `from`.
 WholePart WholePartOf(absl::string_view bytes, size_t from = 0) {
-  size_t end = from;
-  size_t at = from;
-  bool inside = false;
+  WholePart whole{from, std::nullopt, 0, 0};
+  std::string record;
+  size_t at = HeaderPlace(from);
   while (at < bytes.size()) {
-    const size_t left_in_block = kBlockSize - at % kBlockSize;
-    if (left_in_block < kHeaderSize) {
-      at += left_in_block;
-      continue;
-    }
+    const size_t first = HeaderPlace(whole.records_end);
     const size_t size = FragmentSize(bytes, at);
-    if (size == 0) break;
-    const char type = bytes[at + 6];
-    const bool starts = type == kFull || type == kFirst;
-    if (starts == inside) break;
-    at += size;
-    inside = type == kFirst || type == kMiddle;
-    if (!inside) end = at;
+    if (size == 0 || StartsRecord(bytes[at + 6]) != (at == first)) break;
+    absl::StrAppend(&record, bytes.substr(at + kHeaderSize, size - kHeaderSize));
+    if (EndsRecord(bytes[at + 6])) {
+      const MarkCheck check = CheckMark(record);
+      if (check != MarkCheck::kIntact && check != MarkCheck::kUnmarked) {
+        return {whole.records_end, whole.mark, first, at + size};
+      }
+      whole.records_end = at + size;
+      whole.mark = MarkOf(record);
+      record.clear();
+    }
+    at = HeaderPlace(at + size);
   }
-  return {end, at, inside};
+  return {whole.records_end, whole.mark, at, NamedEnd(bytes, at)};
 }
 
 // Whether one of the sectors that hold the bytes [from, to) is zero. Of the first sector only the
@@ -149,54 +163,71 @@ bool HasFlippedBit(absl::string_view bytes, const WholePart& whole) {
     const size_t byte = bit / 8;
     if (LacksASector(bytes, std::max(at, byte - byte % kSectorSize), byte + 1)) return false;
     mended[byte] = static_cast<char>(bytes[byte] ^ (1 << (bit % 8)));
-    const size_t end = FragmentSize(mended, at) > 0
-                           ? WholePartOf(mended, whole.records_end).records_end
-                           : whole.records_end;
-    // One of so many bits may mend the checksum of a write that broke off, by chance. Such a write
-    // still lacks its end mark. Files without marks end with their last record.
-    const bool mends =
-        end > whole.records_end && (end == mended.size() || mended[end - 1] == kEndMark.back());
+    const WholePart fixed =
+        FragmentSize(mended, at) > 0 ? WholePartOf(mended, whole.records_end) : whole;
+    const size_t end = fixed.records_end;
+    // One of so many bits may fix the checksum by chance. A mark rules that out, and one process
+    // marks all writes of a WAL or none. Without marks, a write that broke off still lacks its last
+    // byte. A manifest, and a WAL of 0.1.0, end with their last record.
+    const bool mends = end > whole.records_end && (fixed.mark || !whole.mark) &&
+                       (end == mended.size() || mended[end - 1] == kLastByteOfWrite);
     mended[byte] = bytes[byte];
     return mends;
   });
 }
 
-// Whether a whole record, or the whole first fragment of one, follows after `from`. Lengths before
-// it may be damaged, so each position is tried.
-bool RecordStartsBehind(absl::string_view bytes, size_t from) {
-  for (size_t at = from + 1; at + kHeaderSize <= bytes.size(); ++at) {
+// The broken write of a WAL, as far as its headers tell.
+struct BrokenWrite {
+  // Empty if a header is lost.
+  std::string bytes;
+  // The write does not reach beyond this place.
+  size_t end = absl::string_view::npos;
+};
+
+// Reads only the write's first header and the first one of each block. No value can lie there.
+BrokenWrite FollowHeaders(absl::string_view bytes, size_t first) {
+  BrokenWrite write;
+  bool complete = true;
+  for (size_t at = first; at + kHeaderSize <= bytes.size(); at = EndOfBlock(at)) {
     const char type = bytes[at + 6];
-    if ((type == kFull || type == kFirst) && FragmentSize(bytes, at) > 0) return true;
+    if (type == '\0' || LacksASector(bytes, at, at + 1)) {
+      complete = false;
+      continue;
+    }
+    if (at > first && StartsRecord(type)) return {"", at};
+    // If the file ends inside the write, its last bytes belong to a value, and not to a mark.
+    if (NamedEnd(bytes, at) > bytes.size()) break;
+    const size_t payload = at + kHeaderSize;
+    absl::StrAppend(&write.bytes, bytes.substr(payload, NamedEnd(bytes, at) - payload));
+    if (EndsRecord(type)) return {complete ? write.bytes : "", NamedEnd(bytes, at)};
   }
-  return false;
+  return {};
+}
+
+// Whether the rest of a WAL shows that its broken write was once whole on the disk.
+bool WasWrittenWhole(absl::string_view bytes, const WholePart& whole) {
+  const BrokenWrite write = FollowHeaders(bytes, HeaderPlace(whole.records_end));
+  if (!IsBlank(bytes, write.end)) return true;
+  const MarkCheck check = CheckMark(write.bytes);
+  if (check == MarkCheck::kIntact || check == MarkCheck::kChanged) return true;
+  // If a header is lost, only its mark tells a later write in the same block from a value.
+  return whole.mark.has_value() &&
+         HasMarkAbove(bytes.substr(whole.records_end), whole.mark->secret, whole.mark->number + 1);
 }
 
 LogEnd JudgeEnd(LogKind kind, absl::string_view bytes, const WholePart& whole) {
   const size_t at = whole.broken_at;
-  if (IsBlank(bytes, at)) return whole.inside ? LogEnd::kUnfinished : LogEnd::kWhole;
-  if (HasFlippedBit(bytes, whole)) return LogEnd::kDamaged;
-  const size_t end = NamedEnd(bytes, at);
-  if (IsBlank(bytes, end - 1)) return LogEnd::kUnfinished;
-  // RocksDB may write a header and its payload with two calls, and a sector can show the first one.
-  const bool lacks = LacksASector(bytes, at, end) || LacksASector(bytes, at + kHeaderSize, end);
-  if (!lacks || (kind == LogKind::kWal && RecordStartsBehind(bytes, at))) return LogEnd::kDamaged;
-  return LogEnd::kUnfinished;
-}
-
-void AddTornTail(rocksdb::Env* env, LogKind kind, const std::string& path, const std::string& name,
-                 TornTails* tails) {
-  std::string bytes;
-  if (!rocksdb::ReadFileToString(env, path + "/" + name, &bytes).ok()) return;
-  const std::optional<uint64_t> size = FindTornTail(kind, bytes);
-  if (size.has_value()) tails->emplace(name, *size);
-}
-
-// The number in the name of a WAL, such as 000012.log; absent for other files.
-std::optional<uint64_t> NumberOfWal(absl::string_view name) {
-  uint64_t number = 0;
-  const bool is_wal =
-      absl::EndsWith(name, ".log") && absl::SimpleAtoi(name.substr(0, name.size() - 4), &number);
-  return is_wal ? std::optional(number) : std::nullopt;
+  if (IsBlank(bytes, HeaderPlace(whole.records_end))) return LogEnd::kWhole;
+  if (IsBlank(bytes, at)) return LogEnd::kUnfinished;
+  const bool unknown_type = at + 6 < bytes.size() && static_cast<uint8_t>(bytes[at + 6]) > kLast;
+  if (unknown_type || HasFlippedBit(bytes, whole)) return LogEnd::kDamaged;
+  if (kind == LogKind::kWal && WasWrittenWhole(bytes, whole)) return LogEnd::kDamaged;
+  // The RocksDB of an earlier release may have written a header and its payload with two calls, and
+  // a sector can show the first one.
+  const bool unfinished = IsBlank(bytes, whole.broken_end - 1) ||
+                          LacksASector(bytes, at, whole.broken_end) ||
+                          LacksASector(bytes, at + kHeaderSize, whole.broken_end);
+  return unfinished ? LogEnd::kUnfinished : LogEnd::kDamaged;
 }
 
 std::optional<std::string> CurrentManifest(rocksdb::Env* env, const std::string& path) {
@@ -233,8 +264,8 @@ class CutFile : public rocksdb::FSSequentialFileOwnerWrapper {
 
 class CutFileSystem : public rocksdb::FileSystemWrapper {
  public:
-  CutFileSystem(std::shared_ptr<rocksdb::FileSystem> files, TornTails tails)
-      : FileSystemWrapper(std::move(files)), tails_(std::move(tails)) {}
+  CutFileSystem(std::shared_ptr<rocksdb::FileSystem> files, WholeSizes sizes)
+      : FileSystemWrapper(std::move(files)), sizes_(std::move(sizes)) {}
 
   const char* Name() const override { return "CutFileSystem"; }
 
@@ -242,88 +273,71 @@ class CutFileSystem : public rocksdb::FileSystemWrapper {
                                       std::unique_ptr<rocksdb::FSSequentialFile>* file,
                                       rocksdb::IODebugContext* debug) override {
     const rocksdb::IOStatus status = target()->NewSequentialFile(path, options, file, debug);
-    const auto torn = tails_.find(path.substr(path.rfind('/') + 1));
-    if (status.ok() && torn != tails_.end()) {
-      *file = std::make_unique<CutFile>(std::move(*file), torn->second);
+    const auto size = sizes_.find(path.substr(path.rfind('/') + 1));
+    if (status.ok() && size != sizes_.end()) {
+      *file = std::make_unique<CutFile>(std::move(*file), size->second);
     }
     return status;
   }
 
  private:
-  const TornTails tails_;
+  const WholeSizes sizes_;
 };
 
 }  // namespace
 
-LogEnd JudgeLogEnd(LogKind kind, absl::string_view bytes) {
-  return JudgeEnd(kind, bytes, WholePartOf(bytes));
+bool IsWal(absl::string_view name) {
+  uint64_t number = 0;
+  return absl::ConsumeSuffix(&name, ".log") && absl::SimpleAtoi(name, &number);
 }
 
-std::optional<uint64_t> FindTornTail(LogKind kind, absl::string_view bytes) {
+LogEnd JudgeLogEnd(LogKind kind, absl::string_view bytes, uint64_t* whole_size) {
   const WholePart whole = WholePartOf(bytes);
-  if (JudgeEnd(kind, bytes, whole) != LogEnd::kUnfinished) return std::nullopt;
-  return whole.records_end;
+  if (whole_size != nullptr) *whole_size = whole.records_end;
+  return JudgeEnd(kind, bytes, whole);
 }
 
-TornTails FindTornTails(rocksdb::Env* env, const std::string& path) {
-  TornTails tails;
+std::optional<FatalError> ScanLogFiles(rocksdb::Env* env, const std::string& path,
+                                       WholeSizes* sizes) {
   std::vector<std::string> names;
-  if (!env->GetChildren(path, &names).ok()) return tails;
-  std::optional<uint64_t> newest;
-  std::string newest_name;
-  for (const std::string& name : names) {
-    const std::optional<uint64_t> number = NumberOfWal(name);
-    if (!number.has_value() || (newest.has_value() && *number < *newest)) continue;
-    newest = number;
-    newest_name = name;
-  }
-  if (newest.has_value()) AddTornTail(env, LogKind::kWal, path, newest_name, &tails);
-
-  if (const std::optional<std::string> manifest = CurrentManifest(env, path)) {
-    AddTornTail(env, LogKind::kManifest, path, *manifest, &tails);
-  }
-  return tails;
-}
-
-std::optional<FatalError> CheckLogFiles(rocksdb::Env* env, const std::string& path) {
-  std::vector<std::string> names;
-  // RocksDB reports a folder or a file that cannot be read.
+  // RocksDB reports a folder that cannot be read.
   if (!env->GetChildren(path, &names).ok()) return std::nullopt;
+  std::sort(names.begin(), names.end());
   const std::optional<std::string> manifest = CurrentManifest(env, path);
+  std::optional<FatalError> error;
   for (const std::string& name : names) {
-    if (!NumberOfWal(name).has_value() && name != manifest) continue;
+    if (!IsWal(name) && name != manifest) continue;
     std::string bytes;
-    if (!rocksdb::ReadFileToString(env, path + "/" + name, &bytes).ok()) continue;
-    const WholePart whole = WholePartOf(bytes);
-    const size_t at = whole.broken_at;
-    if (at + kHeaderSize <= bytes.size() && static_cast<uint8_t>(bytes[at + 6]) > kLast) {
-      return ErrorOfStatus(absl::DataLossError(
-          absl::StrCat("the file ", name, " has a record of an unknown type at byte ", at)));
-    }
-    if (name != manifest && JudgeEnd(LogKind::kWal, bytes, whole) == LogEnd::kDamaged) {
-      return ErrorOfStatus(absl::DataLossError(
-          absl::StrCat("the file ", name, " has a damaged record at byte ", at)));
+    const rocksdb::Status read = rocksdb::ReadFileToString(env, path + "/" + name, &bytes);
+    uint64_t& size = (*sizes)[name];
+    const LogEnd end = JudgeLogEnd(IsWal(name) ? LogKind::kWal : LogKind::kManifest, bytes, &size);
+    if (error.has_value()) continue;
+    if (!read.ok()) {
+      error = DamageError(kIoError, absl::StrCat("Cannot read the database: ", read.ToString()));
+    } else if (end == LogEnd::kDamaged) {
+      error = DamageError(
+          kCorrupt, absl::StrCat("The file ", name, " has a damaged record at byte ", size, "."));
     }
   }
-  return std::nullopt;
+  return error;
 }
 
-std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, TornTails tails) {
+std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, WholeSizes sizes) {
   return rocksdb::NewCompositeEnv(
-      std::make_shared<CutFileSystem>(env->GetFileSystem(), std::move(tails)));
+      std::make_shared<CutFileSystem>(env->GetFileSystem(), std::move(sizes)));
 }
 
-std::optional<FatalError> CutTornTails(const std::string& path, const TornTails& tails) {
-  for (const auto& [name, size] : tails) {
-    const std::string file = path + "/" + name;
-    const int descriptor = open(file.c_str(), O_WRONLY | O_CLOEXEC);
-    if (descriptor < 0) return ErrnoError("Cannot open", file);
-    std::optional<FatalError> error;
-    if (ftruncate(descriptor, static_cast<off_t>(size)) != 0 || fsync(descriptor) != 0) {
-      error = ErrnoError("Cannot cut the unfinished last write off", file);
+std::optional<FatalError> SettleLogFiles(rocksdb::Env* env, const std::string& path,
+                                         const WholeSizes& sizes) {
+  for (const auto& [name, size] : sizes) {
+    std::unique_ptr<rocksdb::WritableFile> file;
+    rocksdb::Status status = env->ReopenWritableFile(path + "/" + name, &file, {});
+    if (status.ok()) status = file->Truncate(size);
+    if (status.ok()) status = file->Fsync();
+    if (status.ok()) status = file->Close();
+    if (!status.ok()) {
+      return DamageError(kIoError, absl::StrCat("Cannot sync the database: ", status.ToString()));
     }
-    close(descriptor);
-    if (error.has_value()) return error;
   }
   return std::nullopt;
 }

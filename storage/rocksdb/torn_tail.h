@@ -10,7 +10,7 @@
 // An acknowledged write can look unfinished if its sectors are blanked later. The acked floor and
 // the numbers of the writes notice that loss, because both are checked after the cut.
 //
-// Thread: pure functions, except CutTornTails, which changes files.
+// Thread: pure functions, except SettleLogFiles, which changes files.
 
 #pragma once
 
@@ -27,10 +27,6 @@
 
 namespace quorum::storage {
 
-// The last byte of each write in a WAL. No flipped bit makes it zero, so a write that breaks off
-// just before its end does not look like a damaged one.
-inline constexpr absl::string_view kEndMark = "\xff";
-
 enum class LogKind {
   // One record is written and synced at a time, so at most one can be unfinished.
   kWal,
@@ -40,30 +36,30 @@ enum class LogKind {
   kManifest,
 };
 
+// Whether this is the name of a WAL, such as 000012.log.
+bool IsWal(absl::string_view name);
+
 // The state of a log file behind its whole records. kWhole: it ends there, or only zeros follow.
 enum class LogEnd { kWhole, kUnfinished, kDamaged };
-LogEnd JudgeLogEnd(LogKind kind, absl::string_view bytes);
+// Stores the end of the last whole record in `whole_size`, unless that is null.
+LogEnd JudgeLogEnd(LogKind kind, absl::string_view bytes, uint64_t* whole_size = nullptr);
 
-// The size to which a log file with the content `bytes` must be cut, which is the end of its last
-// whole record. Absent if no record is broken, or if the broken record is no unfinished write.
-std::optional<uint64_t> FindTornTail(LogKind kind, absl::string_view bytes);
+// The names of the WALs and of the current manifest, each with the end of its whole records.
+using WholeSizes = std::map<std::string, uint64_t>;
 
-// File names of a database, with the sizes to which these files must be cut.
-using TornTails = std::map<std::string, uint64_t>;
+// Reads these files of the database at `path`. CORRUPT if one is damaged, IO_ERROR if one cannot be
+// read; `sizes` is filled in any case. RocksDB must see only the whole records, because it takes
+// some damage for the end of a file, and some unfinished writes for damage.
+std::optional<FatalError> ScanLogFiles(rocksdb::Env* env, const std::string& path,
+                                       WholeSizes* sizes);
 
-// Examines the newest WAL and the current manifest of the database at `path`.
-TornTails FindTornTails(rocksdb::Env* env, const std::string& path);
+// An Env that shows the files of `env` as if they were cut to `sizes`. Nothing on disk changes.
+// `env` must outlive the result.
+std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, WholeSizes sizes);
 
-// CORRUPT if a WAL has a damaged record, or if the manifest has a fragment of a type that our
-// databases never write. Call it before RocksDB reads them. RocksDB takes some damage for the end
-// of the file, and 9.10 reads a fragment of an unknown type again without end.
-std::optional<FatalError> CheckLogFiles(rocksdb::Env* env, const std::string& path);
-
-// An Env that shows the files of `env` as if the torn ones were cut already. Nothing on disk
-// changes. `env` must outlive the result.
-std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, TornTails tails);
-
-// Cuts the files of the database at `path` on disk, and syncs them.
-std::optional<FatalError> CutTornTails(const std::string& path, const TornTails& tails);
+// Cuts the files on disk, and syncs each, also a whole one. A killed process may have left its last
+// write in the page cache, and a power cut must not tear that write after a newer WAL exists.
+std::optional<FatalError> SettleLogFiles(rocksdb::Env* env, const std::string& path,
+                                         const WholeSizes& sizes);
 
 }  // namespace quorum::storage

@@ -45,25 +45,24 @@ rocksdb::WalFilter::WalProcessingOption WalNumbers::LogRecordFound(unsigned long
   const rocksdb::Status status = batch.Iterate(&finder);
   // Each write of the store carries a number, so a record without one is damaged.
   if (!status.ok() || !finder.number().has_value()) {
-    return WalProcessingOption::kCorruptedRecord;
+    hole_ = absl::StrCat("In ", log_file_name, " a write has no number.");
+    return WalProcessingOption::kStopReplay;
   }
   const uint64_t number = *finder.number();
-  if (first_.has_value() && number != last_ + 1 && break_.empty()) {
-    break_ = absl::StrCat("In ", log_file_name, " synced write ", number, " follows ", last_, ".");
+  if (last_.has_value() ? number != *last_ + 1 : number > flushed_ + 1) {
+    hole_ = absl::StrCat("In ", log_file_name, " synced write ", number, " follows ",
+                         last_.value_or(flushed_), ".");
+    return WalProcessingOption::kStopReplay;
   }
-  if (!first_.has_value()) first_ = number;
   last_ = number;
-  return WalProcessingOption::kIgnoreCurrentRecord;
+  return WalProcessingOption::kContinueProcessing;
 }
 
-std::optional<FatalError> WalNumbers::Check(uint64_t flushed) const {
-  if (!break_.empty()) return DamageError(kCorrupt, break_);
-  if (!first_.has_value()) return std::nullopt;
-  if (*first_ > flushed + 1 || last_ < flushed) {
-    return DamageError(kCorrupt, absl::StrCat("The WAL holds synced writes ", *first_, " to ",
-                                              last_, ", the tables go up to ", flushed, "."));
-  }
-  return std::nullopt;
+std::optional<FatalError> WalNumbers::Check() const {
+  if (!hole_.empty()) return DamageError(kCorrupt, hole_);
+  if (last_.value_or(flushed_) >= flushed_) return std::nullopt;
+  return DamageError(kCorrupt, absl::StrCat("The WAL ends with synced write ", *last_,
+                                            ", but the tables go up to ", flushed_, "."));
 }
 
 }  // namespace quorum::storage

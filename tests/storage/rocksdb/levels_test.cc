@@ -1,5 +1,5 @@
-// Damage in a store whose families reach over several tables and levels. A scan of RocksDB before
-// 8.7 skips a damaged table there without an error (storage/rocksdb/table_check.h).
+// Damage in a store whose families reach over several tables and levels. A scan or a
+// compaction must never skip a damaged table there without an error.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -197,7 +197,16 @@ TEST_F(LevelsTest, ADamagedTableQuarantinesOnlyTheReplicasInIt) {
   EXPECT_FALSE(Verifies());
 }
 
-// The compaction would delete the damaged table and all later ones of its level.
+// RocksDB before 8.7 lost an error in the first block of a table, and the store relies on the fix.
+TEST_F(LevelsTest, AScanFailsAtADamagedTable) {
+  Flip(MiddleTable(ColumnFamily::kVoters), 19, 0);
+  const auto database = OpenDatabase(directory_);
+  const auto cursor = database->NewCursor(ColumnFamily::kVoters);
+  for (cursor->Seek(""); cursor->Valid();) cursor->Next();
+  EXPECT_TRUE(absl::IsDataLoss(cursor->status())) << cursor->status();
+}
+
+// A compaction that went on would delete the damaged table and all later ones of its level.
 TEST_F(LevelsTest, ACompactionOfTheLogKeepsADamagedTable) {
   const std::vector<std::string> sound = Recover();
   const std::string path = MiddleTable(ColumnFamily::kLog);
@@ -220,10 +229,13 @@ TEST_F(LevelsTest, ACompactionOfTheVotersEndsTheProcessAtADamagedTable) {
   const auto database =
       OpenDatabase(directory_, [&](const FatalError& error) { reasons.push_back(error.reason); });
   Flip(path, 19, 0);
-  database->db()
-      ->CompactRange(rocksdb::CompactRangeOptions(), database->handle(ColumnFamily::kVoters),
-                     nullptr, nullptr)
-      .PermitUncheckedError();
+  // Otherwise these tables only move down, and nothing reads them.
+  rocksdb::CompactRangeOptions rewrite;
+  rewrite.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  const rocksdb::Status status = database->db()->CompactRange(
+      rewrite, database->handle(ColumnFamily::kVoters), nullptr, nullptr);
+  EXPECT_TRUE(status.IsCorruption()) << status.ToString();
+  EXPECT_TRUE(fs::exists(path));
   EXPECT_THAT(reasons, testing::Contains(kCorrupt));
 }
 

@@ -14,8 +14,10 @@ namespace {
 namespace fs = std::filesystem;
 
 std::string ReadAll(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
+  std::string bytes(fs::file_size(path), '\0');
+  std::ifstream(path, std::ios::binary)
+      .read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
+  return bytes;
 }
 
 void WriteAll(const std::string& path, const std::string& bytes) {
@@ -29,6 +31,10 @@ bool EndsWith(const std::string& text, const std::string& end) {
 // RocksDB writes some paths with two slashes.
 std::string Normal(const std::string& path) { return fs::path(path).lexically_normal().string(); }
 
+std::string FileNameOf(const std::string& path) { return fs::path(path).filename().string(); }
+
+std::string FolderOf(const std::string& path) { return fs::path(Normal(path)).parent_path(); }
+
 class TrackedFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   TrackedFile(std::unique_ptr<rocksdb::FSWritableFile> file, std::string path,
@@ -39,28 +45,26 @@ class TrackedFile : public rocksdb::FSWritableFileOwnerWrapper {
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
     const rocksdb::IOStatus status = FSWritableFileOwnerWrapper::Append(data, options, debug);
-    if (status.ok()) owner_.CountWrite(path_, data.size());
+    if (status.ok()) owner_.CountWrite(path_, {data.data(), data.size()});
     return status;
   }
-  rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
-                         rocksdb::IODebugContext* debug) override {
+  rocksdb::IOStatus Truncate(uint64_t size, const rocksdb::IOOptions& options,
+                             rocksdb::IODebugContext* debug) override {
+    owner_.CountTruncation(path_, size);
+    return FSWritableFileOwnerWrapper::Truncate(size, options, debug);
+  }
+  rocksdb::IOStatus Sync(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
     if (owner_.SyncFails(path_)) return rocksdb::IOStatus::NoSpace("injected sync failure");
     owner_.BeforeSync(path_);
-    return Counted(FSWritableFileOwnerWrapper::Sync(options, debug));
+    owner_.CountSync(path_);
+    return rocksdb::IOStatus::OK();
   }
   rocksdb::IOStatus Fsync(const rocksdb::IOOptions& options,
                           rocksdb::IODebugContext* debug) override {
-    if (owner_.SyncFails(path_)) return rocksdb::IOStatus::NoSpace("injected sync failure");
-    owner_.BeforeSync(path_);
-    return Counted(FSWritableFileOwnerWrapper::Fsync(options, debug));
+    return Sync(options, debug);
   }
 
  private:
-  rocksdb::IOStatus Counted(rocksdb::IOStatus status) {
-    if (status.ok()) owner_.CountSync(path_);
-    return status;
-  }
-
   const std::string path_;
   PowerCutFileSystem& owner_;
 };
@@ -71,19 +75,15 @@ class TrackedDirectory : public rocksdb::FSDirectoryWrapper {
                    PowerCutFileSystem* owner)
       : FSDirectoryWrapper(std::move(directory)), path_(std::move(path)), owner_(*owner) {}
 
-  rocksdb::IOStatus Fsync(const rocksdb::IOOptions& options,
-                          rocksdb::IODebugContext* debug) override {
-    const rocksdb::IOStatus status = FSDirectoryWrapper::Fsync(options, debug);
+  rocksdb::IOStatus Fsync(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
+    owner_.BeforeSync(path_);
     owner_.CountDirectorySync(path_);
-    return status;
+    return rocksdb::IOStatus::OK();
   }
   rocksdb::IOStatus FsyncWithDirOptions(const rocksdb::IOOptions& options,
                                         rocksdb::IODebugContext* debug,
-                                        const rocksdb::DirFsyncOptions& reason) override {
-    const rocksdb::IOStatus status =
-        FSDirectoryWrapper::FsyncWithDirOptions(options, debug, reason);
-    owner_.CountDirectorySync(path_);
-    return status;
+                                        const rocksdb::DirFsyncOptions&) override {
+    return Fsync(options, debug);
   }
 
  private:
@@ -96,59 +96,103 @@ class TrackedDirectory : public rocksdb::FSDirectoryWrapper {
 PowerCutFileSystem::PowerCutFileSystem()
     : rocksdb::FileSystemWrapper(rocksdb::FileSystem::Default()) {}
 
-void PowerCutFileSystem::AdoptKilled(const std::string& directory) {
-  MutexLock lock(&mutex_);
-  for (const auto& entry : fs::directory_iterator(directory)) {
-    File& file = files_[Normal(entry.path().string())];
-    file.durable_name = true;
-    const bool is_wal = entry.path().extension() == ".log";
-    file.written_bytes = fs::file_size(entry.path());
-    file.synced_bytes = file.synced_size = is_wal ? 0 : file.written_bytes;
-  }
+std::string PowerCutFileSystem::File::Cached() const {
+  std::string bytes = written;
+  bytes.resize(size);
+  return bytes;
 }
 
-void PowerCutFileSystem::CopyNamed(
-    const std::string& directory, const std::string& target,
-    const std::function<std::string(const std::string& path, const File&)>& content) {
-  CHECK(fs::create_directories(target));
-  MutexLock lock(&mutex_);
-  for (const auto& entry : fs::directory_iterator(directory)) {
-    const std::string path = Normal(entry.path().string());
-    const auto found = files_.find(path);
-    if (found == files_.end()) continue;
-    const File& file = found->second;
-    const std::string copy = target + "/" + entry.path().filename().string();
-    if (file.durable_name) {
-      WriteAll(copy, content(path, file));
-    } else if (file.has_old_content) {
-      WriteAll(copy, file.old_content);
-    }
+std::string PowerCutFileSystem::File::Torn(Prng* prng) const {
+  std::string bytes = Cached();
+  if (bytes == synced) return bytes;
+  const size_t larger = std::max(size, synced.size());
+  std::string old = synced;
+  old.resize(larger);
+  bytes += old.substr(size);
+  const size_t sector = prng->Below(4) == 0 ? 4096 : 512;
+  std::vector<size_t> dirty;
+  for (size_t at = 0; at < larger; at += sector) {
+    if (bytes.compare(at, sector, old, at, sector) != 0) dirty.push_back(at);
   }
+  // A single lost sector is the hardest case, because most of the write still looks whole.
+  if (!dirty.empty() && prng->Below(2) == 0) dirty = {dirty[prng->Below(dirty.size())]};
+  const uint64_t one_in = std::min<uint64_t>(dirty.size(), prng->Below(2) == 0 ? 2 : 8);
+  for (const size_t at : dirty) {
+    const size_t end = std::min(larger, at + sector);
+    size_t from = prng->Below(one_in) == 0 ? at : end;
+    for (const size_t call : write_ends) {
+      if (at < call && call < end && prng->Below(2) == 0) from = call;
+    }
+    bytes.replace(from, end - from, old, from, end - from);
+  }
+  const size_t smaller = std::min(size, synced.size());
+  const size_t between = std::max(smaller, prng->Below(larger + 1) / sector * sector);
+  const size_t sizes[] = {size, size, size, size, synced.size(), between};
+  bytes.resize(sizes[prng->Below(std::size(sizes))]);
+  return bytes;
+}
+
+PowerCutFileSystem::Names& PowerCutFileSystem::ChangeNames(const std::string& path) {
+  std::vector<Names>& history = directories_[FolderOf(path)];
+  if (history.empty()) history.emplace_back();
+  history.push_back(Names(history.back()));
+  return history.back();
+}
+
+PowerCutFileSystem::File& PowerCutFileSystem::FileAt(const std::string& path) {
+  return files_[directories_.at(FolderOf(path)).back().at(FileNameOf(path))];
+}
+
+void PowerCutFileSystem::Adopt(const std::string& directory, bool killed) {
+  MutexLock lock(&mutex_);
+  Names names;
+  for (const auto& entry : fs::directory_iterator(directory)) {
+    const std::string bytes = ReadAll(entry.path());
+    const bool unsynced = killed && entry.path().extension() == ".log";
+    names[FileNameOf(entry.path())] = files_.size();
+    files_.push_back(File{unsynced ? "" : bytes, bytes, bytes.size(), {}});
+  }
+  directories_[Normal(directory)] = {names};
 }
 
 void PowerCutFileSystem::CopyDurable(const std::string& directory, const std::string& target) {
-  CopyNamed(directory, target, [](const std::string& path, const File& file) {
-    std::string bytes = ReadAll(path).substr(0, file.synced_bytes);
-    bytes.resize(file.synced_size);
-    return bytes;
-  });
+  CHECK(fs::create_directories(target));
+  MutexLock lock(&mutex_);
+  for (const auto& [name, index] : directories_.at(Normal(directory)).front()) {
+    WriteAll(target + "/" + name, files_[index].synced);
+  }
 }
 
 void PowerCutFileSystem::CopyTorn(const std::string& directory, const std::string& target,
                                   Prng* prng) {
-  CopyNamed(directory, target, [prng](const std::string& path, const File& file) {
-    constexpr size_t kSector = 512;
-    std::string bytes = ReadAll(path);
-    // Another thread may be in the middle of a write, which this read has seen only in parts.
-    const size_t size = std::max<size_t>(bytes.size(), file.synced_size);
-    bytes.resize(file.written_bytes);
-    for (size_t at = file.synced_bytes; at < bytes.size(); at = at - at % kSector + kSector) {
-      const size_t end = std::min(bytes.size(), at - at % kSector + kSector);
-      if (prng->Below(2) == 0) std::fill(&bytes[at], &bytes[at] + (end - at), '\0');
+  CHECK(fs::create_directories(target));
+  MutexLock lock(&mutex_);
+  const std::vector<Names>& history = directories_.at(Normal(directory));
+  const size_t survivor = prng->Below(2) == 0 ? history.size() - 1 : prng->Below(history.size());
+  for (const auto& [name, index] : history[survivor]) {
+    WriteAll(target + "/" + name, files_[index].Torn(prng));
+  }
+}
+
+void PowerCutFileSystem::CopyCached(const std::string& directory, const std::string& target,
+                                    PowerCutFileSystem* heir) {
+  CHECK(fs::create_directories(target));
+  std::vector<Names> history;
+  std::vector<File> files;
+  {
+    MutexLock lock(&mutex_);
+    history = directories_.at(Normal(directory));
+    files.resize(files_.size());
+    for (const Names& names : history) {
+      for (const auto& [name, index] : names) files[index] = files_[index];
     }
-    bytes.resize(size);
-    return bytes;
-  });
+  }
+  for (const auto& [name, index] : history.back()) {
+    WriteAll(target + "/" + name, files[index].Cached());
+  }
+  MutexLock lock(&heir->mutex_);
+  heir->files_ = std::move(files);
+  heir->directories_ = {{Normal(target), std::move(history)}};
 }
 
 bool PowerCutFileSystem::SyncFails(const std::string& path) const {
@@ -178,17 +222,27 @@ void PowerCutFileSystem::BeforeSync(const std::string& path) {
   while (held_) released_.Wait(&mutex_);
 }
 
-void PowerCutFileSystem::CountWrite(const std::string& path, size_t bytes) {
+void PowerCutFileSystem::CountWrite(const std::string& path, absl::string_view bytes) {
   MutexLock lock(&mutex_);
-  files_[path].written_bytes += bytes;
+  File& file = FileAt(path);
+  file.written.append(bytes.data(), bytes.size());
+  file.size = fs::file_size(path);
+  file.write_ends.push_back(file.written.size());
+}
+
+void PowerCutFileSystem::CountTruncation(const std::string& path, uint64_t size) {
+  MutexLock lock(&mutex_);
+  File& file = FileAt(path);
+  file.written.resize(size);
+  file.size = size;
 }
 
 void PowerCutFileSystem::CountSync(const std::string& path) {
   {
     MutexLock lock(&mutex_);
-    File& file = files_[path];
-    file.synced_bytes = file.written_bytes;
-    file.synced_size = fs::file_size(path);
+    File& file = FileAt(path);
+    file.synced = file.Cached();
+    file.write_ends.clear();
   }
   if (observer_) observer_();
 }
@@ -196,11 +250,8 @@ void PowerCutFileSystem::CountSync(const std::string& path) {
 void PowerCutFileSystem::CountDirectorySync(const std::string& directory) {
   {
     MutexLock lock(&mutex_);
-    for (auto& [path, file] : files_) {
-      if (fs::path(path).parent_path() != directory) continue;
-      file.durable_name = true;
-      file.has_old_content = false;
-    }
+    std::vector<Names>& history = directories_[directory];
+    if (!history.empty()) history.erase(history.begin(), history.end() - 1);
   }
   if (observer_) observer_();
 }
@@ -212,8 +263,23 @@ rocksdb::IOStatus PowerCutFileSystem::NewWritableFile(
   const rocksdb::IOStatus status = target()->NewWritableFile(path, options, &inner, debug);
   if (!status.ok()) return status;
   MutexLock lock(&mutex_);
-  files_[Normal(path)] = File();
+  ChangeNames(path)[FileNameOf(path)] = files_.size();
+  files_.emplace_back();
   *file = std::make_unique<TrackedFile>(std::move(inner), Normal(path), this);
+  return status;
+}
+
+rocksdb::IOStatus PowerCutFileSystem::ReopenWritableFile(
+    const std::string& path, const rocksdb::FileOptions& options,
+    std::unique_ptr<rocksdb::FSWritableFile>* file, rocksdb::IODebugContext* debug) {
+  const bool known = [&] {
+    MutexLock lock(&mutex_);
+    return directories_.count(FolderOf(path)) > 0;
+  }();
+  // Another file system has formatted this directory.
+  if (!known) Adopt(FolderOf(path), /*killed=*/false);
+  rocksdb::IOStatus status = target()->ReopenWritableFile(path, options, file, debug);
+  if (status.ok()) *file = std::make_unique<TrackedFile>(std::move(*file), Normal(path), this);
   return status;
 }
 
@@ -232,7 +298,7 @@ rocksdb::IOStatus PowerCutFileSystem::DeleteFile(const std::string& path,
                                                  const rocksdb::IOOptions& options,
                                                  rocksdb::IODebugContext* debug) {
   MutexLock lock(&mutex_);
-  files_.erase(Normal(path));
+  ChangeNames(path).erase(FileNameOf(path));
   return target()->DeleteFile(path, options, debug);
 }
 
@@ -241,17 +307,11 @@ rocksdb::IOStatus PowerCutFileSystem::RenameFile(const std::string& source,
                                                  const rocksdb::IOOptions& options,
                                                  rocksdb::IODebugContext* debug) {
   MutexLock lock(&mutex_);
-  File moved = files_[Normal(source)];
-  const auto replaced = files_.find(Normal(target_path));
-  if (replaced != files_.end() && replaced->second.durable_name) {
-    moved.old_content = ReadAll(target_path).substr(0, replaced->second.synced_bytes);
-    moved.has_old_content = true;
-  }
-  moved.durable_name = false;
   const rocksdb::IOStatus status = target()->RenameFile(source, target_path, options, debug);
   if (!status.ok()) return status;
-  files_.erase(Normal(source));
-  files_[Normal(target_path)] = moved;
+  Names& names = ChangeNames(source);
+  if (auto moved = names.extract(FileNameOf(source)))
+    names[FileNameOf(target_path)] = moved.mapped();
   return status;
 }
 

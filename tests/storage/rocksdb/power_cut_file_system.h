@@ -1,9 +1,9 @@
 // PowerCutFileSystem: the real file system, with a record of what was synced. A test can copy a
 // directory as a power cut would leave it, and can make syncs fail.
 //
-// After a power cut a file has the bytes up to its last sync, and the size of that moment. A new
-// name or a rename survives if its directory was synced afterwards. An unlink always survives.
-// CopyTorn also keeps random parts of the bytes that were not synced.
+// A file has the content of its last sync, and a directory has the names of its last sync. CopyTorn
+// adds random parts of what came later: any of the sectors, any size, and a prefix of the changes
+// of names, because a journal keeps those in order. No sync reaches the real disk.
 
 #pragma once
 
@@ -14,9 +14,10 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
+#include <vector>
 
+#include "absl/strings/string_view.h"
 #include "service/base/mutex.h"
 #include "service/base/prng.h"
 
@@ -28,15 +29,16 @@ class PowerCutFileSystem : public rocksdb::FileSystemWrapper {
 
   const char* Name() const override { return "PowerCutFileSystem"; }
 
-  // Takes over the files that a killed process has left in `directory`. Their names count as
-  // synced, and so do all bytes except those of WALs.
-  void AdoptKilled(const std::string& directory);
+  // Takes over the files in `directory` as synced, except for the bytes of WALs if `killed`.
+  void Adopt(const std::string& directory, bool killed);
 
   // Creates `target`, which must not exist, with the durable content of `directory`.
   void CopyDurable(const std::string& directory, const std::string& target);
-  // As above, but each file has its current size. Each sector that is not synced either survives or
-  // reads as zeros, at random.
+  // As above, with random parts of what was not synced.
   void CopyTorn(const std::string& directory, const std::string& target, Prng* prng);
+  // As above, with all that was written, as after a kill. For `heir` the same parts are not synced.
+  void CopyCached(const std::string& directory, const std::string& target,
+                  PowerCutFileSystem* heir);
 
   // From now on each sync of a WAL fails. After FailWalSyncs(false) syncs succeed again, but bytes
   // that were written before stay lost, as with a kernel that has dropped the pages.
@@ -48,19 +50,23 @@ class PowerCutFileSystem : public rocksdb::FileSystemWrapper {
   void HoldWalSyncs(bool hold);
   // Called after each sync of a file or directory, on the thread that syncs.
   void SetObserver(std::function<void()> observer);
-  // Called before each sync of a file, on the thread that syncs.
+  // Called before each sync of a file or directory, on the thread that syncs.
   void SetObserverBefore(std::function<void()> observer);
 
   bool SyncFails(const std::string& path) const;
   // Tells the observer, and waits while the syncs of `path` are held.
   void BeforeSync(const std::string& path);
-  void CountWrite(const std::string& path, size_t bytes);
+  void CountWrite(const std::string& path, absl::string_view bytes);
+  void CountTruncation(const std::string& path, uint64_t size);
   void CountSync(const std::string& path);
   void CountDirectorySync(const std::string& directory);
 
   rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* debug) override;
+  rocksdb::IOStatus ReopenWritableFile(const std::string& path, const rocksdb::FileOptions& options,
+                                       std::unique_ptr<rocksdb::FSWritableFile>* file,
+                                       rocksdb::IODebugContext* debug) override;
   rocksdb::IOStatus NewDirectory(const std::string& directory, const rocksdb::IOOptions& options,
                                  std::unique_ptr<rocksdb::FSDirectory>* result,
                                  rocksdb::IODebugContext* debug) override;
@@ -72,24 +78,27 @@ class PowerCutFileSystem : public rocksdb::FileSystemWrapper {
 
  private:
   struct File {
-    // A prepared file is larger than the bytes that were written to it.
-    uint64_t written_bytes = 0;
-    uint64_t synced_bytes = 0;
-    uint64_t synced_size = 0;
-    bool durable_name = false;
-    // The content of the file under this name before a rename that is not durable yet.
-    std::string old_content;
-    bool has_old_content = false;
-  };
+    std::string Cached() const;
+    std::string Torn(Prng* prng) const;
 
-  // Copies the surviving content of each file of `directory`. `content` returns it for a file whose
-  // name is durable.
-  void CopyNamed(const std::string& directory, const std::string& target,
-                 const std::function<std::string(const std::string& path, const File&)>& content)
-      ABSL_LOCKS_EXCLUDED(mutex_);
+    std::string synced;
+    std::string written;
+    // A prepared file is larger than the bytes that were written to it.
+    size_t size = 0;
+    // The ends of the write calls since the last sync. The disk may get a sector between two calls.
+    std::vector<size_t> write_ends;
+  };
+  // File names with their indexes in files_.
+  using Names = std::map<std::string, size_t>;
+
+  // Records a change of the directory that holds `path`, and returns the names to change.
+  Names& ChangeNames(const std::string& path) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  File& FileAt(const std::string& path) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable Mutex mutex_;
-  std::map<std::string, File> files_ ABSL_GUARDED_BY(mutex_);
+  std::vector<File> files_ ABSL_GUARDED_BY(mutex_);
+  // For each directory its names at the last sync, and after each later change.
+  std::map<std::string, std::vector<Names>> directories_ ABSL_GUARDED_BY(mutex_);
   std::function<void()> observer_;
   std::function<void()> observer_before_;
   CondVar released_;

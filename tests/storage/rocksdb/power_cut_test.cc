@@ -3,11 +3,15 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <cstdlib>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "absl/strings/numbers.h"
+#include "service/base/check.h"
 #include "service/base/mutex.h"
 #include "service/base/prng.h"
 #include "tests/storage/rocksdb/power_cut_file_system.h"
@@ -18,19 +22,19 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Copies the database of `directory` to a new directory, as a power cut would leave it. With
-// `torn`, parts of the bytes that were not synced survive too.
-std::string AfterPowerCut(const PowerCutEnv& env, const std::string& directory,
-                          Prng* torn = nullptr) {
+// A new data directory with the files of `directory` that lie outside of its database.
+std::string CopyWithoutDatabase(const std::string& directory) {
   const std::string target = FreshPath("cut");
   fs::create_directories(target);
   fs::copy(FloorPath(directory), FloorPath(target));
   fs::copy(LockPath(directory), LockPath(target));
-  if (torn != nullptr) {
-    env.file_system->CopyTorn(DatabasePath(directory), DatabasePath(target), torn);
-  } else {
-    env.file_system->CopyDurable(DatabasePath(directory), DatabasePath(target));
-  }
+  return target;
+}
+
+// Copies `directory` as a power cut would leave it if only the synced bytes survive.
+std::string AfterPowerCut(const PowerCutEnv& env, const std::string& directory) {
+  const std::string target = CopyWithoutDatabase(directory);
+  env.file_system->CopyDurable(DatabasePath(directory), DatabasePath(target));
   return target;
 }
 
@@ -67,7 +71,7 @@ TEST(PowerCut, WhatWasRecoveredSurvives) {
     CopyKilled(directory, killed);
   }
   const PowerCutEnv env;
-  env.file_system->AdoptKilled(DatabasePath(killed));
+  env.file_system->Adopt(DatabasePath(killed), /*killed=*/true);
   {
     // Without the opening, the power cut removes them. This shows that the test works.
     EXPECT_EQ(ReasonOfOpen(MakeOptions(AfterPowerCut(env, killed))), kBehindAckedFloor);
@@ -81,57 +85,161 @@ TEST(PowerCut, WhatWasRecoveredSurvives) {
   EXPECT_EQ(survivor->recovered().node.incarnation, Incarnation(3));
 }
 
-// Cuts the power before and after every sync: of log files, tables, manifests and directories,
-// during opening, writing, flushing and closing. Before a sync, any part of the written bytes may
-// survive.
-TEST(PowerCut, APowerCutAtAnySyncLosesNothingThatCompleted) {
-  struct Cut {
+// One seed of the test below. Background threads decide the order of some syncs, so a second run of
+// a seed writes the same values, but may tear other sectors.
+class PowerCutRun {
+ public:
+  explicit PowerCutRun(uint64_t seed) : values_(seed), tears_(values_.Fork("tears")) {}
+
+  // Returns the number of starts that were checked.
+  int Run() {
+    Crash first;
+    FormatOrDie(first.directory = FreshPath("data"));
+    first.env.file_system->Adopt(DatabasePath(first.directory), /*killed=*/false);
+    CrashAtEachSync(&first, /*one_in=*/1);
+    for (int start = 0; start < 2; ++start) {
+      const auto store = OpenOrDie(OptionsOf(first));
+      if (start == 0) WriteAndWait(store.get(), BirthSet(kPartition));
+      for (int i = 0; i < 12; ++i) Append(store.get(), &first);
+    }
+    fs::remove_all(first.directory);
+    int starts = 0;
+    // The list grows meanwhile, because a recovery crashes too.
+    for (; !crashes_.empty(); ++starts) {
+      const std::unique_ptr<Crash> crash = std::move(crashes_.back());
+      crashes_.pop_back();
+      if (crash->depth < (crash->killed ? 3 : 2))
+        CrashAtEachSync(crash.get(), crash->killed ? 16 : 64);
+      Check(*crash);
+      fs::remove_all(crash->directory);
+    }
+    return starts;
+  }
+
+ private:
+  // A data directory after `depth` crashes.
+  struct Crash {
     std::string directory;
-    int completed = 0;
+    PowerCutEnv env;
+    int depth = 0;
+    // Only the process has ended, so the unsynced bytes can still be lost in the next crash.
+    bool killed = false;
+    std::atomic<size_t> acknowledged{0};
   };
-  Prng prng(1);
-  const std::string directory = FreshPath("data");
-  PowerCutEnv env;
-  Mutex mutex;
-  std::vector<Cut> cuts;
-  std::atomic<int> completed{0};
-  StoreOptions options = MakeOptions(directory);
-  options.tuning.env = env.env.get();
-  options.tuning.log_memtable_bytes = 64 << 10;
-  FormatResult result;
-  ASSERT_FALSE(Format(directory, MakeRequest(), RocksEngine(options.tuning), &result).has_value());
-  env.file_system->SetObserver([&] {
-    MutexLock lock(&mutex);
-    const int at_least = completed;
-    cuts.push_back({AfterPowerCut(env, directory), at_least});
-  });
-  env.file_system->SetObserverBefore([&] {
-    MutexLock lock(&mutex);
-    const int at_least = completed;
-    cuts.push_back({AfterPowerCut(env, directory, &prng), at_least});
-  });
-  OpenOrDie(options);
-  {
-    const auto store = OpenOrDie(options);
-    WriteAndWait(store.get(), BirthSet(kPartition));
-    // Enough for several tables.
-    for (int i = 0; i < 60; ++i) {
-      WriteAndWait(store.get(), AppendSet(kPartition, i, 1, i == 0, 1, 4000));
-      completed = i + 1;
+
+  static StoreOptions OptionsOf(const Crash& crash) {
+    StoreOptions options = MakeOptions(crash.directory);
+    options.tuning.env = crash.env.env.get();
+    // Flushes, new WALs, blob files and compactions happen during the few writes.
+    options.tuning.log_memtable_bytes = options.tuning.metadata_memtable_bytes = 64 << 10;
+    return options;
+  }
+
+  void CrashAtEachSync(Crash* running, uint64_t one_in) {
+    running->env.file_system->SetObserverBefore([this, running, one_in] {
+      MutexLock lock(&mutex_);
+      if (tears_.Below(one_in) == 0) AddCrash(*running, /*killed=*/false);
+      if (tears_.Below(one_in * 4) == 0) AddCrash(*running, /*killed=*/true);
+    });
+  }
+
+  void AddCrash(const Crash& running, bool killed) {
+    auto crash = std::make_unique<Crash>();
+    crash->depth = running.depth + 1;
+    crash->killed = killed;
+    crash->acknowledged = running.acknowledged.load();
+    crash->directory = CopyWithoutDatabase(running.directory);
+    const std::string from = DatabasePath(running.directory);
+    const std::string to = DatabasePath(crash->directory);
+    if (killed) {
+      running.env.file_system->CopyCached(from, to, crash->env.file_system.get());
+    } else {
+      running.env.file_system->CopyTorn(from, to, &tears_);
+      crash->env.file_system->Adopt(to, /*killed=*/false);
+    }
+    crashes_.push_back(std::move(crash));
+  }
+
+  std::string DrawValue(const std::string& directory) {
+    std::string value;
+    switch (values_.Below(8)) {
+      case 0:
+        // The header and the mark of each write, among them the newest ones.
+        return ReadWal(NewestFile(directory, ".log")).substr(0, 50'000);
+      case 1:
+        for (const char* kind : {".log", ".sst", ".blob"}) {
+          value += ReadFile(NewestFile(directory, kind)).substr(0, 8'000);
+        }
+        return value + ReadFile(FloorPath(directory));
+      case 2:
+        // Records of a manifest have the same frames as those of a WAL.
+        value = ReadFile(DatabasePath(directory) + "/CURRENT");
+        return ReadFile(DatabasePath(directory) + "/" + value.substr(0, value.find('\n')));
+      case 3:
+      case 4:
+        return ValueAgainstCrc(values_.Below(2) == 0, 8);
+      case 5:
+        return std::string(values_.Below(40'000), values_.Below(2) == 0 ? '\0' : '\xff');
+      default:
+        // Some are larger than the buffer that RocksDB writes a file with.
+        value.resize(values_.Below(values_.Below(4) == 0 ? 200'000 : 2'000));
+        for (char& byte : value) byte = static_cast<char>(values_.Next());
+        return value;
     }
   }
-  OpenOrDie(options);
-  MutexLock lock(&mutex);
-  EXPECT_GT(cuts.size(), 100u);
-  for (const Cut& cut : cuts) {
-    auto store = OpenOrDie(MakeOptions(cut.directory));
+
+  void Append(RocksStore* store, Crash* running) {
+    const auto offset = static_cast<int64_t>(batches_.size());
+    batches_.push_back(BatchOfValue(offset, DrawValue(running->directory)));
+    WriteSet set{{AppendBatch{kPartition, batches_.back()}}};
+    if (offset == 0) set.writes.push_back(PutLeaderEpoch{kPartition, Epoch(1), Offset(0)});
+    WriteAndWait(store, std::move(set));
+    running->acknowledged = batches_.size();
+  }
+
+  void Check(const Crash& crash) {
+    SCOPED_TRACE(std::to_string(crash.acknowledged) + " batches were acknowledged before " +
+                 std::to_string(crash.depth) + " crashes");
+    std::unique_ptr<RocksStore> store;
+    const auto error = RocksStore::Open(OptionsOf(crash), &store);
+    ASSERT_FALSE(error.has_value()) << *error;
     const RecoveredReplica* replica = FindReplica(store->recovered(), kPartition);
-    const int64_t log_end = replica == nullptr ? 0 : replica->log_end.value();
-    EXPECT_GE(log_end, cut.completed);
-    EXPECT_NE(Fingerprint(store.get(), kPartition), "damaged");
-    // Each start takes a reserve of 128 MiB.
-    store.reset();
-    fs::remove_all(cut.directory);
+    if (replica == nullptr && crash.acknowledged == 0) return;
+    ASSERT_NE(replica, nullptr);
+    ASSERT_FALSE(replica->damage.has_value()) << *replica->damage;
+    const ReadResult read = ReadAndWait(store.get(), kPartition, Offset(0), replica->log_end);
+    ASSERT_TRUE(read.ok()) << read.status();
+    ASSERT_GE(read->size(), crash.acknowledged);
+    // An unacknowledged batch may survive too, but only unchanged.
+    for (size_t i = 0; i < read->size(); ++i) {
+      ASSERT_TRUE((*read)[i].bytes() == batches_.at(i).bytes()) << "batch " << i;
+    }
+  }
+
+  Prng values_;
+  std::vector<RecordBatch> batches_;
+  // Guards the next two while a store is open.
+  Mutex mutex_;
+  Prng tears_;
+  std::vector<std::unique_ptr<Crash>> crashes_;
+};
+
+uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
+  const char* text = std::getenv(name);
+  uint64_t number = otherwise;
+  CHECK(text == nullptr || absl::SimpleAtoi(text, &number)) << name << " must be a number.";
+  return number;
+}
+
+// Cuts the power at every sync: of WALs, tables, manifests and directories, during opening,
+// writing, flushing and closing. Any part of the unsynced sectors may survive. Some crashes only
+// kill the process, and some recoveries crash again. The values imitate the files of the store.
+TEST(PowerCut, APowerCutAtAnySyncLosesNothingThatCompleted) {
+  const uint64_t from = NumberFromEnvironment("QUORUM_POWER_CUT_FROM", 1);
+  const uint64_t seeds = NumberFromEnvironment("QUORUM_POWER_CUT_SEEDS", 1);
+  for (uint64_t seed = from; seed < from + seeds && !HasFailure(); ++seed) {
+    SCOPED_TRACE("QUORUM_POWER_CUT_FROM=" + std::to_string(seed));
+    EXPECT_GT(PowerCutRun(seed).Run(), 100);
   }
 }
 

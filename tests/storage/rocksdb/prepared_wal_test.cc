@@ -16,7 +16,6 @@
 #include "service/base/check.h"
 #include "service/base/crc32c.h"
 #include "service/base/prng.h"
-#include "service/base/wire.h"
 #include "storage/rocksdb/torn_tail.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
@@ -106,13 +105,7 @@ class LastWriteTest : public ::testing::TestWithParam<Shape> {
     WriteAndWait(store.get(), BirthSet(kPartition));
     WriteAndWait(store.get(), AppendSet(kPartition, 0, 1, true));
     begin_ = ReadWal(NewestFile(live, ".log")).size();
-    BatchDraft draft;
-    draft.record_count = 1;
-    draft.base_timestamp_ms = draft.max_timestamp_ms = 1000;
-    std::string record;
-    wire::AddBytes(2, std::string(value_size, GetParam().second), &record);
-    wire::AddBytes(11, record, &draft.records);
-    const RecordBatch batch = RecordBatch::Seal(kPartition, Offset(1), Epoch(1), draft);
+    const RecordBatch batch = BatchOfValue(1, std::string(value_size, GetParam().second));
     WriteAndWait(store.get(), WriteSet{{AppendBatch{kPartition, batch}}});
     CopyKilled(live, killed_);
     wal_ = ReadFile(NewestFile(killed_, ".log"));
@@ -182,12 +175,22 @@ TEST_P(LastWriteTest, AFlippedBitIsDamage) {
   }
 }
 
+// The zeros of a value look like lost sectors. They must not excuse damage beside them.
+TEST_P(LastWriteTest, OverwrittenBytesAreDamage) {
+  std::string wal = wal_;
+  wal.replace(end_ - 300, 20, 20, 'x');
+  EXPECT_EQ(StartWith(wal), kCorrupt);
+}
+
 TEST_P(LastWriteTest, AWriteThatBreaksOffAtAnyByteIsDropped) {
   for (const size_t at : Places()) {
     const std::string wal = Blanked(at, end_, wal_);
     if (wal.find_first_not_of('\0', begin_) == std::string::npos) continue;
-    ASSERT_EQ(FindTornTail(LogKind::kWal, wal), begin_) << at;
-    ASSERT_EQ(FindTornTail(LogKind::kWal, wal.substr(0, at)), begin_) << at;
+    for (const std::string& file : {wal, wal.substr(0, at)}) {
+      uint64_t size = 0;
+      ASSERT_EQ(JudgeLogEnd(LogKind::kWal, file, &size), LogEnd::kUnfinished) << at;
+      ASSERT_EQ(size, begin_) << at;
+    }
   }
   for (const size_t at : {begin_, begin_ + 5, begin_ + 7, end_ - 8, end_ - 1}) {
     EXPECT_EQ(StartWith(Blanked(at, end_, wal_)), "1") << at;

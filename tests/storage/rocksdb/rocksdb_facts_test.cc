@@ -1,10 +1,11 @@
-// The facts about RocksDB 7.8.3 that rocks_options.cc relies on (docs/internals/architecture.md,
+// The facts about RocksDB that rocks_options.cc relies on (docs/internals/architecture.md,
 // "Strict storage"), each shown with the real library: the behaviour of the default, and that of
 // our options. If a new version of the library changes one of them, this test fails first.
 
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
 #include <rocksdb/options.h>
+#include <rocksdb/table.h>
 
 #include <atomic>
 #include <filesystem>
@@ -54,9 +55,9 @@ class WalFactsTest : public ::testing::Test {
 
   static std::unique_ptr<rocksdb::DB> Open(const std::string& path,
                                            const rocksdb::Options& options) {
-    rocksdb::DB* db = nullptr;
+    std::unique_ptr<rocksdb::DB> db;
     status_ = rocksdb::DB::Open(options, path, &db);
-    return std::unique_ptr<rocksdb::DB>(db);
+    return db;
   }
 
   // The number of writes that a database has after it was opened in that mode; -1 if it refuses to
@@ -142,14 +143,23 @@ TEST(RocksFacts, DefaultsThatAreWrongForAVoter) {
   EXPECT_TRUE(ours.paranoid_checks);
 }
 
+// A rollback to 0.2.0 opens our tables with RocksDB 9.10, which refuses each of these features.
+TEST(RocksFacts, TablesUseNoFeatureThatTheLastReleaseLacks) {
+  for (const rocksdb::ColumnFamilyDescriptor& family : MakeColumnFamilies(RocksTuning())) {
+    const auto* table = family.options.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
+    EXPECT_EQ(table->format_version, 5u);
+    EXPECT_FALSE(table->separate_key_value_in_data_block);
+    EXPECT_LT(table->uniform_cv_threshold, 0);
+  }
+}
+
 TEST(RocksFacts, RecycledWalsAreDroppedInTheStrictMode) {
   rocksdb::Options options;
   options.create_if_missing = true;
   options.recycle_log_file_num = 4;
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
-  rocksdb::DB* db = nullptr;
+  std::unique_ptr<rocksdb::DB> db;
   ASSERT_TRUE(rocksdb::DB::Open(options, FreshPath("recycle"), &db).ok());
-  const std::unique_ptr<rocksdb::DB> owned(db);
   EXPECT_EQ(db->GetDBOptions().recycle_log_file_num, 0u);
 }
 
@@ -199,10 +209,9 @@ class TwoWalsTest : public ::testing::Test {
     rocksdb::DBOptions options = MakeDatabaseOptions(RocksTuning(), DieOf);
     options.track_and_verify_wals_in_manifest = track;
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    rocksdb::DB* db = nullptr;
+    std::unique_ptr<rocksdb::DB> db;
     const auto families = MakeColumnFamilies(RocksTuning());
     if (!rocksdb::DB::Open(options, copy, families, &handles, &db).ok()) return 0;
-    const std::unique_ptr<rocksdb::DB> owned(db);
     std::string value;
     EXPECT_TRUE(db->Get(rocksdb::ReadOptions(), handles[0], kSyncedNumberKey, &value).ok());
     for (rocksdb::ColumnFamilyHandle* handle : handles) {
@@ -289,7 +298,7 @@ TEST_F(TwoWalsTest, AHoleThatTheDatabaseSkipsIsFoundByTheNumbers) {
   EXPECT_GT(stepped_over, 0);
 }
 
-// RocksDB 9.10 never returns from a record that has the type of a recycled log.
+// RocksDB skips some unknown types, and takes the type of a recycled log for the end of the file.
 TEST_F(TwoWalsTest, ARecordOfAnotherTypeIsRefusedBeforeTheDatabaseReadsIt) {
   std::string wal = ReadWal(OlderWal());
   const size_t type = LastRecord(wal) + kHeaderSize - 1;
@@ -300,7 +309,7 @@ TEST_F(TwoWalsTest, ARecordOfAnotherTypeIsRefusedBeforeTheDatabaseReadsIt) {
     const auto error = RocksDatabase::OpenReadOnly(killed_, RocksTuning(), &database);
     ASSERT_TRUE(error.has_value()) << value;
     EXPECT_EQ(error->reason, kCorrupt);
-    EXPECT_NE(error->message.find("unknown type"), std::string::npos) << error->message;
+    EXPECT_NE(error->message.find("damaged record"), std::string::npos) << error->message;
   }
 }
 
@@ -338,15 +347,14 @@ TEST(RocksFacts, APlainDatabaseResumesByItselfAfterAFailedSync) {
   rocksdb::Options options;
   options.create_if_missing = true;
   options.env = env.env.get();
-  rocksdb::DB* db = nullptr;
+  std::unique_ptr<rocksdb::DB> db;
   ASSERT_TRUE(rocksdb::DB::Open(options, FreshPath("resume"), &db).ok());
-  const std::unique_ptr<rocksdb::DB> owned(db);
   ASSERT_TRUE(db->Put(SyncedWrite(), "a", "1").ok());
   env.file_system->FailTableSyncs(true);
   EXPECT_FALSE(db->Flush(rocksdb::FlushOptions()).ok());
   EXPECT_FALSE(db->Put(SyncedWrite(), "b", "2").ok());
   env.file_system->FailTableSyncs(false);
-  EXPECT_TRUE(AwaitTrue([db] { return db->Put(SyncedWrite(), "b", "2").ok(); }));
+  EXPECT_TRUE(AwaitTrue([&db] { return db->Put(SyncedWrite(), "b", "2").ok(); }));
 }
 
 }  // namespace

@@ -14,7 +14,10 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/base/crc32c.h"
+#include "service/base/little_endian.h"
 #include "service/base/mutex.h"
+#include "service/base/wire.h"
 #include "storage/layout/read_batches.h"
 
 namespace quorum::storage {
@@ -129,6 +132,29 @@ std::unique_ptr<RocksStore> OpenOrDie(const StoreOptions& options) {
   const auto error = RocksStore::Open(options, &store);
   CHECK(!error.has_value()) << *error;
   return store;
+}
+
+RecordBatch BatchOfValue(int64_t offset, const std::string& value) {
+  BatchDraft draft;
+  draft.record_count = 1;
+  draft.base_timestamp_ms = draft.max_timestamp_ms = 1000;
+  std::string record;
+  wire::AddBytes(2, value, &record);
+  wire::AddBytes(11, record, &draft.records);
+  return RecordBatch::Seal(kPartition, Offset(offset), Epoch(1), draft);
+}
+
+std::string ValueAgainstCrc(bool like_a_bit, int repeats) {
+  const std::string zeros(520, '\0');
+  const std::string text(1'000, 'v');
+  // Bytes that are followed by their own plain CRC add nothing to any checksum. The first of them
+  // is a single bit, which lies either in the same sector or far before it.
+  const std::string bit = "\x01" + std::string(like_a_bit ? 1'000 : 0, '\0');
+  std::string crc;
+  AddLittleEndian(Crc32c(bit) ^ Crc32c(std::string(bit.size(), '\0')), 4, &crc);
+  std::string value;
+  for (int i = 0; i < repeats; ++i) value += text + zeros + (like_a_bit ? crc : bit + crc) + zeros;
+  return value;
 }
 
 void WriteAndWait(RocksStore* store, WriteSet set) {

@@ -43,6 +43,13 @@ StoreOptions MakeOptions(const std::string& directory);
 std::string ReasonOfOpen(const StoreOptions& options);
 std::unique_ptr<RocksStore> OpenOrDie(const StoreOptions& options);
 
+// A batch of kPartition in epoch 1, with one record.
+RecordBatch BatchOfValue(int64_t offset, const std::string& value);
+// A value with the worst bytes for a CRC-32C. One sector in each 2 KiB of it holds a few bytes
+// among zeros. Its loss changes the checksum exactly as one flipped bit does if `like_a_bit`, and
+// otherwise not at all.
+std::string ValueAgainstCrc(bool like_a_bit, int repeats);
+
 // Submits `set` and waits until it is durable.
 void WriteAndWait(RocksStore* store, WriteSet set);
 // Reads all of [from, end).

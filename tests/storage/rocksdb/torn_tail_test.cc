@@ -11,6 +11,7 @@
 #include <string>
 
 #include "service/base/prng.h"
+#include "storage/rocksdb/write_mark.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
@@ -84,7 +85,7 @@ size_t TornTailTest::before_first_ = 0;
 size_t TornTailTest::before_last_ = 0;
 
 TEST_F(TornTailTest, AWholeWalIsNotCut) {
-  EXPECT_EQ(FindTornTail(LogKind::kWal, wal_), std::nullopt);
+  EXPECT_EQ(JudgeLogEnd(LogKind::kWal, wal_), LogEnd::kWhole);
   EXPECT_EQ(OpenWith(wal_), "3");
 }
 
@@ -104,7 +105,9 @@ TEST_F(TornTailTest, AnyPartOfAnUnfinishedWriteIsDropped) {
     for (size_t at = before_last_; at < wal.size(); at = at - at % kSector + kSector) {
       if (prng.Below(2) == 0) wal = Blank(std::move(wal), at, at - at % kSector + kSector);
     }
-    EXPECT_EQ(FindTornTail(LogKind::kWal, wal), before_last_);
+    uint64_t size = 0;
+    EXPECT_EQ(JudgeLogEnd(LogKind::kWal, wal, &size), LogEnd::kUnfinished);
+    EXPECT_EQ(size, before_last_);
     EXPECT_EQ(OpenWith(wal), "2");
   }
 }
@@ -130,6 +133,14 @@ TEST_F(TornTailTest, ABlankedRecordBelowTheFloorIsNoticed) {
   EXPECT_EQ(ReasonOfOpen(MakeOptions(copy)), kBehindAckedFloor);
 }
 
+// A start makes a new WAL before it has synced anything else. 0.2.0 can leave such a directory.
+TEST_F(TornTailTest, AnUnfinishedWriteBeforeAnEmptyWalIsDropped) {
+  const std::string copy = CopyWith(Blank(wal_, before_last_ + 4'096, before_last_ + 8'192));
+  WriteFile(DatabasePath(copy) + "/000900.log", "");
+  const auto store = OpenOrDie(MakeOptions(copy));
+  EXPECT_EQ(FindReplica(store->recovered(), kPartition)->log_end, Offset(2));
+}
+
 TEST_F(TornTailTest, LookingChangesNothing) {
   const std::string copy = CopyWith(Blank(wal_, wal_.size() - 2 * kSector, wal_.size()));
   const std::string before = Snapshot(copy);
@@ -137,6 +148,77 @@ TEST_F(TornTailTest, LookingChangesNothing) {
       VerifyDirectory(copy, RocksEngine(), DumpFormat::kText, [](const std::string&) {});
   EXPECT_FALSE(error.has_value()) << *error;
   EXPECT_EQ(Snapshot(copy), before);
+}
+
+// The last write of a killed store holds a value that was chosen to mislead recovery.
+class HostileValueTest : public ::testing::Test {
+ protected:
+  HostileValueTest() {
+    FormatOrDie(live_);
+    StoreOptions options = MakeOptions(live_);
+    options.writer.floor_lag = std::chrono::hours(1);
+    options.writer.floor_idle = std::chrono::hours(1);
+    store_ = OpenOrDie(options);
+    WriteAndWait(store_.get(), BirthSet(kPartition));
+    WriteAndWait(store_.get(), AppendSet(kPartition, 0, 1, true));
+  }
+
+  std::string Wal() const { return ReadWal(NewestFile(live_, ".log")); }
+
+  void ExpectEachLostSectorDropsTheWrite(const std::string& value) {
+    const size_t begin = Wal().size();
+    WriteAndWait(store_.get(), WriteSet{{AppendBatch{kPartition, BatchOfValue(1, value)}}});
+    const std::string whole = Wal();
+    for (size_t at = begin; at < whole.size(); at += kSector - at % kSector) {
+      const size_t size = std::min(whole.size() - at, kSector - at % kSector);
+      const std::string wal = std::string(whole).replace(at, size, size, '\0');
+      if (wal == whole) continue;
+      const std::string copy = FreshPath("copy");
+      CopyKilled(live_, copy);
+      WriteFile(NewestFile(copy, ".log"), wal);
+      std::unique_ptr<RocksStore> store;
+      const auto error = RocksStore::Open(MakeOptions(copy), &store);
+      ASSERT_FALSE(error.has_value()) << at << ": " << *error;
+      EXPECT_EQ(FindReplica(store->recovered(), kPartition)->log_end, Offset(1)) << at;
+      store.reset();
+      fs::remove_all(copy);
+    }
+  }
+
+  const std::string live_ = FreshPath("live");
+  std::unique_ptr<RocksStore> store_;
+};
+
+TEST_F(HostileValueTest, TheOwnWal) { ExpectEachLostSectorDropsTheWrite(Wal() + Wal() + Wal()); }
+
+// A directory that was restored from a snapshot may get the files of its abandoned future.
+TEST_F(HostileValueTest, ALongerWalOfACopyOfTheDirectory) {
+  const std::string twin = FreshPath("twin");
+  CopyKilled(live_, twin);
+  const auto store = OpenOrDie(MakeOptions(twin));
+  for (int i = 1; i < 15; ++i) WriteAndWait(store.get(), AppendSet(kPartition, i, 1, false));
+  ExpectEachLostSectorDropsTheWrite(ReadWal(NewestFile(twin, ".log")));
+}
+
+// Without fallocate a WAL grows with each write, so it can end at any byte of a value.
+TEST_F(HostileValueTest, ForgedMarks) {
+  std::string value;
+  for (int i = 0; i < 30; ++i) value += EncodeMark({1, UINT64_MAX, UINT32_MAX});
+  const size_t begin = Wal().size();
+  ExpectEachLostSectorDropsTheWrite(value);
+  const std::string wal = Wal();
+  for (size_t size = begin + 7; size < wal.size(); ++size) {
+    ASSERT_EQ(JudgeLogEnd(LogKind::kWal, wal.substr(0, size)), LogEnd::kUnfinished) << size;
+  }
+}
+
+TEST_F(HostileValueTest, ASectorWhoseLossLooksLikeAFlippedBit) {
+  ExpectEachLostSectorDropsTheWrite(ValueAgainstCrc(/*like_a_bit=*/true, 2));
+}
+
+// The checksum of the batch is a CRC-32C too, so this replica would keep a changed record.
+TEST_F(HostileValueTest, ASectorWhoseLossKeepsTheChecksumValid) {
+  ExpectEachLostSectorDropsTheWrite(ValueAgainstCrc(/*like_a_bit=*/false, 2));
 }
 
 }  // namespace
