@@ -87,13 +87,16 @@ std::optional<FatalError> AckedFloor::Fence(const std::string& path, const std::
 
 std::optional<FatalError> AckedFloor::Open(const std::string& path,
                                            std::unique_ptr<AckedFloor>* floor) {
-  const int descriptor = open(path.c_str(), O_RDWR | O_CLOEXEC);
+  int descriptor = open(path.c_str(), O_RDWR | O_CLOEXEC);
+  // The tools that only read also work on a read-only mount.
+  if (descriptor < 0 && errno == EROFS) descriptor = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (descriptor < 0 && errno == ENOENT) {
     return DamageError(
         kAckedFloorMissing,
         absl::StrCat(path,
-                     " is missing, so the database may have lost acknowledged writes. Empty the "
-                     "directory and run `quorumd format --join`."));
+                     " is missing, so the database may have lost acknowledged writes. "
+                     "When the other nodes serve all its partitions, empty the directory and run "
+                     "`quorumd format --join`."));
   }
   if (descriptor < 0) return ErrnoError("Cannot open", path);
   std::unique_ptr<AckedFloor> opened(new AckedFloor(path, descriptor));
@@ -112,9 +115,11 @@ std::optional<FatalError> AckedFloor::Open(const std::string& path,
         absl::StrCat(path, " was written by a newer version of quorumd. Start that version."));
   }
   if (!first && !second) {
-    return DamageError(
-        kCorrupt,
-        absl::StrCat(path, " is damaged. Empty the directory and run `quorumd format --join`."));
+    return DamageError(kCorrupt,
+                       absl::StrCat(path,
+                                    " is damaged. "
+                                    "When the other nodes serve all its partitions, empty the "
+                                    "directory and run `quorumd format --join`."));
   }
   *floor = std::move(opened);
   return std::nullopt;

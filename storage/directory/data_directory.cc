@@ -138,7 +138,9 @@ std::optional<FatalError> SyncParentOf(const std::string& directory) {
 std::optional<FatalError> DirectoryLock::Take(const std::string& directory,
                                               std::unique_ptr<DirectoryLock>* lock) {
   const std::string path = LockPath(directory);
-  const int descriptor = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  int descriptor = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  // Linux remounts a failing disk read-only, and `dump` must still save its records.
+  if (descriptor < 0 && errno == EROFS) descriptor = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (descriptor < 0) return ErrnoError("Cannot open", path);
   // The lock of flock belongs to this open file. So it also keeps out a second user in this
   // process, which the locks of fcntl do not.

@@ -52,6 +52,19 @@ std::optional<FatalError> ReadOnlyStore::OpenUnderLock(const std::string& direct
   return std::nullopt;
 }
 
+std::optional<FatalError> ReadOnlyStore::Salvage(const std::string& directory, const Engine& engine,
+                                                 std::unique_ptr<ReadOnlyStore>* store) {
+  std::optional<FatalError> refusal = Open(directory, engine, store);
+  if (!refusal || (refusal->reason != kCorrupt && refusal->reason != kIoError)) return refusal;
+  std::unique_ptr<ReadOnlyStore> opened(new ReadOnlyStore());
+  opened->directory_ = directory;
+  opened->floor_error_ = opened->damage_ = refusal;
+  if (auto error = DirectoryLock::Take(directory, &opened->lock_)) return error;
+  if (engine.Salvage(DatabasePath(directory), &opened->database_).has_value()) return refusal;
+  *store = std::move(opened);
+  return std::nullopt;
+}
+
 bool ReadOnlyStore::IsUnfinished() const {
   if (floor_ != nullptr) return floor_->number() == 0;
   // Formatting creates the floor before the database, so without both it was interrupted.
@@ -71,7 +84,8 @@ std::optional<FatalError> ReadOnlyStore::CheckFloor(const FoundStore& found) con
     return DamageError(kBehindAckedFloor,
                        absl::StrCat("The newest write in the database has the number ",
                                     found.synced_number, ", but write ", floor_->number(),
-                                    " was already acknowledged, so writes are lost. Empty the "
+                                    " was already acknowledged, so writes are lost. "
+                                    "When the other nodes serve all its partitions, empty the "
                                     "directory and run `quorumd format --join`."));
   }
   return std::nullopt;
@@ -92,8 +106,9 @@ std::optional<FatalError> ReadOnlyStore::ReadNode(FoundStore* result) const {
   if (IsUnfinished()) return Unfinished(directory_);
   if (floor_error_.has_value()) return floor_error_;
   return DamageError(kBehindAckedFloor,
-                     "The database has lost everything that was written to it. Empty the directory "
-                     "and run `quorumd format --join`.");
+                     "The database has lost everything that was written to it. "
+                     "When the other nodes serve all its partitions, empty the directory and run "
+                     "`quorumd format --join`.");
 }
 
 std::optional<FatalError> ReadOnlyStore::Recover(const ExpectedIdentity& expected,
@@ -111,6 +126,18 @@ std::optional<FatalError> ReadOnlyStore::Recover(const ExpectedIdentity& expecte
   RecoveryBudget whole_logs;
   whole_logs.replica_bytes_min = std::numeric_limits<size_t>::max();
   return RecoverImage(*database_, whole_logs, result);
+}
+
+std::optional<RecoveredStore> SalvageReplicas(const std::string& directory, const Engine& engine,
+                                              const FatalError& refusal) {
+  std::unique_ptr<ReadOnlyStore> store;
+  FoundStore found;
+  if (refusal.exit_code != kExitDamage || ReadOnlyStore::Salvage(directory, engine, &store) ||
+      RecoverImage(store->database(), RecoveryBudget(), &found)) {
+    return std::nullopt;
+  }
+  for (RecoveredReplica& replica : found.store.replicas) replica.damage = refusal.message;
+  return std::move(found.store);
 }
 
 std::optional<FatalError> VerifyDirectory(const std::string& directory, const Engine& engine,

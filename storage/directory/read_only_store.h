@@ -32,8 +32,13 @@ class ReadOnlyStore {
   // As Open, for a caller that holds the directory's lock and keeps it.
   static std::optional<FatalError> OpenUnderLock(const std::string& directory, const Engine& engine,
                                                  std::unique_ptr<ReadOnlyStore>* store);
+  // As Open, for tools that read as much as they can. If the engine refuses the database, the store
+  // holds the part that is still readable, and damage() has the reason.
+  static std::optional<FatalError> Salvage(const std::string& directory, const Engine& engine,
+                                           std::unique_ptr<ReadOnlyStore>* store);
 
   const Database& database() const { return *database_; }
+  const std::optional<FatalError>& damage() const { return damage_; }
   // The error of an acked floor that cannot be used. BEHIND_ACKED_FLOOR if the newest write of
   // `found` is below the floor. CORRUPT if the floor belongs to another directory.
   std::optional<FatalError> CheckFloor(const FoundStore& found) const;
@@ -64,8 +69,14 @@ class ReadOnlyStore {
   std::unique_ptr<AckedFloor> floor_;
   // Why the acked floor cannot be used; absent if it can.
   std::optional<FatalError> floor_error_;
+  std::optional<FatalError> damage_;
   std::unique_ptr<Database> database_;
 };
+
+// The replicas that can still be read in a directory that a start refuses with `refusal`. Each one
+// is marked as damaged, because it may have forgotten votes or records.
+std::optional<RecoveredStore> SalvageReplicas(const std::string& directory, const Engine& engine,
+                                              const FatalError& refusal);
 
 // Checks the floor, and every image, value and batch of the store. Prints lines as VerifyImages and
 // VerifyImage do.

@@ -1,5 +1,6 @@
 #include "storage/layout/dump.h"
 
+#include <algorithm>
 #include <limits>
 #include <memory>
 #include <set>
@@ -102,14 +103,32 @@ bool DumpRecords(const RecordBatch& batch, DumpFormat format, const LineSink& si
   return true;
 }
 
-FieldLine DamagedBatchLine(PartitionId partition, const Cursor& cursor, const absl::Status& status,
+FieldLine DamagedBatchLine(PartitionId partition, absl::string_view key, const absl::Status& status,
                            DumpFormat format) {
   FieldLine line(format);
   AddPartitionField(partition, &line);
-  const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor.key());
-  if (key.has_value()) line.AddNumber("base_offset", key->offset.value());
+  const std::optional<ParsedOffsetKey> parsed = ParseOffsetKey(key);
+  if (parsed.has_value()) line.AddNumber("base_offset", parsed->offset.value());
   line.AddText("damage", std::string(status.message()));
   return line;
+}
+
+// Moves a cursor that has failed at `*offset` to a later place where it can read again. A failed
+// cursor has no key, so this searches for the end of the damage. False if there is none.
+bool SeekBehindDamage(PartitionId partition, Offset* offset, Cursor* cursor) {
+  const auto readable = [&](int64_t at) {
+    cursor->Seek(OffsetKey(partition, Offset(at)));
+    return cursor->status().ok();
+  };
+  int64_t bad = offset->value();
+  int64_t step = 1;
+  for (; bad < kOffsetLimit.value() - step && !readable(bad + step); step *= 2) bad += step;
+  if (bad >= kOffsetLimit.value() - step) return false;
+  for (step /= 2; step > 0; step /= 2) {
+    if (!readable(bad + step)) bad += step;
+  }
+  *offset = Offset(bad + 1);
+  return readable(bad + 1);
 }
 
 // Adds nothing for a log that is kept whole.
@@ -242,23 +261,33 @@ std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& requ
   const std::string from = OffsetKey(request.partition, request.from);
   // The batch that contains the first offset may start below it.
   cursor->SeekForPrev(from);
-  if (!AtPartition(*cursor, request.partition)) cursor->Seek(from);
+  if (cursor->status().ok() && !AtPartition(*cursor, request.partition)) cursor->Seek(from);
   const bool seen = AtPartition(*cursor, request.partition);
   uint64_t damaged = 0;
-  for (uint64_t lines = 0; lines < request.batches_max && AtPartition(*cursor, request.partition);
-       cursor->Next()) {
+  absl::Status unread;
+  Offset next = request.from;
+  for (uint64_t lines = 0; lines < request.batches_max;) {
+    if (const absl::Status status = cursor->status(); !status.ok()) {
+      unread.Update(status);
+      sink(DamagedBatchLine(request.partition, "", status, format).Finish());
+      if (SeekBehindDamage(request.partition, &next, cursor.get())) continue;
+    }
+    if (!AtPartition(*cursor, request.partition)) break;
     const absl::StatusOr<RecordBatch> batch = BatchAt(*cursor, request.partition);
-    if (batch.ok() && batch->next_offset() <= request.from) continue;
-    ++lines;
-    if (batch.ok()) {
+    if (!batch.ok()) {
+      ++lines;
+      ++damaged;
+      sink(DamagedBatchLine(request.partition, cursor->key(), batch.status(), format).Finish());
+    } else if (batch->next_offset() > request.from) {
+      ++lines;
       sink(BatchLine(request.partition, *batch, format).Finish());
       if (request.records && !DumpRecords(*batch, format, sink)) ++damaged;
-    } else {
-      ++damaged;
-      sink(DamagedBatchLine(request.partition, *cursor, batch.status(), format).Finish());
     }
+    const std::optional<ParsedOffsetKey> key = ParseOffsetKey(cursor->key());
+    if (key.has_value()) next = std::max(next, key->offset);
+    cursor->Next();
   }
-  if (!cursor->status().ok()) return ErrorOfStatus(cursor->status());
+  if (!unread.ok()) return ErrorOfStatus(unread);
   if (damaged > 0) return DamageError(kCorrupt, absl::StrCat(damaged, " batches are damaged."));
   return seen ? std::nullopt : CheckHeld(image, request.partition);
 }

@@ -439,10 +439,9 @@ void Edit(const std::string& data, const Editor& edit) {
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const std::string& name : names) families.emplace_back(name, rocksdb::ColumnFamilyOptions());
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* opened = nullptr;
-  const rocksdb::Status status = rocksdb::DB::Open({}, path, families, &handles, &opened);
+  std::unique_ptr<rocksdb::DB> db;
+  const rocksdb::Status status = rocksdb::DB::Open({}, path, families, &handles, &db);
   CHECK(status.ok()) << status.ToString();
-  const std::unique_ptr<rocksdb::DB> db(opened);
   for (rocksdb::ColumnFamilyHandle* handle : handles) {
     if (handle->GetName() == "quorum_state") edit(db.get(), handle);
   }
@@ -516,6 +515,27 @@ INSTANTIATE_TEST_SUITE_P(
                    [](const std::string& data) { fs::remove_all(data + "/db"); }, "CORRUPT"},
         DamageCase{"the pointer to the manifest is gone",
                    [](const std::string& data) { fs::remove(data + "/db/CURRENT"); }, "CORRUPT"}));
+
+TEST(DirectoryTest, DumpAndInspectReadUpToTheDamageAndReportIt) {
+  UsedNode used;
+  ASSERT_NO_FATAL_FAILURE(used.Serve());
+  used.node().Kill();
+  const std::string wal = FirstFile(used.node().data_dir() + "/db", ".log");
+  WriteFile(wal, WithBitFlipped(ReadFile(wal), 40));
+  const Files before = ReadFiles(used.node().data_dir());
+  const ProgramResult dumped = used.node().Run({"dump", "node"});
+  ExpectRefused(dumped, kDamage, "CORRUPT");
+  EXPECT_THAT(dumped.output, HasSubstr("cluster_id=used"));
+  const ProgramResult inspected = used.node().Run({"recover", "inspect"});
+  ExpectRefused(inspected, kDamage, "CORRUPT");
+  EXPECT_THAT(inspected.output, HasSubstr("partition=1:0 condition=damaged"));
+  EXPECT_EQ(Difference(before, ReadFiles(used.node().data_dir())), "");
+
+  WriteFile(wal, "");
+  const ProgramResult behind = used.node().Run({"dump", "node"});
+  EXPECT_EQ(behind.exit_code, kStopped);
+  EXPECT_THAT(behind.error, HasSubstr("WARNING reason=BEHIND_ACKED_FLOOR"));
+}
 
 // Puts back an older election state, as from a backup. The log then has epochs that it does not
 // know.

@@ -22,25 +22,21 @@ namespace {
 
 void PrintLine(const std::string& line) { std::cout << line << "\n"; }
 
-std::optional<FatalError> Dump(const DumpConfig& config) {
-  std::unique_ptr<storage::ReadOnlyStore> store;
-  if (auto error = storage::ReadOnlyStore::Open(config.data_dir, storage::RocksEngine(), &store)) {
-    return error;
-  }
+std::optional<FatalError> Dump(const DumpConfig& config, const storage::ReadOnlyStore& store) {
   std::optional<PartitionId> partition = config.partition;
-  if (partition.has_value()) partition = storage::ExpandShortForm(store->database(), *partition);
+  if (partition.has_value()) partition = storage::ExpandShortForm(store.database(), *partition);
   switch (config.subject) {
     case DumpSubject::kNode:
-      return storage::DumpNode(store->database(), config.format, PrintLine);
+      return storage::DumpNode(store.database(), config.format, PrintLine);
     case DumpSubject::kQuorumState:
-      return storage::DumpQuorumState(store->database(), partition, config.format, PrintLine);
+      return storage::DumpQuorumState(store.database(), partition, config.format, PrintLine);
     case DumpSubject::kLog: {
       storage::DumpLogRequest request;
       request.partition = *partition;
       request.from = config.from;
       request.batches_max = config.batches_max;
       request.records = config.records;
-      return storage::DumpLog(store->database(), request, config.format, PrintLine);
+      return storage::DumpLog(store.database(), request, config.format, PrintLine);
     }
   }
   return std::nullopt;
@@ -70,8 +66,20 @@ int RunFormat(const FormatConfig& config) {
 }
 
 int RunDump(const DumpConfig& config) {
-  const std::optional<FatalError> error = Dump(config);
+  std::unique_ptr<storage::ReadOnlyStore> store;
+  if (auto error =
+          storage::ReadOnlyStore::Salvage(config.data_dir, storage::RocksEngine(), &store)) {
+    return Report(*error);
+  }
+  const std::optional<FatalError> error = Dump(config, *store);
   std::cout << std::flush;
+  if (const std::optional<FatalError>& damage = store->damage()) {
+    return Report(DamageError(damage->reason, damage->message + " The output may be incomplete."));
+  }
+  // The dump shows all that the database has, so a loss that only the floor shows is no failure.
+  storage::FoundStore found;
+  const auto lost = store->ReadNode(&found).has_value() ? std::nullopt : store->CheckFloor(found);
+  if (lost.has_value()) std::cerr << "WARNING " << *lost << "\n";
   return error.has_value() ? Report(*error) : kExitStopped;
 }
 

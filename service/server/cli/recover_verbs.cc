@@ -126,7 +126,13 @@ FatalError RiskOfUnfencing(const std::set<ReplicaKey>& voters) {
 
 int RunInspect(const RecoverConfig& config) {
   storage::FoundStore found;
-  if (auto error = ReadStore(config.data_dir, &found)) return Report(*error);
+  if (auto error = ReadStore(config.data_dir, &found)) {
+    if (const auto rest =
+            storage::SalvageReplicas(config.data_dir, storage::RocksEngine(), *error)) {
+      std::cout << EncodeInspection(storage::Inspect(*rest)) << std::flush;
+    }
+    return Report(*error);
+  }
   std::cout << EncodeInspection(storage::Inspect(found.store));
   return kExitStopped;
 }

@@ -3,6 +3,7 @@
 // damaged replica, or be complete. It must never return less data, or other data, without saying
 // so.
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -284,6 +285,78 @@ TEST_F(DamageTest, ARefusalChangesNothing) {
   EXPECT_EQ(ReasonOfOpen(MakeOptions(copy)), kCorrupt);
   EXPECT_EQ(ReasonOfOpen(MakeOptions(copy)), kCorrupt);
   EXPECT_EQ(Snapshot(copy), before);
+}
+
+// The offsets of the batches that `dump log` prints, a "!" for each damaged place, and the reasons
+// of the errors. It must change nothing.
+std::string DumpOf(const std::string& directory) {
+  const std::string before = Snapshot(directory);
+  std::unique_ptr<ReadOnlyStore> store;
+  if (auto error = ReadOnlyStore::Salvage(directory, RocksEngine(), &store)) return error->reason;
+  std::string text;
+  const auto add = [&text](const std::string& line) {
+    const size_t at = line.find("base_offset=");
+    const size_t digits = line.find('=', at) + 1;
+    text += at == std::string::npos ? "! " : line.substr(digits, line.find(' ', at) + 1 - digits);
+  };
+  const auto error = DumpLog(store->database(), {kPartition, Offset(0)}, DumpFormat::kText, add);
+  if (error.has_value()) text += "dump:" + error->reason;
+  if (store->damage().has_value()) text += "store:" + store->damage()->reason;
+  store.reset();
+  EXPECT_TRUE(Snapshot(directory) == before);
+  return text;
+}
+
+void FlipByteOf(const std::string& path, const std::string& part) {
+  std::string bytes = ReadFile(path);
+  const size_t at = bytes.find(part);
+  ASSERT_NE(at, std::string::npos);
+  bytes[at] = static_cast<char>(bytes[at] ^ 1);
+  WriteFile(path, bytes);
+}
+
+TEST_F(DamageTest, ADumpReadsTheWalUpToItsDamage) {
+  const std::string copy = CopyOf(source_);
+  EXPECT_EQ(DumpOf(copy), "0 2 4 6 8 10 11 12 ");
+  FlipByteOf(NewestFile(copy, ".log"), std::string(20, 'a' + 11));
+  EXPECT_EQ(DumpOf(copy), "0 2 4 6 8 10 store:CORRUPT");
+}
+
+TEST_F(DamageTest, ADumpGoesOnBehindDamagedBlobs) {
+  const std::string copy = CopyOf(source_);
+  const std::string blob = NewestFile(copy, ".blob");
+  FlipByteOf(blob, std::string(1000, 'a' + 4));
+  EXPECT_EQ(DumpOf(copy), "0 2 ! 6 8 10 11 12 dump:CORRUPT");
+  FlipByteOf(blob, std::string(20, 'a'));
+  EXPECT_EQ(DumpOf(copy), "! 2 ! 6 8 10 11 12 dump:CORRUPT");
+  fs::remove(blob);
+  EXPECT_EQ(DumpOf(copy), "! 10 11 12 dump:CORRUPT");
+}
+
+// Only the table of the log itself costs its batches.
+TEST_F(DamageTest, ADumpNeedsNoOtherTable) {
+  std::vector<std::string> dumps;
+  for (const std::string& file : FilesBelow(source_)) {
+    if (fs::path(file).extension() != ".sst") continue;
+    const std::string copy = CopyOf(source_);
+    fs::remove(copy + "/" + file);
+    dumps.push_back(DumpOf(copy));
+  }
+  EXPECT_THAT(dumps, testing::Each(testing::EndsWith("store:CORRUPT")));
+  EXPECT_EQ(std::count(dumps.begin(), dumps.end(), "0 2 4 6 8 10 11 12 store:CORRUPT") + 1,
+            static_cast<ptrdiff_t>(dumps.size()))
+      << testing::PrintToString(dumps);
+}
+
+TEST_F(DamageTest, EachReplicaOfARefusedDirectoryIsInspectedAsDamaged) {
+  const std::string copy = CopyOf(source_);
+  FlipByteOf(NewestFile(copy, ".log"), std::string(20, 'a' + 11));
+  const auto found = SalvageReplicas(copy, RocksEngine(), DamageError(kCorrupt, "why"));
+  ASSERT_TRUE(found.has_value());
+  ASSERT_EQ(found->replicas.size(), Partitions().size());
+  for (const RecoveredReplica& replica : found->replicas) EXPECT_EQ(replica.damage, "why");
+  EXPECT_EQ(FindReplica(*found, kPartition)->log_end, Offset(11));
+  EXPECT_FALSE(SalvageReplicas(copy, RocksEngine(), IdentityError(kFenced, "why")).has_value());
 }
 
 TEST_F(DamageTest, VerifyFindsWhatABoundedRecoveryDoesNotLookAt) {
