@@ -18,7 +18,7 @@ absl::StatusOr<Identity> IdentifyBearer(absl::string_view header, const Table* t
     if (jwts != nullptr) return jwts->Verify(token, now_ms);
     return absl::UnauthenticatedError(
         "the token is no static token (qrm_...), and this node takes no JWTs, because it has no "
-        "--jwt-keys-file");
+        "--jwt-issuer");
   }
   if (!IsStaticToken(token)) {
     return absl::UnauthenticatedError(

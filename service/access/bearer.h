@@ -15,10 +15,10 @@
 namespace quorum::access {
 
 // `header` is the whole value: `Bearer`, and a static token or a JWT. `table` is null while the
-// node has not read the catalog, and `jwts` on a node without --jwt-keys-file.
+// node has not read the catalog, and `jwts` on a node without --jwt-issuer.
 //
 // UNAVAILABLE for a static token without a table, because the node cannot judge it yet. Every other
-// error is UNAUTHENTICATED. No message holds a part of the header.
+// error is UNAUTHENTICATED. No message holds a secret.
 absl::StatusOr<Identity> IdentifyBearer(absl::string_view header, const Table* table,
                                         const JwtVerifier* jwts, int64_t now_ms);
 

@@ -5,15 +5,20 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/time/time.h"
 #include "service/access/strict_json.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::access {
 namespace {
 
 // The issuer's clock may be ahead of this node's.
 constexpr int64_t kNotBeforeLeewayMs = 60'000;
+constexpr size_t kShownKidBytesMax = 100;
+constexpr char kUnknownKeyPrefix[] = "unknown signing key: ";
 
 template <typename... Words>
 absl::Status RefuseJwt(const Words&... words) {
@@ -38,18 +43,28 @@ absl::StatusOr<nlohmann::json> ParsePart(absl::string_view part, const char* nam
 }
 
 // Keys and URLs in the header (`jwk`, `jku`, `x5c`, `x5u`) are never read.
-absl::StatusOr<const VerifyingKey*> ChooseKey(const KeySet& keys, const nlohmann::json& header) {
+absl::Status CheckSignature(const KeySet& keys, const nlohmann::json& header,
+                            absl::string_view signed_text, absl::string_view last_part) {
   if (FindMember(header, "crit") != nullptr) {
     return RefuseJwt("the header of the JWT has `crit`, and this node knows no extension");
   }
-  const VerifyingKey* key = keys.Find(TextMember(header, "kid"));
-  if (key == nullptr) {
-    return RefuseJwt("this node's --jwt-keys-file has no usable key with the `kid` of the JWT");
+  const std::string algorithm = TextMember(header, "alg");
+  if (algorithm != "RS256" && algorithm != "ES256") {
+    return RefuseJwt("the `alg` of the JWT is neither RS256 nor ES256");
   }
-  if (TextMember(header, "alg") != key->algorithm) {
-    return RefuseJwt("the `alg` of the JWT is not ", key->algorithm, ", which its key demands");
+  const std::optional<std::string> signature = DecodePart(last_part);
+  if (!signature.has_value()) return RefuseJwt("the signature of the JWT is not base64url");
+  const std::string kid = TextMember(header, "kid");
+  const std::vector<const VerifyingKey*> candidates = keys.Find(kid);
+  for (const VerifyingKey* key : candidates) {
+    if (key->algorithm == algorithm && key->HasSigned(signed_text, *signature)) {
+      return absl::OkStatus();
+    }
   }
-  return key;
+  // An issuer may give a new key the `kid` of the old one, so a wrong signature counts too.
+  return RefuseJwt(kUnknownKeyPrefix, "the node has no key with the JWT's `kid` '",
+                   text::Shown(kid.substr(0, kShownKidBytesMax)), "'",
+                   candidates.empty() ? "" : " that fits its `alg` and signature");
 }
 
 // A time in seconds, which may have a fraction. Absent unless the claim is a number.
@@ -71,8 +86,9 @@ absl::StatusOr<Identity> JudgeClaims(const nlohmann::json& claims, const JwtClai
   const std::optional<int64_t> expires_ms = MillisecondsOf(FindMember(claims, "exp"));
   if (!expires_ms.has_value()) return RefuseJwt("the JWT has no number as its expiry (`exp`)");
   if (now_ms >= *expires_ms) {
-    return RefuseJwt("the JWT has expired ", (now_ms - *expires_ms) / 1000,
-                     " s ago: send a new one");
+    const std::string end =
+        absl::FormatTime("%FT%TZ", absl::FromUnixMillis(*expires_ms), absl::UTCTimeZone());
+    return RefuseJwt("the JWT has expired at ", end, ": send a new one");
   }
   if (const nlohmann::json* start = FindMember(claims, "nbf")) {
     const std::optional<int64_t> start_ms = MillisecondsOf(start);
@@ -91,6 +107,10 @@ absl::StatusOr<Identity> JudgeClaims(const nlohmann::json& claims, const JwtClai
 
 }  // namespace
 
+bool IsUnknownKey(const absl::Status& refusal) {
+  return absl::StartsWith(refusal.message(), kUnknownKeyPrefix);
+}
+
 absl::StatusOr<Identity> JwtVerifier::VerifyUncached(absl::string_view token,
                                                      int64_t now_ms) const {
   const std::vector<absl::string_view> parts = absl::StrSplit(token, absl::MaxSplits('.', 3));
@@ -99,19 +119,20 @@ absl::StatusOr<Identity> JwtVerifier::VerifyUncached(absl::string_view token,
   }
   const absl::StatusOr<nlohmann::json> header = ParsePart(parts[0], "header");
   if (!header.ok()) return header.status();
-  const absl::StatusOr<const VerifyingKey*> key = ChooseKey(keys_, *header);
-  if (!key.ok()) return key.status();
-  const std::optional<std::string> signature = DecodePart(parts[2]);
-  if (!signature.has_value() || !(*key)->HasSigned(token.substr(0, token.rfind('.')), *signature)) {
-    return RefuseJwt("the signature of the JWT is wrong");
-  }
+  const absl::Status signature =
+      CheckSignature(keys_, *header, token.substr(0, token.rfind('.')), parts[2]);
+  if (!signature.ok() && !IsUnknownKey(signature)) return signature;
   const absl::StatusOr<nlohmann::json> claims = ParsePart(parts[1], "payload");
   if (!claims.ok()) return claims.status();
+  if (!signature.ok()) {
+    // The key of another issuer will never arrive. A stranger is not told the right issuer.
+    if (TextMember(*claims, "iss") == wanted_.issuer) return signature;
+    return RefuseJwt("the issuer (`iss`) of the JWT is not the node's --jwt-issuer");
+  }
   return JudgeClaims(*claims, wanted_, now_ms);
 }
 
 absl::StatusOr<Identity> JwtVerifier::Verify(absl::string_view token, int64_t now_ms) const {
-  if (token.size() > kJwtBytesMax) return RefuseJwt("the token is larger than 8 KiB");
   const Digest digest = DigestOf(token);
   {
     MutexLock lock(&mutex_);

@@ -27,7 +27,6 @@
 
 namespace quorum::access {
 
-inline constexpr size_t kJwtBytesMax = 8 << 10;
 inline constexpr size_t kCachedJwtsMax = 10'000;
 
 // The claims that a token must have.
@@ -38,13 +37,16 @@ struct JwtClaims {
   std::string audience;
 };
 
+// Whether a token was refused because no key verifies it, which a newer key set may change.
+bool IsUnknownKey(const absl::Status& refusal);
+
 class JwtVerifier {
  public:
   JwtVerifier(KeySet keys, JwtClaims wanted, size_t cached_max = kCachedJwtsMax)
       : keys_(std::move(keys)), wanted_(std::move(wanted)), cached_max_(cached_max) {}
 
-  // Returns `jwt:SUBJECT` with the expiry, or UNAUTHENTICATED. The message names the fault, and
-  // holds nothing from the token. `now_ms` counts from 1970 UTC.
+  // Returns `jwt:SUBJECT` with the expiry, or UNAUTHENTICATED. The message names the fault. Of the
+  // token it shows at most the `kid` and the expiry. `now_ms` counts from 1970 UTC.
   absl::StatusOr<Identity> Verify(absl::string_view token, int64_t now_ms) const;
 
   size_t CountCached() const;

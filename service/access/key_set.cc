@@ -11,10 +11,8 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
-#include "absl/strings/str_cat.h"
 #include "service/access/strict_json.h"
 #include "service/base/check.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::access {
 namespace {
@@ -150,10 +148,7 @@ absl::StatusOr<KeySet> KeySet::Parse(absl::string_view text) {
   KeySet set;
   for (const nlohmann::json& jwk : *list) {
     std::optional<VerifyingKey> key = ReadKey(jwk);
-    const std::string kid = TextMember(jwk, "kid");
-    if (key.has_value() && !set.keys_.emplace(kid, *std::move(key)).second) {
-      return absl::InvalidArgumentError(absl::StrCat("has the kid '", text::Shown(kid), "' twice"));
-    }
+    if (key.has_value()) set.keys_.emplace(TextMember(jwk, "kid"), *std::move(key));
   }
   if (set.keys_.empty() && !list->empty()) {
     return absl::InvalidArgumentError(
@@ -162,9 +157,12 @@ absl::StatusOr<KeySet> KeySet::Parse(absl::string_view text) {
   return set;
 }
 
-const VerifyingKey* KeySet::Find(const std::string& kid) const {
-  const auto found = keys_.find(kid);
-  return found == keys_.end() ? nullptr : &found->second;
+std::vector<const VerifyingKey*> KeySet::Find(const std::string& kid) const {
+  std::vector<const VerifyingKey*> found;
+  for (auto [next, end] = keys_.equal_range(kid); next != end; ++next) {
+    found.push_back(&next->second);
+  }
+  return found;
 }
 
 }  // namespace quorum::access

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -33,16 +34,16 @@ struct VerifyingKey {
 class KeySet {
  public:
   // Takes RSA keys from 2,048 bits and P-256 keys, and skips all others. INVALID_ARGUMENT if the
-  // text is no key set, has a `kid` twice, or has keys of which none is usable. `{"keys":[]}` is
-  // valid. The message of an error continues a sentence about the file: "is no JSON".
+  // text is no key set, or has keys of which none is usable. `{"keys":[]}` is valid. The message of
+  // an error continues a sentence about the file: "is no JSON".
   static absl::StatusOr<KeySet> Parse(absl::string_view text);
 
-  // Null if there is no such key. A key without a `kid` has the empty one.
-  const VerifyingKey* Find(const std::string& kid) const;
+  // Keys may share a `kid` (RFC 7517, section 4.5). A key without a `kid` has the empty one.
+  std::vector<const VerifyingKey*> Find(const std::string& kid) const;
   size_t size() const { return keys_.size(); }
 
  private:
-  std::map<std::string, VerifyingKey> keys_;
+  std::multimap<std::string, VerifyingKey> keys_;
 };
 
 }  // namespace quorum::access

@@ -19,11 +19,12 @@ Rewritten CheckKeySet(absl::string_view input) {
   if (!keys.ok()) return Refused(keys.status());
   // No key that was taken may accept a signature that needs no secret.
   for (const char* kid : {"", "ec", "rsa"}) {
-    const access::VerifyingKey* key = keys->Find(kid);
-    if (key == nullptr) continue;
-    const size_t size = key->algorithm == "ES256" ? 64 : 256;
-    for (const char filler : {'\0', '\1'})
-      CHECK(!key->HasSigned("text", std::string(size, filler)));
+    for (const access::VerifyingKey* key : keys->Find(kid)) {
+      const size_t size = key->algorithm == "ES256" ? 64 : 256;
+      for (const char filler : {'\0', '\1'}) {
+        CHECK(!key->HasSigned("text", std::string(size, filler)));
+      }
+    }
   }
   return std::string(input);
 }
@@ -42,8 +43,8 @@ std::vector<Parser> Parsers() {
        CheckKeySet,
        {R"({"keys":[]})", absl::StrCat(R"({"keys":[{)", ec, "}]}"),
         absl::StrCat("{\"keys\":[\n", R"({"kid":"rsa","use":"sig","alg":"RS256",)", rsa, "},\n",
-                     R"({"kid":"ec","key_ops":["verify"],)", ec, "},\n",
-                     R"({"kid":"secret","kty":"oct","k":"AA"})", "]}")}},
+                     R"({"kid":"ec","key_ops":["verify"],)", ec, "},\n", R"({"kid":"rsa",)", ec,
+                     "},\n", R"({"kid":"secret","kty":"oct","k":"AA"})", "]}")}},
   };
 }
 

@@ -130,14 +130,13 @@ class SharedClusterTest(unittest.TestCase):
         yield issuer.token("api", aud=["other"]), "`aud`"
         yield issuer.token("api", exp=None), "`exp`"
         yield issuer.token("api", seconds=-5), "expired"
-        yield issuer.token("api", filler="a" * 6100), "8 KiB"
 
     def test_bad_jwts_fail_also_beside_a_good_certificate(self) -> None:
         """Case 14."""
         cluster = self.cluster
         alter(cluster, cluster.channel(1), put_grants=[grant("jwt:api", "observe")])
         for token in (cluster.issuer.token("api", kid="rsa"),
-                      cluster.issuer.token("api", filler="a" * 5900)):
+                      cluster.issuer.token("api", filler="a" * 11_000)):
             self.assertEqual(Verdict(cluster.channel(1, token=token)).reason, "OK", len(token))
         for token, fault in self.bad_jwts():
             for certificate in (None, cluster.admin_dir):

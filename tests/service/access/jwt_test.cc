@@ -159,14 +159,42 @@ TEST_F(JwtTest, EveryChangeOfATokenIsRefused) {
   EXPECT_EQ(verifier_.CountCached(), 1u);
 }
 
-TEST_F(JwtTest, ATokenHasAtMost8KiB) {
-  for (size_t filler = 5'980; filler < 6'020; ++filler) {
-    const std::string token =
-        EcSigner().Jwt(kEcHeader, ClaimsWith(R"("x")", '"' + std::string(filler, 'x') + '"'));
-    EXPECT_EQ(Verdict(token), token.size() <= 8'192 ? "jwt:a:b" : "the token is larger than 8 KiB");
-    if (filler == 5'980) EXPECT_LT(token.size(), 8'192u);
-    if (filler == 6'019) EXPECT_GT(token.size(), 8'192u);
-  }
+TEST_F(JwtTest, OnlyTheHeadersOfACallBoundAToken) {
+  const std::string claims = ClaimsWith(R"("x")", '"' + std::string(20'000, 'x') + '"');
+  EXPECT_EQ(Verdict(EcSigner().Jwt(kEcHeader, claims)), "jwt:a:b");
+}
+
+TEST_F(JwtTest, EachKeyOfAKidIsTried) {
+  const Signer second;
+  const char* const kid = R"("kid":"k",)";
+  const JwtVerifier verifier(
+      KeySet::Parse(Jwks(absl::StrCat(EcSigner().Jwk(kid), ",", RsaSigner().Jwk(kid), ",",
+                                      second.Jwk(kid), ",", second.Jwk(kid))))
+          .value(),
+      {"I", "A"});
+  const auto passes = [&verifier](const Signer& signer, const char* algorithm) {
+    const std::string header = absl::StrCat(R"({"kid":"k","alg":")", algorithm, "\"}");
+    return verifier.Verify(signer.Jwt(header, kGoodClaims), kJwtNowMs).ok();
+  };
+  EXPECT_TRUE(passes(EcSigner(), "ES256"));
+  EXPECT_TRUE(passes(RsaSigner(), "RS256"));
+  EXPECT_TRUE(passes(second, "ES256"));
+  EXPECT_FALSE(passes(RsaSigner(), "ES256"));
+  EXPECT_FALSE(passes(Signer(), "ES256"));
+}
+
+TEST_F(JwtTest, AKeyIsUnknownOnlyIfANewKeySetCouldHelp) {
+  const Signer next;
+  const auto is_unknown = [this](const std::string& token) {
+    return IsUnknownKey(verifier_.Verify(token, kJwtNowMs).status());
+  };
+  const char* const header = R"({"alg":"ES256","kid":"new\nkey"})";
+  EXPECT_THAT(Verdict(next.Jwt(header, kGoodClaims)), testing::HasSubstr(R"('new\nkey')"));
+  EXPECT_TRUE(is_unknown(next.Jwt(header, kGoodClaims)));
+  EXPECT_TRUE(is_unknown(next.Jwt(kEcHeader, kGoodClaims)));
+  EXPECT_FALSE(is_unknown(next.Jwt(header, ClaimsWith(R"("I")", R"("other")"))));
+  EXPECT_FALSE(is_unknown(next.Jwt(R"({"alg":"none","kid":"new"})", kGoodClaims)));
+  EXPECT_FALSE(is_unknown(EcSigner().Jwt(kEcHeader, ClaimsWith("2000", "1000"))));
 }
 
 TEST_F(JwtTest, TheCacheIsBoundedAndEndsWithTheExpiry) {
@@ -215,7 +243,7 @@ TEST(KeySetTest, KeysOfOtherKindsAndPurposesAreSkipped) {
 TEST(KeySetTest, EachFaultOfTheFileIsNamed) {
   const std::string key = EcSigner().Jwk(R"("kid":"a","use":"sig","key_ops":["verify"],)");
   EXPECT_EQ(FaultOfKeys("\xEF\xBB\xBF" + Jwks(key) + "\r\n"), "");
-  EXPECT_EQ(FaultOfKeys(Jwks(key + "," + key)), "has the kid 'a' twice");
+  EXPECT_EQ(FaultOfKeys(Jwks(key + "," + key)), "");
   EXPECT_EQ(FaultOfKeys(""), "is no JSON");
   EXPECT_EQ(FaultOfKeys(Jwks(key).substr(0, 40)), "is no JSON");
   EXPECT_EQ(FaultOfKeys(R"({"keys":[],"keys":[]})"), "has a member twice");
