@@ -8,7 +8,7 @@
 #include "absl/status/statusor.h"
 #include "service/access/jwt.h"
 #include "service/access/key_set.h"
-#include "service/base/check.h"
+#include "service/server/process/log_output.h"
 
 namespace quorum::server {
 
@@ -18,8 +18,7 @@ std::shared_ptr<transport::Gate> MakeGate(const Front::Parts& parts) {
   const transport::SecurityConfig& config = security->config();
   auto gate = std::make_shared<transport::Gate>(
       transport::GateParts{config, parts.node.node, parts.catalog.Access(), parts.clock,
-                           [security] { return security->Validities(); },
-                           [](const std::string& line) { LOG(INFO) << line; }});
+                           [security] { return security->Validities(); }, LogAuditLine});
   if (config.jwt_keys_file.empty()) return gate;
   const access::JwtClaims claims{config.jwt_issuer, config.jwt_audience};
   // A node whose file is faulty from the start refuses each JWT for its key.

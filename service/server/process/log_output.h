@@ -78,6 +78,10 @@ class LogOutput : public google::LogSink {
 // process. It follows a FATAL line, because glog would write its last lines as text.
 void UseJsonLog(void (*end)());
 
+// Logs an audit line as INFO, regardless of --minloglevel. A LogOutput must not be destroyed
+// meanwhile.
+void LogAuditLine(const std::string& line);
+
 // Writes to a file that may be a full pipe, and gives up after a second. Returns how much was
 // written. A signal handler may call it.
 size_t WriteBounded(int file, const char* data, size_t size);

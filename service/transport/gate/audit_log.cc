@@ -1,26 +1,35 @@
 #include "service/transport/gate/audit_log.h"
 
 #include <algorithm>
+#include <initializer_list>
 #include <iterator>
 #include <nlohmann/json.hpp>
+#include <optional>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "google/protobuf/text_format.h"
 #include "google/protobuf/util/time_util.h"
-#include "quorum/v1/admin.pb.h"
+#include "google/rpc/code.pb.h"
+#include "service/access/entries.h"
 #include "service/access/static_token.h"
+#include "service/transport/common/call_error.h"
 
 namespace quorum::transport {
 namespace {
 
 using Json = nlohmann::ordered_json;
+using google::protobuf::FieldDescriptor;
+using google::protobuf::Message;
 using google::protobuf::util::TimeUtil;
 
 // No valid topic or principal is longer.
 constexpr size_t kAuditTextBytesMax = 300;
+// Room for a grant with the longest principal and topic.
+constexpr size_t kAuditEntryBytesMax = 700;
 // The characters of a static token after its prefix.
 constexpr size_t kSecretChars = 43;
 
@@ -61,27 +70,103 @@ Json ObjectOf(const AuditEntry& entry, NodeId node, int64_t now_ms) {
   object["decision"] = Name(entry.decision);
   object["outcome"] = entry.outcome;
   if (!entry.role.empty()) object["role"] = entry.role;
+  if (!entry.reason.empty()) object["reason"] = Harmless(entry.reason);
   if (entry.validate_only) object["validate_only"] = true;
   return object;
 }
 
-std::string TextOfGrant(const v1::AccessGrant& grant) {
-  const std::string role = absl::AsciiStrToLower(v1::AccessRole_Name(grant.role()));
-  return absl::StrCat(Harmless(grant.principal()), " ", absl::StripPrefix(role, "access_role_"),
-                      grant.topic().empty() ? "" : " ", Harmless(grant.topic()));
+bool IsNamed(const FieldDescriptor& field, std::initializer_list<absl::string_view> names) {
+  return std::count(names.begin(), names.end(), field.name()) > 0;
 }
 
-std::string TextOfQuota(const v1::PrincipalQuota& quota) {
-  std::string text = Harmless(quota.principal());
-  if (quota.has_write_bytes_per_second()) {
-    absl::StrAppend(&text, " write_bytes_per_second=", quota.write_bytes_per_second());
+// `index` is -1 unless the field is a list.
+std::string TextOfValue(const Message& holder, const FieldDescriptor& field, int index) {
+  const google::protobuf::Reflection& reflection = *holder.GetReflection();
+  if (field.type() == FieldDescriptor::TYPE_STRING) {
+    return Harmless(index < 0 ? reflection.GetString(holder, &field)
+                              : reflection.GetRepeatedString(holder, &field, index));
   }
-  if (quota.has_read_bytes_per_second()) {
-    absl::StrAppend(&text, " read_bytes_per_second=", quota.read_bytes_per_second());
-  }
-  if (quota.has_calls_max()) absl::StrAppend(&text, " calls_max=", quota.calls_max());
-  return text;
+  std::string text;
+  google::protobuf::TextFormat::PrintFieldValueToString(holder, &field, index, &text);
+  // ACCESS_ROLE_READ of the field `role` becomes "read".
+  absl::AsciiStrToLower(&text);
+  const std::string kind = absl::StrCat(field.name(), "_");
+  const size_t at = text.find(kind);
+  return at == std::string::npos ? text : text.substr(at + kind.size());
 }
+
+class MessageDescriber {
+ public:
+  explicit MessageDescriber(bool only_failed) : only_failed_(only_failed) {}
+
+  // NOLINTNEXTLINE(misc-no-recursion): no schema of a call contains itself.
+  void Visit(const Message& message, std::string text) {
+    const google::protobuf::Reflection& reflection = *message.GetReflection();
+    std::vector<const FieldDescriptor*> fields;
+    std::vector<const FieldDescriptor*> inner;
+    reflection.ListFields(message, &fields);
+    for (const FieldDescriptor* field : fields) {
+      // These say how a call travels, and not what it does.
+      if (field->type() == FieldDescriptor::TYPE_BYTES ||
+          IsNamed(*field, {"timeout", "no_forward", "forwarded_by", "cluster_id", "page_token",
+                           "validate_only"})) {
+        continue;
+      }
+      if (field->message_type() == google::rpc::Status::descriptor()) {
+        const auto& error =
+            static_cast<const google::rpc::Status&>(reflection.GetMessage(message, field));
+        return Add(absl::StrCat(text, " ", field->name(), "=", OutcomeOf(error)));
+      }
+      if (field->message_type() == google::protobuf::Timestamp::descriptor()) {
+        const auto& time =
+            static_cast<const google::protobuf::Timestamp&>(reflection.GetMessage(message, field));
+        absl::StrAppend(&text, " ", field->name() == "expire_time" ? "expires" : field->name(), "=",
+                        time.seconds());
+      } else if (field->is_repeated() || field->message_type() != nullptr) {
+        inner.push_back(field);
+      } else if (IsNamed(*field,
+                         {"principal", "role", "topic", "name", "partition", "key", "value"})) {
+        absl::StrAppend(&text, " ", TextOfValue(message, *field, -1));
+      } else {
+        absl::StrAppend(&text, " ", field->name(), "=", TextOfValue(message, *field, -1));
+      }
+    }
+    if (inner.empty() && !only_failed_ && !text.empty()) Add(text);
+    for (const FieldDescriptor* field : inner) {
+      const std::string start = absl::StrCat(text, " ", absl::StripSuffix(field->name(), "s"));
+      if (!field->is_repeated()) {
+        Visit(reflection.GetMessage(message, field), start);
+        continue;
+      }
+      for (int i = 0; i < reflection.FieldSize(message, field); ++i) {
+        if (field->message_type() != nullptr) {
+          Visit(reflection.GetRepeatedMessage(message, field, i), start);
+        } else if (!only_failed_) {
+          Add(absl::StrCat(start, " ", TextOfValue(message, *field, i)));
+        }
+      }
+    }
+  }
+
+  std::vector<std::string> Finish() {
+    if (left_out_ > 0) texts_.push_back(absl::StrCat("and ", left_out_, " more"));
+    return std::move(texts_);
+  }
+
+ private:
+  // Each text begins with a blank.
+  void Add(absl::string_view text) {
+    if (texts_.size() < access::kChangeEntriesMax) {
+      texts_.emplace_back(text.substr(1, kAuditEntryBytesMax));
+    } else {
+      ++left_out_;
+    }
+  }
+
+  const bool only_failed_;
+  std::vector<std::string> texts_;
+  size_t left_out_ = 0;
+};
 
 }  // namespace
 
@@ -90,39 +175,32 @@ const char* Name(Decision decision) {
   return decision == Decision::kDeny ? "deny" : "would_deny";
 }
 
-std::vector<std::string> DescribeChanges(const v1::AlterAccessRequest& request) {
-  std::vector<std::string> changes;
-  const auto add = [&changes](const char* verb, const auto& list, const auto& text_of) {
-    for (const auto& entry : list) changes.push_back(absl::StrCat(verb, " ", text_of(entry)));
-  };
-  add("put_grant", request.put_grants(), TextOfGrant);
-  add("delete_grant", request.delete_grants(), TextOfGrant);
-  add("put_token", request.put_tokens(), [](const v1::StaticToken& token) {
-    if (!token.has_expire_time()) return Harmless(token.name());
-    return absl::StrCat(Harmless(token.name()), " expires=", token.expire_time().seconds());
-  });
-  add("delete_token", request.delete_tokens(), Harmless);
-  add("put_quota", request.put_quotas(), TextOfQuota);
-  add("delete_quota", request.delete_quotas(), Harmless);
-  add("put_topic_quota", request.put_topic_quotas(), [](const v1::TopicQuota& quota) {
-    return absl::StrCat(Harmless(quota.topic()), " partitions_max=", quota.partitions_max());
-  });
-  add("delete_topic_quota", request.delete_topic_quotas(), Harmless);
-  return changes;
+std::vector<std::string> DescribeMessage(const Message& message, bool only_failed) {
+  MessageDescriber describer(only_failed);
+  describer.Visit(message, "");
+  return describer.Finish();
+}
+
+std::string OutcomeOf(const google::rpc::Status& status) {
+  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(status);
+  if (info.has_value()) return info->reason();
+  return google::rpc::Code_Name(static_cast<google::rpc::Code>(status.code()));
 }
 
 void AuditLog::Write(const AuditEntry& entry) const {
   std::vector<Json> parts(1, ObjectOf(entry, node_, clock_.WallTimeMs()));
   const Json common = parts.front();
   size_t bytes = 0;
-  for (const std::string& change : entry.changes) {
-    const size_t size = Dumped(change).size() + 1;
-    if (bytes + size > kAuditChangeBytesMax) {
-      parts.push_back(common);
-      bytes = 0;
+  for (const auto& [member, texts] : entry.lists) {
+    for (const std::string& text : texts) {
+      const size_t size = Dumped(text).size() + 1;
+      if (bytes + size > kAuditListBytesMax) {
+        parts.push_back(common);
+        bytes = 0;
+      }
+      bytes += size;
+      parts.back()[member].push_back(text);
     }
-    bytes += size;
-    parts.back()["changes"].push_back(change);
   }
   for (size_t i = 0; i < parts.size(); ++i) {
     if (parts.size() > 1) parts[i]["part"] = absl::StrCat(i + 1, "/", parts.size());
@@ -135,7 +213,7 @@ void AuditLog::NoteRefusal(const AuditEntry& entry) {
   const absl::string_view host =
       absl::string_view(entry.address).substr(0, entry.address.rfind(':'));
   std::string key = absl::StrCat(entry.principal, "\n", host, "\n", entry.method, "\n",
-                                 Name(entry.decision), entry.outcome, entry.role);
+                                 Name(entry.decision), entry.outcome, entry.role, entry.reason);
   for (const std::string& topic : entry.topics) absl::StrAppend(&key, "\n", topic);
   const MonoTime now = clock_.Now();
   MutexLock lock(&mutex_);

@@ -2,14 +2,16 @@
 //
 // Guarantees:
 //   1. A line is ASCII without a line break, and holds nothing that looks like a token.
-//   2. Each call of Write gives a line. Only a list of changes above kAuditChangeBytesMax is spread
-//      over several, because the log cuts a longer line.
+//   2. Each call of Write gives a line. Only lists above kAuditListBytesMax are spread over
+//      several, because collectors of logs cut long lines.
 //   3. Equal refusals give one line in kRefusalWindow, and all refusals together at most
 //      kRefusalLinesPerSecond. The counts of the lines, with `dropped`, add up to the refusals.
 //
 // Thread: any.
 
 #pragma once
+
+#include <google/protobuf/message.h>
 
 #include <chrono>
 #include <cstddef>
@@ -21,20 +23,17 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "google/rpc/status.pb.h"
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
-
-namespace quorum::v1 {
-class AlterAccessRequest;
-}  // namespace quorum::v1
 
 namespace quorum::transport {
 
 inline constexpr Duration kRefusalWindow = std::chrono::seconds(10);
 // gRPC's lines about handshakes have a limit of their own.
 inline constexpr int kRefusalLinesPerSecond = 50;
-inline constexpr size_t kAuditChangeBytesMax = 20'000;
+inline constexpr size_t kAuditListBytesMax = 20'000;
 inline constexpr size_t kAuditTopicsMax = 16;
 
 enum class Decision { kAllow, kDeny, kWouldDeny };
@@ -52,12 +51,24 @@ struct AuditEntry {
   std::string outcome;
   // The role that a refused caller lacks.
   std::string role = {};
-  std::vector<std::string> changes = {};
+  // Why a credential was refused, for people.
+  std::string reason = {};
+  // Lists of DescribeMessage, by the name of their member in the line.
+  std::map<std::string, std::vector<std::string>> lists = {};
   bool validate_only = false;
 };
 
-// Returns a text for each change, without the digests of tokens.
-std::vector<std::string> DescribeChanges(const v1::AlterAccessRequest& request);
+// Returns a text for each innermost entry of a message, which begins with the fields around it:
+//
+//   topic orders partition 0 before_offset=7
+//
+// Fields of bytes are left out, because they hold hashes and snapshots. The message must not have
+// records. With `only_failed`, the result has just the entries that end in an error, as `=REASON`.
+std::vector<std::string> DescribeMessage(const google::protobuf::Message& message,
+                                         bool only_failed = false);
+
+// "OK", or the reason of the error, or else the name of its code.
+std::string OutcomeOf(const google::rpc::Status& status);
 
 class AuditLog {
  public:

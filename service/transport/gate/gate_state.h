@@ -51,10 +51,15 @@ class GateState : public GateParts {
   void SetJwts(std::shared_ptr<const access::JwtVerifier> jwts) {
     MutexLock lock(&mutex_);
     jwts_.swap(jwts);
+    // A fault that the new keys have not fixed is noted again.
+    refused_credentials.Clear();
   }
 
   void Count(Decision decision) { ++decisions.at(static_cast<size_t>(decision)); }
 
+  // Null unless the node fetches its keys; set before the first call. Gets the refusal of a JWT
+  // with an unknown key, and returns true if a fetch may still bring that key.
+  std::function<bool(const std::string&)> may_find_key;
   AuditLog audit;
   QuotaLedger quotas;
   RecentRefusals refused_credentials;

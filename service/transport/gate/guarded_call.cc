@@ -88,7 +88,7 @@ void GuardedCall::Close(grpc::ByteBuffer* last, const grpc::Status& status) {
   MutexLock lock(&mutex_);
   if (!MarkEnded()) return;
   if (last != nullptr) judged_.NoteResponse(last->Length());
-  judged_.End(status);
+  judged_.End(status, last);
   call_.Close(last, status);
 }
 

@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "google/protobuf/util/time_util.h"
-#include "google/rpc/code.pb.h"
 #include "quorum/v1/admin.pb.h"
 #include "service/access/bucket.h"
 #include "service/access/entries.h"
@@ -18,10 +17,11 @@ namespace {
 // The audit log shows less of a name.
 constexpr size_t kKeptNameBytesMax = 512;
 
-std::string OutcomeOf(const grpc::Status& status) {
-  const std::optional<google::rpc::ErrorInfo> info = ErrorInfoOf(RpcStatusOf(status));
-  if (info.has_value()) return info->reason();
-  return google::rpc::Code_Name(static_cast<google::rpc::Code>(status.error_code()));
+// The node cannot judge the call yet.
+CallError AskAgain(const std::string& why) {
+  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE, why + ": ask again, or ask another node")
+      .WithRetryAfter(std::chrono::milliseconds(100))
+      .Refused();
 }
 
 google::protobuf::Timestamp TimestampAt(int64_t ms) {
@@ -179,9 +179,19 @@ std::optional<CallError> JudgedCaller::CheckIdentity() {
     waived_ = true;
     return std::nullopt;
   }
-  const absl::string_view why =
-      identity.ok() ? "the token has got another name" : identity.status().message();
-  return Deny(Unauthenticated(why), need, MayWaive());
+  const std::string why(identity.ok() ? "the token has got another name"
+                                      : identity.status().message());
+  CallError error = Unauthenticated(why);
+  if (access::IsUnknownKey(identity.status())) {
+    error.With("cause", "unknown_signing_key");
+    // Every client retries this error, so none fails in the moment before the node has a new key.
+    if (gate_.may_find_key != nullptr && gate_.may_find_key(why)) {
+      error = AskAgain(why + ", and is asking the apiserver for new keys");
+    } else if (jwts_ == gate_.Jwts()) {
+      gate_.refused_credentials.Note(why, gate_.clock.Now());
+    }
+  }
+  return Deny(error, need, MayWaive(), why);
 }
 
 std::optional<CallError> JudgedCaller::Postpone() {
@@ -189,11 +199,7 @@ std::optional<CallError> JudgedCaller::Postpone() {
     waived_ = true;
     return std::nullopt;
   }
-  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                   "this node has not read the whole catalog yet, so it does not know the grants: "
-                   "ask again, or ask another node")
-      .WithRetryAfter(std::chrono::milliseconds(100))
-      .Refused();
+  return AskAgain("this node has not read the whole catalog yet, so it does not know the grants");
 }
 
 bool JudgedCaller::Holds(const Need& need) const {
@@ -209,7 +215,7 @@ std::optional<CallError> JudgedCaller::CheckNeed(const Need& need) {
 }
 
 std::optional<CallError> JudgedCaller::Deny(const CallError& error, const Need& need,
-                                            bool may_waive) {
+                                            bool may_waive, const std::string& reason) {
   if (may_waive && std::exchange(waived_, true)) return std::nullopt;
   // The node that has forwarded the call has logged it.
   if (may_waive && !comes_in_here()) return std::nullopt;
@@ -218,12 +224,14 @@ std::optional<CallError> JudgedCaller::Deny(const CallError& error, const Need& 
   counted_ = true;
   if (may_waive) {
     waived_role_ = RoleFor(need);
+    waived_reason_ = reason;
     // A change gets exactly one line, with its outcome.
     if (rules_.rights().audited && IsWorthAnAuditLine(need) && !has_written_) return std::nullopt;
   }
   AuditEntry entry = EntryOf(decision, ReasonName(error.reason()));
   if (need.topic.has_value()) entry.topics = {need.topic->substr(0, kKeptNameBytesMax)};
   entry.role = RoleFor(need);
+  entry.reason = reason;
   gate_.audit.NoteRefusal(entry);
   if (may_waive) return std::nullopt;
   line_.reset();
@@ -244,21 +252,24 @@ std::optional<CallError> JudgedCaller::Judge(google::protobuf::Message* request)
   if (auto error = CheckSenders(*request)) return error;
   if (is_between_nodes()) return std::nullopt;
   if (rules_.rights().naming == Rights::Naming::kEntries) {
+    // Before the denied entries lose their names.
+    NoteRequestInLine(*request);
     JudgeEntries(request);
   } else if (rules_.rights().naming != Rights::Naming::kParts) {
     if (auto error = JudgeWhole(*request)) return error;
   }
   const bool is_piece = requests_ > 1 && !rules_.streams_responses();
   if (!counted_ && !is_piece && comes_in_here()) gate_.Count(Decision::kAllow);
-  if (!line_.has_value()) return std::nullopt;
-  if (const auto* change = dynamic_cast<const v1::AlterAccessRequest*>(request)) {
-    line_->changes = DescribeChanges(*change);
-    line_->changes.resize(std::min(line_->changes.size(), access::kChangeEntriesMax));
-    line_->validate_only = change->validate_only();
-  }
-  // The end of such a stream may be days away.
-  if (rules_.streams_responses()) WriteLine("STARTED");
+  NoteRequestInLine(*request);
   return std::nullopt;
+}
+
+// Only appends are not audited, and only they carry records. A stream shows its first request.
+void JudgedCaller::NoteRequestInLine(const google::protobuf::Message& request) {
+  if (!line_.has_value() || !line_->lists.empty() || !rules_.rights().audited) return;
+  line_->lists[rules_.rights().changes_access ? "changes" : "request"] = DescribeMessage(request);
+  const auto* trial = request.GetDescriptor()->FindFieldByName("validate_only");
+  line_->validate_only = trial != nullptr && request.GetReflection()->GetBool(request, trial);
 }
 
 std::optional<CallError> JudgedCaller::CheckSenders(const google::protobuf::Message& request) {
@@ -392,8 +403,10 @@ void JudgedCaller::Charge(uint64_t bytes) {
 }
 
 void JudgedCaller::NoteResponse(size_t bytes) {
-  if (meter() != Meter::kReads) return;
   MutexLock lock(&mutex_);
+  // The first response shows that a stream was accepted. Its end may be days away.
+  if (line_.has_value() && rules_.streams_responses()) WriteLine("STARTED");
+  if (meter() != Meter::kReads) return;
   const uint64_t paid = std::min<uint64_t>(prepaid_, bytes);
   prepaid_ -= paid;
   Charge(bytes - paid);
@@ -421,16 +434,24 @@ void JudgedCaller::WriteLine(std::string outcome) {
   if (waived_role_ != nullptr) {
     line_->decision = Decision::kWouldDeny;
     line_->role = waived_role_;
+    line_->reason = waived_reason_;
   }
   gate_.audit.Write(*line_);
   line_.reset();
   has_written_ = true;
 }
 
-void JudgedCaller::End(const grpc::Status& status) {
+void JudgedCaller::End(const grpc::Status& status, const grpc::ByteBuffer* response) {
   MutexLock lock(&mutex_);
   if (std::exchange(is_open_in_ledger_, false)) gate_.quotas.Close(principal_);
-  if (line_.has_value()) WriteLine(OutcomeOf(status));
+  if (!line_.has_value()) return;
+  std::string outcome = OutcomeOf(RpcStatusOf(status));
+  // The status of a batch is OK even if all its entries have failed.
+  if (const auto batch = response == nullptr ? nullptr : rules_.ParseBatchResponse(*response)) {
+    const auto& failed = line_->lists["failed"] = DescribeMessage(*batch, /*only_failed=*/true);
+    if (!failed.empty()) outcome = failed.front().substr(failed.front().rfind('=') + 1);
+  }
+  WriteLine(std::move(outcome));
 }
 
 }  // namespace quorum::transport

@@ -12,6 +12,7 @@
 
 #pragma once
 
+#include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/status.h>
 
 #include <cstddef>
@@ -48,8 +49,8 @@ class JudgedCaller final : public Caller {
   // The time until the quota lets the next message pass.
   Duration QuotaWait() const;
   void NoteResponse(size_t bytes);
-  // Only the first call counts.
-  void End(const grpc::Status& status);
+  // Only the first call counts. `response` is the last message of the call, if it ends with one.
+  void End(const grpc::Status& status, const grpc::ByteBuffer* response = nullptr);
 
   // The call needs only Admit and Judge.
   bool is_between_nodes() const { return is_node() && !is_key_holders_call(); }
@@ -88,8 +89,9 @@ class JudgedCaller final : public Caller {
   void JudgeEntries(google::protobuf::Message* request) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool Holds(const Need& need) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   CallError DenialFor(const Need& need) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // Counts and logs a denial. Returns the error unless it is waived.
-  std::optional<CallError> Deny(const CallError& error, const Need& need, bool may_waive)
+  // Counts and logs a denial. Returns the error unless it is waived. `reason` is AuditEntry's.
+  std::optional<CallError> Deny(const CallError& error, const Need& need, bool may_waive,
+                                const std::string& reason = "")
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // The node has not read the catalog yet.
   std::optional<CallError> Postpone() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -101,6 +103,8 @@ class JudgedCaller final : public Caller {
 
   // Notes a need that the call goes on with, for its audit line.
   void NoteNeed(const Need& need) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void NoteRequestInLine(const google::protobuf::Message& request)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   AuditEntry EntryOf(Decision decision, std::string outcome) const;
   void WriteLine(std::string outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
@@ -133,11 +137,12 @@ class JudgedCaller final : public Caller {
   // The needs on topics that an open stream must keep meeting.
   std::vector<Need> kept_needs_ ABSL_GUARDED_BY(mutex_);
   std::vector<DeniedEntry> denied_ ABSL_GUARDED_BY(mutex_);
-  // The audit line that is still to be written. Its decision, topics and changes grow.
+  // The audit line that is still to be written. Its decision, topics and lists grow.
   std::optional<AuditEntry> line_ ABSL_GUARDED_BY(mutex_);
   bool has_written_ ABSL_GUARDED_BY(mutex_) = false;
-  // The role of a denial that was waived.
+  // The role and the reason of a denial that was waived.
   const char* waived_role_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  std::string waived_reason_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

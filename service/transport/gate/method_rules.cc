@@ -206,4 +206,16 @@ void MethodRules::WriteDenial(const DeniedEntry& denied, const CallError& error,
   }
 }
 
+std::unique_ptr<Message> MethodRules::ParseBatchResponse(const grpc::ByteBuffer& wire) const {
+  const Descriptor* type = declared_.output_type();
+  grpc::Slice bytes;
+  if (type->FindFieldByName("topics") == nullptr || !wire.DumpToSingleSlice(&bytes).ok()) {
+    return nullptr;
+  }
+  std::unique_ptr<Message> response(
+      google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New());
+  if (!response->ParseFromArray(bytes.begin(), static_cast<int>(bytes.size()))) return nullptr;
+  return response;
+}
+
 }  // namespace quorum::transport

@@ -8,9 +8,11 @@
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
+#include <grpcpp/support/byte_buffer.h>
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -64,6 +66,8 @@ class MethodRules {
   // Writes `error` into the answer to the entry, and restores what was cleared.
   void WriteDenial(const DeniedEntry& denied, const CallError& error,
                    google::protobuf::Message* response) const;
+  // Null unless the responses of the method have entries, in a list `topics`.
+  std::unique_ptr<google::protobuf::Message> ParseBatchResponse(const grpc::ByteBuffer& wire) const;
 
  private:
   using Path = std::vector<const google::protobuf::FieldDescriptor*>;

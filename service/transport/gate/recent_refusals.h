@@ -33,6 +33,11 @@ class RecentRefusals {
     last_at_.erase(std::min_element(last_at_.begin(), last_at_.end(), is_older));
   }
 
+  void Clear() {
+    MutexLock lock(&mutex_);
+    last_at_.clear();
+  }
+
   std::vector<std::string> Reasons(MonoTime now) const {
     MutexLock lock(&mutex_);
     std::vector<std::string> reasons;

@@ -1,6 +1,8 @@
 // The parts of the gate that depend on time, with a clock that the test moves.
 // tests/integration/rights_test.py and gate_test.py try the whole on real nodes.
 
+#include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
 #include <array>
@@ -25,6 +27,7 @@
 #include "service/transport/gate/guarded_call.h"
 #include "service/transport/gate/judged_caller.h"
 #include "service/transport/gate/quota_ledger.h"
+#include "service/transport/runtime/messages.h"
 #include "tests/service/access/signer.h"
 
 namespace quorum::transport {
@@ -75,6 +78,13 @@ class ArrivedCall : public ServerCall {
   const std::string bearer_;
   const CallOrigin origin_{Port::kClient, true, std::nullopt, std::nullopt};
 };
+
+template <typename Message>
+Message MessageOfText(const std::string& text) {
+  Message message;
+  EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &message));
+  return message;
+}
 
 class GateTest : public testing::Test {
  protected:
@@ -260,12 +270,60 @@ TEST_F(GateTest, ALongChangeLosesNoEntryAndShowsNoToken) {
   request.add_delete_quotas("token:" + token_);
   AuditEntry entry = Refusal("");
   entry.topics.assign(kAuditTopicsMax, std::string(400, '\1'));
-  entry.changes = DescribeChanges(request);
+  entry.lists["changes"] = DescribeMessage(request);
   gate_.audit.Write(entry);
   size_t changes = 0;
   for (const nlohmann::json& line : lines_) changes += line["changes"].size();
   EXPECT_EQ(changes, 1'000U);
   EXPECT_EQ(lines_.back()["changes"].back(), "delete_quota token:...");
+}
+
+TEST_F(GateTest, TheChangesOfTheAccessKeepTheirTexts) {
+  const auto request = MessageOfText<v1::AlterAccessRequest>(R"(
+      put_grants { principal: "cn:a" role: ACCESS_ROLE_READ topic: "t*" }
+      delete_grants { principal: "cn:a" role: ACCESS_ROLE_ADMIN }
+      put_tokens { name: "ci" sha256: "hash" expire_time { seconds: 7 } }
+      delete_tokens: "old"
+      put_quotas { principal: "anyone" write_bytes_per_second: 1 calls_max: 2 }
+      put_topic_quotas { topic: "t*" partitions_max: 3 }
+      delete_topic_quotas: "u*"
+      validate_only: true timeout { seconds: 1 } cluster_id: "c")");
+  EXPECT_THAT(DescribeMessage(request),
+              testing::ElementsAre("put_grant cn:a read t*", "delete_grant cn:a admin",
+                                   "put_token ci expires=7", "delete_token old",
+                                   "put_quota anyone write_bytes_per_second=1 calls_max=2",
+                                   "put_topic_quota t* partitions_max=3", "delete_topic_quota u*"));
+}
+
+TEST_F(GateTest, ARequestShowsNoBytesAndCountsTheEntriesAboveTheLimit) {
+  const auto upload = MessageOfText<v1::UploadSnapshotRequest>(
+      R"(header { topic: "t" partition: 0 sha256: "hash" restore: true } data: "state")");
+  EXPECT_THAT(DescribeMessage(upload), testing::ElementsAre("header t 0 restore=true"));
+  v1::AlterTopicRequest change;
+  for (int i = 0; i < 1'002; ++i) change.add_remove_config("a");
+  EXPECT_EQ(DescribeMessage(change).back(), "and 2 more");
+}
+
+TEST_F(GateTest, ABatchHasTheOutcomeOfItsFirstFailedEntry) {
+  const MethodRules rules(MethodAt("/quorum.v1.AdminService/TrimTopic"));
+  JudgedCaller trim(gate_, rules, call_);
+  auto request = MessageOfText<v1::TrimTopicRequest>(R"(topics { topic: "orders"
+      partitions { partition: 0 before_offset: 1 }
+      partitions { partition: 1 before_offset: 9 } })");
+  ASSERT_FALSE(trim.Admit().has_value());
+  ASSERT_FALSE(trim.Judge(&request).has_value());
+  auto response = MessageOfText<v1::TrimTopicResponse>(R"(topics { topic: "orders"
+      partitions { partition: 0 earliest_offset: 1 } partitions { partition: 1 } })");
+  *response.mutable_topics(0)->mutable_partitions(1)->mutable_error() =
+      CallError(v1::ERROR_REASON_OFFSET_OUT_OF_RANGE, "no").ToRpc();
+  const grpc::ByteBuffer wire = Serialized(response);
+  trim.End(grpc::Status::OK, &wire);
+  ASSERT_EQ(lines_.size(), 1U);
+  EXPECT_EQ(lines_[0]["outcome"], "OFFSET_OUT_OF_RANGE");
+  EXPECT_EQ(lines_[0]["request"].dump(), R"(["topic orders partition 0 before_offset=1",)"
+                                         R"("topic orders partition 1 before_offset=9"])");
+  EXPECT_EQ(lines_[0]["failed"].dump(),
+            R"(["topic orders partition 1 error=OFFSET_OUT_OF_RANGE"])");
 }
 
 }  // namespace
