@@ -21,6 +21,9 @@ namespace {
 constexpr unsigned kPageThreads = 2;
 // Further connections wait in the kernel until one of these has ended.
 constexpr unsigned kPageConnectionsMax = 1000;
+// The library's time-out counts only silence, so a slow sender can keep its connections. Further
+// connections of such a host are closed at once, and leave room for the probes.
+constexpr unsigned kPageConnectionsOfAHostMax = 100;
 // A connection is closed after it has been silent for so long.
 constexpr unsigned kPageSilenceSecondsMax = 5;
 
@@ -117,8 +120,9 @@ std::optional<FatalError> HttpPages::Start(const std::string& address, Pages pag
   impl->server = MHD_start_daemon(
       MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC, /*port=*/0, nullptr, nullptr, &Impl::Handle,
       impl.get(), MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_THREAD_POOL_SIZE, kPageThreads,
-      MHD_OPTION_CONNECTION_LIMIT, kPageConnectionsMax, MHD_OPTION_CONNECTION_TIMEOUT,
-      kPageSilenceSecondsMax, MHD_OPTION_END);
+      MHD_OPTION_CONNECTION_LIMIT, kPageConnectionsMax, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
+      kPageConnectionsOfAHostMax, MHD_OPTION_CONNECTION_TIMEOUT, kPageSilenceSecondsMax,
+      MHD_OPTION_END);
   if (impl->server == nullptr) {
     return ConfigError(kBadConfig,
                        absl::StrCat("Cannot serve --http-address ", address,

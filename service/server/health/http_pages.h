@@ -1,6 +1,7 @@
 // HttpPages: a few read-only pages over plain HTTP. GET and HEAD only.
 //
-// A connection holds no thread while it is silent, so it does not delay the others.
+// A connection holds no thread while it is silent, so it does not delay the others. One address
+// gets at most a tenth of the connections.
 //
 // Thread: the pages are made on the two threads of the HTTP server.
 
