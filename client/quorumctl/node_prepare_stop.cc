@@ -50,7 +50,7 @@ class StopPreparation {
                     absl::StrCat("node ", self_, " may stop: ", step.why));
       return ExitCode::kDone;
     }
-    SetStopNotice(http_, "none");
+    Notify("none");
     if (shut_out_.has_value()) {
       return session_.Fail(CallKind::kRead, absl::StrCat("prepare the stop of node ", self_),
                            *shut_out_, "quorumctl status");
@@ -76,11 +76,8 @@ class StopPreparation {
 
   Step Look() {
     const Noticed noticed = SetStopNotice(http_, "wanted");
-    if (noticed == Noticed::kSilent) return Unanswered("the node does not answer at " + http_);
-    if (noticed != Noticed::kYes && !std::exchange(warned_, true)) {
-      session_.Warn(absl::StrCat("no node takes the notice of this stop at ", http_,
-                                 ", so another node may stop at the same time"));
-    }
+    // Strangers can flood the HTTP port of a secured node, so its silence proves nothing.
+    if (noticed == Noticed::kSilent && session_.options.credentials == nullptr) return Silent();
     if (NobodyRunsAt(session_.options.bootstrap)) {
       if (noticed == Noticed::kRefused) return {true, "it does not run"};
       return {false, "the node runs, but no node is at the addresses of --bootstrap"};
@@ -92,10 +89,11 @@ class StopPreparation {
                                   [this](const auto& node) { return node.node_id() == self_; });
     if (own == nodes.end()) return {true, "it has not joined the cluster"};
     // With a wrong --http the node may run all the same, so its own port decides.
-    if (noticed == Noticed::kRefused && !own->endpoints().empty() &&
-        NobodyRunsAt({AddressOf(*own, session_.options.direct)})) {
+    address_ = AddressOf(*own, session_.options.direct);
+    if (noticed == Noticed::kRefused && !address_.empty() && NobodyRunsAt({address_})) {
       return {true, "it does not run"};
     }
+    if (!Notify("wanted")) return Silent();
     Result<std::vector<StatusRow>> rows = ReadRows(session_.admin, {}, waiting_.Call());
     if (!rows.ok()) return Failed(rows.error());
     if (const auto error =
@@ -108,15 +106,33 @@ class StopPreparation {
     };
     StopVerdict verdict = judge();
     if (verdict.partitions.empty()) {
-      if (SetStopNotice(http_, "begun") == Noticed::kSilent) {
-        return Unanswered("the node does not answer at " + http_);
-      }
+      if (!Notify("begun")) return Silent();
       verdict = judge();
     }
     silent_since_.reset();
     if (verdict.drain && !own->draining()) BeginOwnDrain();
     return {verdict.partitions.empty(), verdict.why, verdict.partitions};
   }
+
+  // Sets the notice by a call, or else through the page. Returns false if neither is answered.
+  bool Notify(const std::string& stage) {
+    const Noticed called = address_.empty()
+                               ? Noticed::kSilent
+                               : CallStopNotice(address_, self_, stage, session_.options);
+    if (called == Noticed::kYes) return true;
+    const Noticed page = SetStopNotice(http_, stage);
+    if (page == Noticed::kSilent && called == Noticed::kSilent) return false;
+    if (stage == "none" || (page == Noticed::kYes && called != Noticed::kDenied)) return true;
+    if (std::exchange(warned_, true)) return true;
+    session_.Warn(page == Noticed::kYes
+                      ? "without the role operate, the notice of this stop only delays other "
+                        "nodes, so they wait even if all nodes are stopping"
+                      : absl::StrCat("no node takes the notice of this stop at ", http_,
+                                     ", so another node may stop at the same time"));
+    return true;
+  }
+
+  Step Silent() { return Unanswered("the node does not answer at " + http_); }
 
   // Wrong credentials say nothing about the cluster, so they must not pass for its silence.
   Step Failed(const Error& error) {
@@ -157,6 +173,8 @@ class StopPreparation {
 
   const int32_t self_;
   const std::string http_;
+  // The node's gRPC port. Empty until the cluster has named it.
+  std::string address_;
   const Session& session_;
   Waiting waiting_;
   std::optional<Duration> silent_since_;

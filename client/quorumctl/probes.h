@@ -33,11 +33,14 @@ std::vector<std::string> OpenAddresses(const std::vector<std::string>& addresses
 // Asks all nodes at the same time for their stop notices (service/server/health/stop_notice.h).
 // Leaves out `self` and the drained nodes. With `direct` it uses the peer ports, because the caller
 // is then usually a node, which has no grant on a client port.
-Neighbours AskNeighbours(const ClusterDescription& cluster, int32_t self,
-                         const ClientOptions& options);
+Neighbourhood AskNeighbours(const ClusterDescription& cluster, int32_t self,
+                            const ClientOptions& options);
 
 // Sets the stop notice of the node whose HTTP port is `http`. `stage` is none, wanted or begun.
-enum class Noticed { kYes, kNoSuchPage, kRefused, kSilent };
+enum class Noticed { kYes, kUnsupported, kDenied, kRefused, kSilent };
 Noticed SetStopNotice(const std::string& http, const std::string& stage);
+// The same with the call SetStopNotice, which a secured node authorizes.
+Noticed CallStopNotice(const std::string& address, int32_t node, const std::string& stage,
+                       const ClientOptions& options);
 
 }  // namespace quorum::client::quorumctl

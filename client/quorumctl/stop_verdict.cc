@@ -90,14 +90,16 @@ bool AlwaysNeeds(int32_t self, const PartitionQuorum& quorum) {
                      [self](const v1::ReplicaName& replica) { return replica.node_id() == self; });
 }
 
-bool AllNodesStop(const ClusterDescription& cluster, const Neighbours& neighbours) {
+bool AllNodesStop(const ClusterDescription& cluster, const Neighbourhood& around) {
   bool any = false;
   for (const ClusterDescription::Node& node : cluster.nodes()) {
-    const auto found = neighbours.find(node.node_id());
-    if (found == neighbours.end()) continue;
+    const auto found = around.states.find(node.node_id());
+    if (found == around.states.end()) continue;
     // A node that the controller hears may only have been slow to answer here.
     const bool down = found->second == Neighbour::kDown;
-    if (found->second == Neighbour::kStays || (down && node.live())) return false;
+    const bool stays =
+        found->second == Neighbour::kStays || around.unauthorized.count(node.node_id()) > 0;
+    if (down ? node.live() : stays) return false;
     any = any || !down;
   }
   return any;
@@ -118,11 +120,12 @@ std::string WhyNeeded(const std::vector<std::string>& partitions, const Excuses&
 }  // namespace
 
 StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
-                      const std::vector<StatusRow>& rows, const Neighbours& neighbours) {
+                      const std::vector<StatusRow>& rows, const Neighbourhood& around) {
+  const Neighbours& neighbours = around.states;
   if (neighbours.size() + 1 < kSurvivableReplicas) {
     return {{}, "a cluster of one or two nodes survives no stop, so waiting does not help"};
   }
-  if (AllNodesStop(cluster, neighbours)) return {{}, "all nodes are stopping"};
+  if (AllNodesStop(cluster, around)) return {{}, "all nodes are stopping"};
   StopVerdict verdict;
   Excuses excuses;
   size_t small = 0;

@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,13 @@ enum class Neighbour { kStays, kWantsToStop, kStops, kDown };
 // By node id, without the drained nodes.
 using Neighbours = std::map<int32_t, Neighbour>;
 
+struct Neighbourhood {
+  Neighbours states;
+  // The nodes without an authorized notice. Everybody could have set their state, so it may delay
+  // a stop, but must not allow one.
+  std::set<int32_t> unauthorized = {};
+};
+
 struct StopVerdict {
   // The partitions that would lose their majority. The node may stop if there is none.
   std::vector<std::string> partitions;
@@ -39,6 +47,6 @@ struct StopVerdict {
 
 // A row without a leader must name its assignment in `target_replicas`.
 StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
-                      const std::vector<StatusRow>& rows, const Neighbours& neighbours);
+                      const std::vector<StatusRow>& rows, const Neighbourhood& around);
 
 }  // namespace quorum::client::quorumctl

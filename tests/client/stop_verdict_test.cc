@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,7 +36,7 @@ class StopVerdictTest : public testing::Test {
       cluster.mutable_nodes(node - 1)->set_live(node == heard_);
       if (node != self) neighbours.emplace(node, Neighbour::kStays);
     }
-    return JudgeStop(self, cluster, rows_, neighbours);
+    return JudgeStop(self, cluster, rows_, {neighbours, unauthorized_});
   }
 
   bool MayStop(int32_t self, const Neighbours& states = {}) const {
@@ -44,6 +45,7 @@ class StopVerdictTest : public testing::Test {
 
   int32_t size_ = 3;
   int32_t heard_ = 0;
+  std::set<int32_t> unauthorized_;
   std::vector<StatusRow> rows_;
 };
 
@@ -92,6 +94,16 @@ TEST_F(StopVerdictTest, AllNodesStop_NobodyWaits) {
       << "it still has a leader";
   heard_ = 3;
   EXPECT_FALSE(MayStop(1, {{2, Neighbour::kWantsToStop}, {3, Neighbour::kDown}}));
+}
+
+TEST_F(StopVerdictTest, AnUnauthorizedNotice_OnlyDelays) {
+  Add({1, 2, 3});
+  unauthorized_ = {2};
+  for (const Neighbour claimed : {Neighbour::kWantsToStop, Neighbour::kStops}) {
+    EXPECT_FALSE(MayStop(1, {{2, claimed}}));
+    EXPECT_FALSE(MayStop(1, {{2, claimed}, {3, Neighbour::kDown}}));
+    EXPECT_FALSE(MayStop(1, {{2, claimed}, {3, Neighbour::kWantsToStop}}));
+  }
 }
 
 TEST_F(StopVerdictTest, SmallPartitionsAndClusters_DoNotWait) {

@@ -93,6 +93,7 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("ElectLeader", {"topics": [{"topic": "orders", "partitions": [{"partition": 0}]}]}, OPERATORS),
     ("DrainNode", {"node_id": 99}, OPERATORS),
     ("RemoveNode", {"node_id": 99}, OPERATORS),
+    ("SetStopNotice", {"node_id": 99}, OPERATORS),
     ("RefillReplica", {**PLACE, "node_id": 99}, OPERATORS),
     ("UpgradeCluster", {}, OPERATORS),
     ("AllocateProducerIds", {"count": 1}, OPERATORS),

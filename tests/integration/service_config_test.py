@@ -100,6 +100,7 @@ def write_calls(channel):
         "AddVoter": lambda: admin.AddVoter(admin_pb2.AddVoterRequest()),
         "RemoveVoter": lambda: admin.RemoveVoter(admin_pb2.RemoveVoterRequest()),
         "DrainNode": lambda: admin.DrainNode(admin_pb2.DrainNodeRequest()),
+        "SetStopNotice": lambda: admin.SetStopNotice(admin_pb2.SetStopNoticeRequest()),
         "RemoveNode": lambda: admin.RemoveNode(admin_pb2.RemoveNodeRequest()),
         "ElectLeader": lambda: admin.ElectLeader(admin_pb2.ElectLeaderRequest()),
         "AlterAccess": lambda: admin.AlterAccess(admin_pb2.AlterAccessRequest()),

@@ -318,7 +318,7 @@ std::vector<NodeId> HealthWatch::NotReachedBy(const Census& census, const Heard&
   return nodes;
 }
 
-HttpPages::Pages HealthPages(NodeHealth& health) {
+HttpPages::Pages HealthPages(NodeHealth& health, bool secured) {
   const auto answer = [](bool good, const std::string& why) {
     return good ? HttpAnswer{200, "ok\n"} : HttpAnswer{503, why};
   };
@@ -334,8 +334,8 @@ HttpPages::Pages HealthPages(NodeHealth& health) {
   for (const auto& [name, stage] :
        {std::pair("none", Stage::kNone), std::pair("wanted", Stage::kWanted),
         std::pair("begun", Stage::kBegun)}) {
-    pages[absl::StrCat("/stop-notice/", name)] = [&health, answer, reached = stage] {
-      health.stop_notice().Set(reached);
+    pages[absl::StrCat("/stop-notice/", name)] = [&health, answer, secured, reached = stage] {
+      secured ? health.stop_notice().AddOpen(reached) : health.stop_notice().Set(reached);
       return answer(true, "");
     };
   }

@@ -130,7 +130,7 @@ class HealthWatch {
 };
 
 // The HTTP pages for the same health names, with the reasons, and those that set the stop notice.
-// `health` outlives them.
-HttpPages::Pages HealthPages(NodeHealth& health);
+// `health` outlives them. On a `secured` node, their callers are not authorized.
+HttpPages::Pages HealthPages(NodeHealth& health, bool secured);
 
 }  // namespace quorum::server

@@ -1,27 +1,43 @@
 #include "service/server/health/stop_notice.h"
 
+#include <algorithm>
+#include <cstddef>
+
 namespace quorum::server {
 
 void StopNotice::Set(Stage stage) {
   MutexLock lock(&mutex_);
-  stage_ = stage;
-  lapses_at_.reset();
+  notices_.fill(Notice());
+  notices_.front().stage = stage;
+  PublishChange();
+}
+
+void StopNotice::AddOpen(Stage stage) {
+  if (stage == Stage::kNone) return;
+  MutexLock lock(&mutex_);
+  notices_.at(static_cast<size_t>(stage)) = {stage};
   PublishChange();
 }
 
 void StopNotice::Refresh(MonoTime now, bool stopping) {
   MutexLock lock(&mutex_);
   stopping_ = stopping;
-  if (!lapses_at_.has_value()) lapses_at_ = now + kLife;
-  if (now >= *lapses_at_) stage_ = Stage::kNone;
+  for (Notice& notice : notices_) {
+    if (!notice.lapses_at.has_value()) notice.lapses_at = now + kLife;
+    if (now >= *notice.lapses_at) notice.stage = Stage::kNone;
+  }
   PublishChange();
 }
 
 void StopNotice::PublishChange() {
-  const Stage stage = stopping_ ? Stage::kBegun : stage_;
-  if (std::exchange(published_, stage) == stage) return;
+  Stage stage = stopping_ ? Stage::kBegun : Stage::kNone;
+  for (const Notice& notice : notices_) stage = std::max(stage, notice.stage);
+  const bool authorized = stopping_ || notices_.front().stage != Stage::kNone;
+  const std::pair now(stage, authorized);
+  if (std::exchange(published_, now) == now) return;
   publish_("no-stop-wanted", stage == Stage::kNone);
   publish_("no-stop-begun", stage != Stage::kBegun);
+  publish_("no-stop-authorized", !authorized);
 }
 
 }  // namespace quorum::server

@@ -4,13 +4,19 @@
 // health names. The node itself acts on no notice. A notice lapses unless it is repeated, because
 // the command may have been killed.
 //
-//   no-stop-wanted  nobody waits to stop this node, and the next name says yes too
-//   no-stop-begun   nobody was told to stop this node, and it is not stopping
+//   no-stop-wanted      nobody waits to stop this node, and the next name says yes too
+//   no-stop-begun       nobody was told to stop this node, and it is not stopping
+//   no-stop-authorized  the node is not stopping, and has no notice except from the open HTTP port
+//
+// A notice makes other nodes wait, but it also lets them go if all nodes have one. So everybody may
+// add a notice on a secured node, but only an authorized caller can withdraw one, or make it count
+// as a stop of all nodes.
 //
 // Thread: any.
 
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <functional>
 #include <optional>
@@ -34,22 +40,30 @@ class StopNotice {
 
   explicit StopNotice(Publish publish) : publish_(std::move(publish)) {}
 
-  // The health names have changed when this returns, because the caller relies on being seen.
+  // The health names have changed when these return, because the caller relies on being seen. Set
+  // is for an authorized caller, and replaces all notices. AddOpen is for any other.
   void Set(Stage stage);
+  void AddOpen(Stage stage);
 
   // Must be called regularly. A node that is `stopping` stays at kBegun.
   void Refresh(MonoTime now, bool stopping);
 
  private:
+  struct Notice {
+    Stage stage = Stage::kNone;
+    // Empty until the next Refresh, which knows the time.
+    std::optional<MonoTime> lapses_at = std::nullopt;
+  };
+
   void PublishChange() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const Publish publish_;
   Mutex mutex_;
-  Stage stage_ ABSL_GUARDED_BY(mutex_) = Stage::kNone;
+  // The authorized notice, and then an open one for each stage, which lapse independently.
+  std::array<Notice, 3> notices_ ABSL_GUARDED_BY(mutex_);
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  // Empty from Set until the next Refresh, which knows the time.
-  std::optional<MonoTime> lapses_at_ ABSL_GUARDED_BY(mutex_);
-  std::optional<Stage> published_ ABSL_GUARDED_BY(mutex_);
+  // The highest stage, and whether a stop is authorized.
+  std::optional<std::pair<Stage, bool>> published_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::server

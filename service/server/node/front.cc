@@ -54,6 +54,12 @@ std::unique_ptr<transport::ConnectionAges> AgesOf(const Front::Parts& parts) {
                                                      parts.security->config().connection_age);
 }
 
+StopNotice::Stage StageOf(v1::SetStopNoticeRequest::Stage stage) {
+  if (stage == v1::SetStopNoticeRequest::STAGE_BEGUN) return StopNotice::Stage::kBegun;
+  const bool wanted = stage == v1::SetStopNoticeRequest::STAGE_WANTED;
+  return wanted ? StopNotice::Stage::kWanted : StopNotice::Stage::kNone;
+}
+
 std::vector<std::string> MethodPaths() {
   std::vector<std::string> paths;
   for (const transport::Method& method : transport::AllMethods()) paths.emplace_back(method.path);
@@ -88,6 +94,8 @@ struct Front::Impl {
     admin_service.AddDescribeNode([this, config, stats = parts.stats](bool with_details) {
       return Describe(config, stats(), with_details);
     });
+    admin_service.AddSetStopNotice(
+        [&notice = parts.stop_notice](auto stage) { notice.Set(StageOf(stage)); });
     if (gate == nullptr) return;
     for (transport::Service* service : Services()) gate->Guard(*service);
   }
@@ -116,7 +124,9 @@ struct Front::Impl {
       const auto use = static_cast<transport::MemoryUse>(i);
       stats->memory.push_back({transport::Name(use), memory.Held(use), memory.ShareOf(use)});
     }
-    if (gate != nullptr) AddCounts(*gate, &stats->credentials.emplace(security->Stats()));
+    if (gate == nullptr) return;
+    CredentialStats& credentials = stats->credentials.emplace(security->Stats());
+    AddCounts(*gate, &credentials);
   }
 
   v1::DescribeNodeResponse Describe(const ServeConfig& config, NodeStats stats,

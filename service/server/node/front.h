@@ -15,6 +15,7 @@
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/health/metrics.h"
+#include "service/server/health/stop_notice.h"
 #include "service/server/node/node_security.h"
 #include "service/server/node/server_config.h"
 #include "service/shard/api/shard_api.h"
@@ -38,6 +39,7 @@ class Front {
     transport::PeerChannels& channels;
     transport::Founding& founding;
     transport::VoterMarginBoard& margins;
+    StopNotice& stop_notice;
     const Clock& clock;
     // Null without TLS.
     NodeSecurity* security;

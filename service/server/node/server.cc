@@ -356,16 +356,16 @@ void Server::Node::OpenReplicas() {
 }
 
 std::optional<FatalError> Server::Node::Listen() {
-  return Front::Start(
-      config,
-      Front::Parts{identity(), *shards, controller->view(), *controller, hints, channels, founding,
-                   margins, clock, security.get(), [this] { return Stats(); }},
-      &front);
+  return Front::Start(config,
+                      Front::Parts{identity(), *shards, controller->view(), *controller, hints,
+                                   channels, founding, margins, health.stop_notice(), clock,
+                                   security.get(), [this] { return Stats(); }},
+                      &front);
 }
 
 std::optional<FatalError> Server::Node::StartPages() {
   if (config.http_address.empty()) return std::nullopt;
-  HttpPages::Pages made = HealthPages(health);
+  HttpPages::Pages made = HealthPages(health, /*secured=*/security != nullptr);
   made["/metrics"] = [this] { return HttpAnswer{200, MetricsPage(front->AddStats(Stats()))}; };
   return HttpPages::Start(config.http_address, std::move(made), &pages);
 }

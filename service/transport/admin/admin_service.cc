@@ -287,4 +287,22 @@ void AdminService::AddDescribeNode(std::function<v1::DescribeNodeResponse(bool)>
       });
 }
 
+void AdminService::AddSetStopNotice(std::function<void(v1::SetStopNoticeRequest::Stage)> set) {
+  using Request = v1::SetStopNoticeRequest;
+  using Call = ServedCall<Request, v1::SetStopNoticeResponse>;
+  AddUnary<Request, v1::SetStopNoticeResponse>(
+      "SetStopNotice", [this, set = std::move(set)](const Call& call, size_t) {
+        const int32_t self = parts_.self.self.id.value();
+        if (call.request.node_id() != self) {
+          return call.Fail(InvalidField("node_id", absl::StrCat("must be this node's, ", self)));
+        }
+        const Request::Stage stage = call.request.stage();
+        if (stage == Request::STAGE_UNSPECIFIED || !Request::Stage_IsValid(stage)) {
+          return call.Fail(InvalidField("stage", "must be NONE, WANTED or BEGUN"));
+        }
+        set(stage);
+        call.Finish(grpc::Status::OK);
+      });
+}
+
 }  // namespace quorum::transport

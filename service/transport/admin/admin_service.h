@@ -21,6 +21,8 @@ class AdminService : public ClientService {
 
   // Adds DescribeNode, whose facts only the layer above knows. `report` runs on a worker.
   void AddDescribeNode(std::function<v1::DescribeNodeResponse(bool with_details)> report);
+  // The same for SetStopNotice. `set` runs on a poller.
+  void AddSetStopNotice(std::function<void(v1::SetStopNoticeRequest::Stage)> set);
 };
 
 }  // namespace quorum::transport

@@ -136,6 +136,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.AdminService/DescribeCaller", Needs(Right::kNothing).Free(), kName,
      Repeat::kAlways},
     {"/quorum.v1.AdminService/DescribeNode", Needs(Right::kObserve), kName, Repeat::kAlways},
+    {"/quorum.v1.AdminService/SetStopNotice", kOperating, kName, Repeat::kAlways},
 
     {"/quorum.v1.VoterService/Vote", kOfNodes, kLists, Repeat::kAlways},
     {"/quorum.v1.VoterService/BeginQuorumEpoch", kOfNodes, kLists, Repeat::kAlways},
