@@ -9,7 +9,10 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "client/quorumctl/access_file.h"
 #include "client/quorumctl/node_views.h"
 #include "client/quorumctl/roles.h"
@@ -79,6 +82,19 @@ bool HasAdministrator(const AccessLists& lists) {
                   [](const auto& grant) { return grant.role() == v1::ACCESS_ROLE_ADMIN; });
 }
 
+// Whether somebody can still use one of these grants of admin if only the tokens `kept` exist.
+bool AdmitsAdministrator(const AccessLists& lists, const std::vector<std::string>& kept) {
+  return HasEntry(lists.grants(), [&kept](const auto& grant) {
+    absl::string_view name = grant.principal();
+    if (grant.role() != v1::ACCESS_ROLE_ADMIN) return false;
+    if (!absl::ConsumePrefix(&name, "token:")) return true;
+    const bool is_pattern = absl::ConsumeSuffix(&name, "*");
+    return HasEntry(kept, [&](const std::string& token) {
+      return is_pattern ? absl::StartsWith(token, name) : token == name;
+    });
+  });
+}
+
 // True if `lists` has the entry that `change` deletes.
 bool HasDeleted(const AccessLists& lists, const v1::AlterAccessRequest& change) {
   if (change.delete_tokens_size() > 0) return HasToken(lists, change.delete_tokens(0));
@@ -115,21 +131,41 @@ ExitCode RunVerb(const AccessChange& command, Session& session) {
 
 ExitCode RunVerb(const AccessApply& command, Session& session) {
   const std::string what = "apply access";
-  const absl::StatusOr<AccessLists> wanted = session.ReadInput(command.file, ReadAccessFile);
-  if (!wanted.ok()) {
-    session.Explain(what + ": failed, nothing was changed", std::string(wanted.status().message()),
+  absl::StatusOr<AccessFile> file = session.ReadInput(command.file, ReadAccessFile);
+  if (file.ok() && command.prune_tokens && !file->lists_tokens) {
+    file = absl::InvalidArgumentError(
+        "--prune-tokens needs the list \"tokens\" in the file; an empty list deletes all tokens");
+  }
+  if (!file.ok()) {
+    session.Explain(what + ": failed, nothing was changed", std::string(file.status().message()),
                     "quorumctl access apply --help shows a file");
     return ExitCode::kFailed;
   }
+  const AccessLists& wanted = file->lists;
   const Result<AccessLists> present = session.admin.DescribeAccess(session.Call());
   if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kLookAtAccess);
-  if (command.prune && HasAdministrator(present.value()) && !HasAdministrator(*wanted)) {
+  if (command.prune && HasAdministrator(present.value()) && !HasAdministrator(wanted)) {
     session.Explain(what + ": refused, nothing was changed",
                     "the file has no grant of admin, so --prune would revoke all administrators",
                     "add an administrator to the file");
     return ExitCode::kRefused;
   }
-  const AccessChanges changes = PlanAccess(*wanted, present.value(), command.prune);
+  AccessChanges changes = PlanAccess(wanted, present.value(), command.prune);
+  std::vector<std::string> listed;
+  std::vector<std::string> unlisted;
+  for (const v1::StaticToken& token : present.value().tokens()) {
+    (HasToken(wanted, token.name()) ? listed : unlisted).push_back(token.name());
+  }
+  if (command.prune_tokens && !unlisted.empty()) {
+    if (HasAdministrator(present.value()) && !AdmitsAdministrator(wanted, listed) &&
+        (command.prune || !AdmitsAdministrator(present.value(), listed))) {
+      session.Explain(what + ": refused, nothing was changed",
+                      "--prune-tokens would delete the tokens of all administrators",
+                      "add the token of an administrator to the file");
+      return ExitCode::kRefused;
+    }
+    for (const std::string& name : unlisted) changes.emplace_back().add_delete_tokens(name);
+  }
   const ExitCode code = SendAccessChanges(what, changes, command.dry_run, session);
   if (code != ExitCode::kDone) return code;
   for (const v1::AlterAccessRequest& change : changes) {
@@ -137,7 +173,13 @@ ExitCode RunVerb(const AccessApply& command, Session& session) {
                  (command.dry_run ? "would do: " : "done: ") + ChangeWords(change));
   }
   if (changes.empty() && !session.json) session.Tell({}, "nothing to change");
-  for (const v1::StaticToken& token : wanted->tokens()) {
+  if (command.prune && !command.prune_tokens && !unlisted.empty()) {
+    session.Warn(
+        absl::StrCat("--prune-tokens would delete the tokens that the file lacks, and they "
+                     "stay valid without it: ",
+                     absl::StrJoin(unlisted, ", ")));
+  }
+  for (const v1::StaticToken& token : wanted.tokens()) {
     if (HasToken(present.value(), token.name())) continue;
     session.Warn("a file cannot bring a token back; run quorumctl token create " + token.name());
   }

@@ -4,6 +4,7 @@
 #include <limits>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -141,7 +142,7 @@ std::optional<uint64_t> ParseRate(const std::string& text) {
   return static_cast<uint64_t>(*size);
 }
 
-absl::StatusOr<AccessLists> ReadAccessFile(text::ByteSource& source) {
+absl::StatusOr<AccessFile> ReadAccessFile(text::ByteSource& source) {
   const absl::StatusOr<FileJson> file = ReadJsonFile(source, kAccessFileBytesMax);
   if (!file.ok()) return file.status();
   const std::string form =
@@ -167,7 +168,7 @@ absl::StatusOr<AccessLists> ReadAccessFile(text::ByteSource& source) {
           absl::StrCat("entry ", number, " of ", name, ": ", entry.Fault()));
     }
   }
-  return lists;
+  return AccessFile{std::move(lists), file->contains("tokens") && file->at("tokens").is_array()};
 }
 
 std::vector<v1::AlterAccessRequest> PlanAccess(const AccessLists& wanted,

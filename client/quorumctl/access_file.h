@@ -21,8 +21,14 @@ namespace quorum::client::quorumctl {
 
 using AccessLists = v1::DescribeAccessResponse;
 
+struct AccessFile {
+  AccessLists lists;
+  // The file has the list `tokens`, which may be empty.
+  bool lists_tokens = false;
+};
+
 // Accepts any bytes. An error names the line or the entry, but not the file.
-absl::StatusOr<AccessLists> ReadAccessFile(text::ByteSource& source);
+absl::StatusOr<AccessFile> ReadAccessFile(text::ByteSource& source);
 
 // Reads a size above 0, such as "10MiB".
 std::optional<uint64_t> ParseRate(const std::string& text);

@@ -97,6 +97,7 @@ struct Words {
   bool if_running = false;
   bool renew = false;
   bool prune = false;
+  bool prune_tokens = false;
 };
 
 // A command, or the reason why these words do not make one.

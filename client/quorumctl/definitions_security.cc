@@ -187,12 +187,14 @@ void Definitions::DefineAccess() {
           [](const Words&, const CLI::App&) -> MadeCommand { return AccessList{}; });
   AddVerb(access, "whoami", kAccessWhoamiHelp,
           [](const Words&, const CLI::App&) -> MadeCommand { return AccessWhoami{}; });
-  CLI::App* apply = AddVerb(access, "apply", kAccessApplyHelp,
-                            [](const Words& words, const CLI::App&) -> MadeCommand {
-                              return AccessApply{words.path, words.prune, words.dry_run};
-                            });
+  CLI::App* apply = AddVerb(
+      access, "apply", kAccessApplyHelp, [](const Words& words, const CLI::App&) -> MadeCommand {
+        return AccessApply{words.path, words.prune, words.prune_tokens, words.dry_run};
+      });
   AddPath(apply, "FILE", "The grants and quotas as JSON; - is standard input");
   apply->add_flag("--prune", words_.prune, "Delete the grants and quotas that the file lacks");
+  apply->add_flag("--prune-tokens", words_.prune_tokens,
+                  "Delete the static tokens that the file's list of tokens lacks");
   apply->add_flag("--dry-run", words_.dry_run, "Show the changes, and do not make them");
 
   CLI::App* token = AddVerb(&app_, "token", kTokenHelp, nullptr);

@@ -63,6 +63,7 @@ struct AccessApply {
   // "-" is standard input.
   std::string file;
   bool prune = false;
+  bool prune_tokens = false;
   bool dry_run = false;
 };
 

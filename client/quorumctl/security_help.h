@@ -113,9 +113,9 @@ Examples:
 A file, as access list -o json writes it:
   {"grants": [{"principal": "cn:shop", "role": "write", "topic": "orders"}],
    "quotas": [{"principal": "cn:shop", "writeBytesPerSecond": "10MiB", "callsMax": 100}],
-   "topicQuotas": [{"topic": "team-*", "partitionsMax": 64}]}
+   "topicQuotas": [{"topic": "team-*", "partitionsMax": 64}], "tokens": [{"name": "ci"}]}
 
-The whole file is checked first. Up to 1000 changes are made all or none. Tokens stay as they are.
+The whole file is checked first. Up to 1000 changes are made all or none. A file creates no token.
 )";
 
 inline constexpr char kTokenHelp[] = R"(Create and delete static tokens.

@@ -1,4 +1,4 @@
-// The input of `quorumctl append`: lines of text, and lines of JSON.
+// The input of `quorumctl append`: lines of text, and lines of JSON. The file of `access apply`.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,6 +13,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "client/quorumctl/access_file.h"
 #include "client/quorumctl/append_json.h"
 #include "client/quorumctl/append_lines.h"
 #include "client/quorumctl/command_line.h"
@@ -129,6 +130,16 @@ Parser ParserOf(const std::string& name, const ctl::LineFormat& format,
   return {name, [format](absl::string_view input) { return CheckRecords(format, input); }, seeds};
 }
 
+// A file that is applied to its own state changes nothing.
+Rewritten CheckAccessFile(absl::string_view input) {
+  text::StringSource source(input, 1 + input.size() % 5);
+  const auto file = ctl::ReadAccessFile(source);
+  if (!file.ok()) return Refused(file.status());
+  CHECK(ctl::PlanAccess(file->lists, file->lists, /*prune=*/true).empty());
+  CHECK(file->lists_tokens || file->lists.tokens().empty());
+  return std::string(input);
+}
+
 }  // namespace
 
 std::vector<Parser> Parsers() {
@@ -146,6 +157,12 @@ std::vector<Parser> Parsers() {
       ParserOf("keyed", {false, "=", "NULL"}, lines),
       ParserOf("bytes", {false, "", std::nullopt, true}, lines),
       ParserOf("json", {true, ""}, objects),
+      {"access",
+       CheckAccessFile,
+       {R"({"tokens":null})",
+        R"({"grants":[{"principal":"cn:a","role":"write","topic":"t*"}],"tokens":[{"name":"ci"}],)"
+        R"("quotas":[{"principal":"anyone","readBytesPerSecond":"1MiB","callsMax":9}],)"
+        R"("topicQuotas":[{"topic":"t*","partitionsMax":4}]})"}},
   };
 }
 
