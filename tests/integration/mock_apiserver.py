@@ -1,4 +1,4 @@
-"""The part of a Kubernetes apiserver that gets and creates ConfigMaps, on 127.0.0.1 over TLS."""
+"""The part of a Kubernetes apiserver that has ConfigMaps and a key set, on 127.0.0.1 over TLS."""
 
 import http.server
 import json
@@ -50,6 +50,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             return 401, {"message": "Unauthorized"}
         if self.command in api.forbidden:
             return 403, {"message": "configmaps is forbidden"}
+        if self.path == "/openid/v1/jwks":
+            return 200, api.key_set
         if posted is None:
             found = api.objects.get(self.path.removeprefix(_CONFIG_MAPS + "/"))
             return (404, {"message": "not found"}) if found is None else (200, found)
@@ -73,6 +75,7 @@ class MockApiserver(http.server.ThreadingHTTPServer):
         self.authority = (f"[{host}]" if ":" in host else host) + f":{self.server_port}"
         self.account = account
         self.objects: dict[str, Any] = {}
+        self.key_set: Any = {"keys": []}
         # The methods of all requests, and the methods that get 403.
         self.requests: list[str] = []
         self.forbidden: set[str] = set()

@@ -66,6 +66,8 @@ class StartTest(unittest.TestCase):
             ("Both ports", "--advertised-address=a:1", "--peer-advertised-address=a:1"),
             ("Set --peer-advertised-address", f"--peer-listen-address=0.0.0.0:{port}"),
             ("need each other", "--jwt-issuer=a", "--jwt-audience=a"),
+            ("need each other", "--jwt-kube-api=https://a", "--jwt-audience=a"),
+            ("exclude each other", "--jwt-kube-api=https://a", "--jwt-keys-file=a"),
             ("needs --access=audit", "--tls-mode=accept"),
             ("needs --access=audit", "--tls-mode=dial"),
             ("needs --tls-mode=all", "--tls-mode=peers", "--client-certificates=required"),

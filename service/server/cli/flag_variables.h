@@ -40,6 +40,7 @@ DECLARE_string(peer_names);
 DECLARE_string(client_tls_dir);
 DECLARE_string(client_certificates);
 DECLARE_string(jwt_keys_file);
+DECLARE_string(jwt_kube_api);
 DECLARE_string(jwt_issuer);
 DECLARE_string(jwt_audience);
 DECLARE_string(access);

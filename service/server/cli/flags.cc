@@ -160,8 +160,8 @@ DEFINE_string(kube_api, "",
               "[stable] format --founding-mark: the apiserver, as https://HOST:PORT.");
 DEFINE_validator(kube_api, &quorum::server::IsHttpsUrlOrEmpty);
 DEFINE_string(kube_account_dir, "/var/run/secrets/kubernetes.io/serviceaccount",
-              "[stable] format --founding-mark: the folder with the files token, ca.crt and "
-              "namespace of the service account.");
+              "[stable] format --founding-mark, serve --jwt-kube-api: the folder with the files "
+              "token, ca.crt and namespace of the service account.");
 
 // --- dump, verify ---
 DEFINE_string(partition, "",
@@ -240,6 +240,10 @@ DEFINE_validator(client_certificates, &quorum::server::IsCertificateDemand);
 DEFINE_string(jwt_keys_file, "",
               "[stable] With --tls-dir: a JWKS file with the keys that sign the JWTs of clients. "
               "The node reads it again each second. Needs --jwt-issuer and --jwt-audience.");
+DEFINE_string(jwt_kube_api, "",
+              "[stable] In place of --jwt-keys-file: the apiserver of Kubernetes, as "
+              "https://HOST:PORT. The node fetches the keys of its service accounts from there.");
+DEFINE_validator(jwt_kube_api, &quorum::server::IsHttpsUrlOrEmpty);
 DEFINE_string(jwt_issuer, "", "[stable] With --tls-dir: the claim iss that a JWT must have.");
 DEFINE_string(jwt_audience, "",
               "[stable] With --tls-dir: the audience that the claim aud of a JWT must contain.");

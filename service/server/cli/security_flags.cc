@@ -30,8 +30,8 @@ std::optional<FatalError> RefuseFlagsOfTls() {
   }
   for (const char* flag :
        {"peer_listen_address", "peer_advertised_address", "peer_names", "client_tls_dir",
-        "client_certificates", "jwt_keys_file", "jwt_issuer", "jwt_audience", "access", "tls_mode",
-        "connection_age_ms", "handshakes_per_second"}) {
+        "client_certificates", "jwt_keys_file", "jwt_kube_api", "jwt_issuer", "jwt_audience",
+        "access", "tls_mode", "connection_age_ms", "handshakes_per_second"}) {
     if (gflags::GetCommandLineFlagInfoOrDie(flag).is_default) continue;
     return ConfigError(kBadFlag, absl::StrCat(DashedName(flag), " needs --tls-dir."));
   }
@@ -45,13 +45,29 @@ TlsMode TlsModeOfFlag() {
   return TlsMode::kAll;
 }
 
-std::optional<FatalError> CheckSecurityModes(const SecurityConfig& security) {
-  const int jwt_flags = !security.jwt_keys_file.empty() + !security.jwt_issuer.empty() +
-                        !security.jwt_audience.empty();
-  if (jwt_flags != 0 && jwt_flags != 3) {
-    return ConfigError(kBadFlag,
-                       "--jwt-keys-file, --jwt-issuer and --jwt-audience need each other.");
+std::optional<FatalError> ReadJwtFlags(ServeConfig* config, SecurityConfig* security) {
+  const bool from_kube = !FLAGS_jwt_kube_api.empty();
+  if (from_kube && !FLAGS_jwt_keys_file.empty()) {
+    return ConfigError(kBadFlag, "--jwt-keys-file and --jwt-kube-api exclude each other.");
   }
+  const bool has_keys = from_kube || !FLAGS_jwt_keys_file.empty();
+  if (FLAGS_jwt_issuer.empty() == has_keys || FLAGS_jwt_audience.empty() == has_keys) {
+    return ConfigError(kBadFlag,
+                       absl::StrCat(from_kube ? "--jwt-kube-api" : "--jwt-keys-file",
+                                    ", --jwt-issuer and --jwt-audience need each other."));
+  }
+  if (from_kube) {
+    config->kube_keys = {*ParseHttpsUrl(FLAGS_jwt_kube_api), FLAGS_kube_account_dir,
+                         FLAGS_jwt_issuer, FLAGS_jwt_audience};
+    return std::nullopt;
+  }
+  security->jwt_keys_file = FLAGS_jwt_keys_file;
+  security->jwt_issuer = FLAGS_jwt_issuer;
+  security->jwt_audience = FLAGS_jwt_audience;
+  return std::nullopt;
+}
+
+std::optional<FatalError> CheckSecurityModes(const SecurityConfig& security) {
   if (security.client_certificates_required && security.TakesPlaintextOfClients()) {
     return ConfigError(kBadConfig,
                        "--client-certificates=required needs --tls-mode=all, because a client "
@@ -98,6 +114,7 @@ std::optional<FatalError> CheckPeerPort(const ServeConfig& config, const Securit
 
 std::optional<FatalError> ReadSecurityFlags(ServeConfig* config) {
   config->security.reset();
+  config->kube_keys.reset();
   if (FLAGS_tls_dir.empty()) return RefuseFlagsOfTls();
   SecurityConfig security;
   security.tls_dir = FLAGS_tls_dir;
@@ -108,14 +125,12 @@ std::optional<FatalError> ReadSecurityFlags(ServeConfig* config) {
   security.peer_names = FLAGS_peer_names.empty() ? tls::PeerNames::DefaultOf(config->cluster_id)
                                                  : *tls::PeerNames::Parse(FLAGS_peer_names);
   security.client_certificates_required = FLAGS_client_certificates == "required";
-  security.jwt_keys_file = FLAGS_jwt_keys_file;
-  security.jwt_issuer = FLAGS_jwt_issuer;
-  security.jwt_audience = FLAGS_jwt_audience;
   security.access = FLAGS_access == "audit" ? AccessMode::kAudit : AccessMode::kEnforce;
   security.tls_mode = TlsModeOfFlag();
   security.connection_age = std::chrono::milliseconds(FLAGS_connection_age_ms);
   security.handshakes_per_second = static_cast<uint32_t>(FLAGS_handshakes_per_second);
   if (auto error = CheckPeerPort(*config, security)) return error;
+  if (auto error = ReadJwtFlags(config, &security)) return error;
   if (auto error = CheckSecurityModes(security)) return error;
   config->security = std::move(security);
   return std::nullopt;

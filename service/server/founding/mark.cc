@@ -1,67 +1,30 @@
 #include "service/server/founding/mark.h"
 
 #include <algorithm>
-#include <fstream>
 #include <nlohmann/json.hpp>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/text/shown.h"
-#include "service/server/founding/http_client.h"
+#include "service/server/founding/apiserver.h"
 
 namespace quorum::server {
 namespace {
 
 constexpr size_t kKubernetesNameMax = 253;
-constexpr size_t kApiMessageMax = 400;
-
-absl::StatusOr<std::string> ReadAccountFile(const MarkPlace& place, const char* name) {
-  const std::string path = absl::StrCat(place.account_dir, "/", name);
-  std::string word;
-  std::ifstream(path) >> word;
-  if (!word.empty()) return word;
-  return absl::UnavailableError(
-      absl::StrCat(path, " is missing or empty; mount the token of the service account"));
-}
+constexpr char kMarkRights[] = "a Role to get and create ConfigMaps";
 
 // `suffix` follows the path of the namespace's ConfigMaps.
-absl::StatusOr<HttpReply> CallApiserver(const MarkPlace& place, const std::string& suffix,
-                                        const std::string& body) {
-  const absl::StatusOr<std::string> token = ReadAccountFile(place, "token");
-  if (!token.ok()) return token.status();
-  const absl::StatusOr<std::string> space = ReadAccountFile(place, "namespace");
+absl::StatusOr<HttpReply> CallConfigMaps(const MarkPlace& place, const std::string& suffix,
+                                         const std::string& body) {
+  const absl::StatusOr<std::string> space = ReadAccountFile(place.account_dir, "namespace");
   if (!space.ok()) return space.status();
   if (!IsKubernetesName(*space)) {
     return absl::UnavailableError(absl::StrCat(place.account_dir, "/namespace holds no name"));
   }
-  absl::StatusOr<HttpReply> reply =
-      SendHttp({place.apiserver, absl::StrCat("/api/v1/namespaces/", *space, "/configmaps", suffix),
-                body, absl::StrCat(place.account_dir, "/ca.crt"), *token});
-  if (reply.ok()) return reply;
-  return absl::UnavailableError(absl::StrCat("the apiserver at ", place.apiserver.ToString(), ": ",
-                                             reply.status().message()));
-}
-
-// Empty if the body is no JSON, or has no text at this place.
-std::string TextInJson(const std::string& body, const char* pointer) {
-  const nlohmann::json json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
-  const nlohmann::json::json_pointer place(pointer);
-  if (!json.is_object() || !json.contains(place) || !json[place].is_string()) return "";
-  return json[place].get<std::string>();
-}
-
-std::string ExplainApiRefusal(const HttpReply& reply) {
-  std::string text = absl::StrCat("the apiserver answers ", reply.status);
-  const std::string message = TextInJson(reply.body, "/message").substr(0, kApiMessageMax);
-  if (!message.empty()) {
-    absl::StrAppend(&text, " (", text::IsPrintableUtf8(message) ? message : text::Escaped(message),
-                    ")");
-  }
-  if (reply.status == 403) {
-    absl::StrAppend(&text, ". The service account needs a Role to get and create ConfigMaps");
-  }
-  return text;
+  return CallApiserver(place.apiserver, place.account_dir,
+                       absl::StrCat("/api/v1/namespaces/", *space, "/configmaps", suffix), body);
 }
 
 }  // namespace
@@ -79,7 +42,7 @@ bool IsKubernetesName(const std::string& text) {
 
 MarkReading ReadMark(const MarkPlace& place) {
   MarkReading mark{place.name};
-  const absl::StatusOr<HttpReply> reply = CallApiserver(place, absl::StrCat("/", place.name), "");
+  const absl::StatusOr<HttpReply> reply = CallConfigMaps(place, absl::StrCat("/", place.name), "");
   if (!reply.ok()) {
     mark.failure = std::string(reply.status().message());
   } else if (reply->status == 404) {
@@ -89,7 +52,7 @@ MarkReading ReadMark(const MarkPlace& place) {
     mark.directory =
         DirectoryId::Parse(TextInJson(reply->body, "/data/directory-id")).value_or(DirectoryId());
   } else {
-    mark.failure = ExplainApiRefusal(*reply);
+    mark.failure = ExplainApiRefusal(*reply, kMarkRights);
   }
   return mark;
 }
@@ -104,13 +67,13 @@ absl::Status CreateMark(const MarkPlace& place, const std::string& cluster_id,
   mark["data"]["directory-id"] = directory.ToString();
   mark["data"]["note"] =
       "This Quorum cluster has existed. Delete this object only to let it begin again, empty.";
-  const absl::StatusOr<HttpReply> reply = CallApiserver(
+  const absl::StatusOr<HttpReply> reply = CallConfigMaps(
       place, "",
       mark.dump(-1, ' ', /*ensure_ascii=*/false, nlohmann::json::error_handler_t::replace));
   if (!reply.ok()) return reply.status();
   if (reply->status == 201) return absl::OkStatus();
-  if (reply->status == 409) return absl::AlreadyExistsError(ExplainApiRefusal(*reply));
-  return absl::UnavailableError(ExplainApiRefusal(*reply));
+  if (reply->status == 409) return absl::AlreadyExistsError(ExplainApiRefusal(*reply, kMarkRights));
+  return absl::UnavailableError(ExplainApiRefusal(*reply, kMarkRights));
 }
 
 }  // namespace quorum::server

@@ -1,7 +1,5 @@
 // The mark: a ConfigMap which says that the cluster has existed. It outlives all volumes.
 //
-// The files of the service account are read for each request, because the kubelet renews them.
-//
 // Thread: any. The calls block.
 
 #pragma once

@@ -7,6 +7,7 @@
 
 #include "service/server/health/node_health.h"
 #include "service/server/health/node_report.h"
+#include "service/server/node/kube_keys.h"
 #include "service/server/node/node_gate.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/last_warnings.h"
@@ -97,6 +98,9 @@ struct Front::Impl {
     admin_service.AddSetStopNotice(
         [&notice = parts.stop_notice](auto stage) { notice.Set(StageOf(stage)); });
     if (gate == nullptr) return;
+    if (config.kube_keys.has_value()) {
+      kube_keys = std::make_unique<KubeKeys>(*config.kube_keys, gate->state());
+    }
     for (transport::Service* service : Services()) gate->Guard(*service);
   }
 
@@ -127,6 +131,8 @@ struct Front::Impl {
     if (gate == nullptr) return;
     CredentialStats& credentials = stats->credentials.emplace(security->Stats());
     AddCounts(*gate, &credentials);
+    std::string fault = kube_keys == nullptr ? "" : kube_keys->fault();
+    if (!fault.empty()) credentials.faults.push_back(std::move(fault));
   }
 
   v1::DescribeNodeResponse Describe(const ServeConfig& config, NodeStats stats,
@@ -162,6 +168,8 @@ struct Front::Impl {
   // Both are null without TLS.
   const NodeSecurity* const security;
   const std::shared_ptr<transport::Gate> gate;
+  // Null without --jwt-kube-api.
+  std::unique_ptr<KubeKeys> kube_keys;
   std::unique_ptr<transport::GrpcServer> server;
   // Null without TLS.
   std::unique_ptr<transport::GrpcServer> peer_server;

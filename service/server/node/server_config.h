@@ -17,11 +17,20 @@
 #include "service/base/time.h"
 #include "service/raft/config.h"
 #include "service/server/node/security_file.h"
+#include "service/server/process/address.h"
 #include "service/transport/common/security_config.h"
 #include "storage/directory/format.h"
 #include "storage/layout/dump.h"
 
 namespace quorum::server {
+
+// The source of a node's keys for JWTs, and their claims, with --jwt-kube-api.
+struct KubeKeysConfig {
+  Address apiserver;
+  std::string account_dir;
+  std::string issuer;
+  std::string audience;
+};
 
 struct ServeConfig {
   // HOST:PORT at which other nodes reach this one.
@@ -41,6 +50,8 @@ struct ServeConfig {
   bool advertise_to_clients = true;
   // Absent without --tls-dir. With it, the two addresses above are those of the client port.
   std::optional<transport::SecurityConfig> security;
+  // Only with `security`, whose members for JWTs are then empty.
+  std::optional<KubeKeysConfig> kube_keys;
   // Addresses of nodes that may know the cluster. A node that joins needs a live one.
   std::vector<std::string> bootstrap;
   // HOST:PORT of the HTTP pages; empty for none.

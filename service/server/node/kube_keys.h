@@ -1,0 +1,60 @@
+// KubeKeys gives the gate the keys with which Kubernetes signs the tokens of service accounts.
+//
+// It fetches them regularly, so that a retired key stops working. But a token of a new key can
+// arrive before the next fetch, and most calls do not survive UNAUTHENTICATED. So such a token
+// starts a fetch, and gets a retriable error until a fetch that began after its arrival has brought
+// nothing new. Strangers can send such tokens, so fetches are at least a second apart.
+//
+// While the apiserver fails, the node keeps its keys.
+//
+// Thread: any. It fetches on a thread of its own, for which the destructor waits.
+
+#pragma once
+
+#include <memory>
+#include <set>
+#include <string>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/status/statusor.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/server/node/server_config.h"
+#include "service/server/process/loop_thread.h"
+#include "service/transport/gate/gate_state.h"
+
+namespace quorum::server {
+
+class KubeKeys {
+ public:
+  // `gate` must have no call yet, must outlive the object, and gets no call after its end.
+  KubeKeys(KubeKeysConfig config, transport::GateState& gate);
+
+  // Why the last fetch has failed, for people. Empty if it has worked.
+  std::string fault() const;
+
+ private:
+  // See GateState::may_find_key.
+  bool MayFind(const std::string& refusal);
+  MonoTime Round();
+  // Returns whether the keys have changed.
+  absl::StatusOr<bool> Fetch();
+
+  const KubeKeysConfig config_;
+  transport::GateState& gate_;
+  // Only for the thread: the start of the last fetch, and the key set in use.
+  MonoTime fetched_at_;
+  std::string in_use_;
+
+  mutable Mutex mutex_;
+  // The refusals, each of which names a key, that wait for the next fetch.
+  std::set<std::string> wanted_ ABSL_GUARDED_BY(mutex_);
+  // Those whose key the last fetch has not brought.
+  std::set<std::string> absent_ ABSL_GUARDED_BY(mutex_);
+  std::string fault_ ABSL_GUARDED_BY(mutex_);
+
+  Waker waker_;
+  std::unique_ptr<LoopThread> thread_;
+};
+
+}  // namespace quorum::server

@@ -1,0 +1,180 @@
+"""The key sets and tokens of real issuers, and the rotation of their keys.
+
+usage: signing_keys_test.py QUORUMD QUORUMCTL
+"""
+
+import json
+import subprocess
+import time
+import uuid
+
+import case_report
+from gate_support import Outcome, audit_lines, call, end_of, open_stream
+from local_cluster import wait_until
+from mock_apiserver import MockApiserver
+from secured_case import SecuredCase
+
+UNKNOWN_KEY = "unknown_signing_key"
+
+
+class KeysCase(SecuredCase):
+    def caller(self, token: str) -> Outcome:
+        with self.cluster.channel(1, token=token) as channel:
+            return call(channel, "DescribeCaller")
+
+    def findings(self) -> str:
+        """The summaries of doctor's findings about credentials."""
+        found = json.loads(self.ctl("doctor -o json", None).stdout)["findings"]
+        return "\n".join(one["summary"] for one in found if one["check"] == "certificates")
+
+    def open_topic(self) -> None:
+        self.cluster.create_topic("t", replicas=1)
+        self.ctl("access grant jwt:api manage t")
+
+    def assert_prints(self, process: subprocess.Popen[str], line: str) -> None:
+        assert process.stdout and process.stderr
+        self.assertEqual(process.stdout.readline() or process.stderr.read(), line + "\n")
+
+
+class KeyFileTest(KeysCase):
+    def test_each_key_of_a_repeated_kid_counts(self) -> None:
+        issuer = self.make().issuer
+        issuer.add_key("twin", "RS256")
+        issuer.keys["twin"]["kid"] = "first"
+        issuer.publish("first", "twin", "first")
+        self.cluster.start()
+        for kid in ("first", "twin"):
+            token = issuer.token("api", kid=kid, header={"kid": "first"})
+            self.assertEqual(self.caller(token).response.principal, "jwt:api")
+
+    def test_only_the_limit_of_the_headers_bounds_a_token(self) -> None:
+        self.make().start()
+        # Entra ID puts up to 200 groups into a token.
+        token = self.cluster.issuer.token("api", groups=[str(uuid.uuid4()) for _ in range(280)])
+        self.assertGreater(len(token), 14 << 10)
+        self.assertEqual(self.json(f"access whoami {self.bearing(token)}")["principal"], "jwt:api")
+        token = self.cluster.issuer.token("api", filler="a" * 12_500)
+        self.assertEqual({self.caller(token).code for _ in range(10)}, {"RESOURCE_EXHAUSTED"})
+
+    def test_a_late_key_is_named_and_ends_no_stream(self) -> None:
+        issuer = self.make().issuer
+        issuer.add_key("next")
+        self.cluster.start()
+        self.open_topic()
+        flag = self.bearing(issuer.token("api"))
+        tail = self.spawn(f"tail t:0 --from=earliest -o raw {flag}")
+        owner = self.spawn(f"lead t {flag} -- sleep 600")
+        self.addCleanup(owner.terminate)
+        self.ctl("append t:0 before")
+        self.assert_prints(tail, "before")
+        wait_until("the member owns the partition", lambda: audit_lines(
+            self.cluster, method="quorum.v1.LeadService/Lead", outcome="STARTED"))
+
+        token = issuer.token("api", kid="next")
+        self.bearing(token)
+        issuer.publish()
+        for method in ("LeadService/Lead", "LogService/Tail"):
+            # A count above 1 shows that the client has asked again and again.
+            wait_until(f"{method} is retried", lambda method=method: any(
+                method in line["method"] and "'next'" in line["reason"] and line["count"] > 2
+                for line in audit_lines(self.cluster, outcome="UNAUTHENTICATED")), pause=0.2)
+        refusal = self.caller(token)
+        self.assertEqual((refusal.code, refusal.reason, refusal.metadata["cause"]),
+                         ("UNAUTHENTICATED", "UNAUTHENTICATED", UNKNOWN_KEY))
+        self.assertIn("`kid` 'next'", self.findings())
+
+        issuer.publish("next")
+        self.ctl("append t:0 after")
+        self.assert_prints(tail, "after")
+        self.assertIsNone(owner.poll())
+        self.assertEqual(self.findings(), "")
+
+    def test_other_faults_of_a_token_are_final(self) -> None:
+        issuer = self.make().issuer
+        issuer.add_key("next")
+        self.cluster.start()
+        for token in (issuer.token("api", seconds=-5), issuer.token("api", kid="next", iss="x")):
+            self.assertNotIn("cause", self.caller(token).metadata)
+        self.assertEqual(self.findings(), "")
+        for word in ("expired", "`iss`"):
+            wait_until(f"an audit line says {word}", lambda word=word: any(
+                word in line["reason"] for line in audit_lines(self.cluster, decision="deny")))
+
+
+class KubernetesTest(KeysCase):
+    def setUp(self) -> None:
+        cluster = self.make()
+        self.issuer = cluster.issuer
+        self.issuer.add_key("next")
+        self.api = MockApiserver(f"{cluster.folder}/account")
+        self.addCleanup(self.api.close)
+        self.publish("first")
+        cluster.flags = ["--jwt-keys-file=", f"--kube-account-dir={self.api.account}",
+                         f"--jwt-kube-api=https://127.0.0.1:{self.api.server_port}"]
+
+    def publish(self, *kids: str) -> None:
+        self.api.key_set = {"keys": [self.issuer.keys[kid] for kid in kids]}
+
+    def verdict(self, token: str) -> Outcome:
+        """The first answer that a client would not retry."""
+        def final() -> Outcome | None:
+            outcome = self.caller(token)
+            return None if outcome.code == "UNAVAILABLE" else outcome
+
+        return wait_until("the node has a verdict", final, pause=0.1)
+
+    def test_a_token_of_a_new_key_is_never_refused(self) -> None:
+        self.cluster.start()
+        self.open_topic()
+        self.assertEqual(self.verdict(self.issuer.token("api")).reason, "OK")
+        # The kubelet has renewed the node's own token too.
+        self.api.write("token", "second")
+        self.api.token = "second"
+        self.publish("first", "next")
+        token = self.issuer.token("api", kid="next")
+        self.ctl(f"append t:0 x {self.bearing(token)}")
+        self.assertEqual(audit_lines(self.cluster, outcome="UNAUTHENTICATED"), [])
+        self.assertEqual(self.findings(), "")
+
+    def test_a_retired_key_ends_its_streams_without_a_new_call(self) -> None:
+        self.cluster.start()
+        self.open_topic()
+        token = self.issuer.token("api")
+        self.assertEqual(self.verdict(token).reason, "OK")
+        channel = self.enterContext(self.cluster.channel(1, token=token))
+        tail = open_stream(channel, "Tail", [{"topic": "t", "partition": 0, "earliest": True}])
+        next(tail)
+        self.publish("next")
+        self.assertIn("'first'", end_of(tail).message)
+        self.assertEqual(self.verdict(token).metadata["cause"], UNKNOWN_KEY)
+
+    def test_strangers_cause_at_most_one_fetch_a_second(self) -> None:
+        self.cluster.start()
+        tokens = [self.issuer.token("api", header={"kid": f"forged-{n}"}) for n in range(30)]
+        began, before = time.monotonic(), len(self.api.requests)
+        for token in tokens:
+            self.assertNotEqual(self.caller(token).reason, "OK")
+        self.assertEqual(self.verdict(tokens[0]).reason, "UNAUTHENTICATED")
+        self.assertLessEqual(len(self.api.requests) - before, time.monotonic() - began + 2)
+
+    def test_a_failing_apiserver_is_named_and_costs_no_key(self) -> None:
+        self.api.forbidden.add("GET")
+        self.cluster.start()
+        known, unknown = self.issuer.token("api"), self.issuer.token("api", kid="next")
+        wait_until("doctor names the role", lambda: "issuer-discovery" in self.findings())
+        self.assertEqual(self.caller(known).code, "UNAVAILABLE")
+        self.api.forbidden.clear()
+        self.assertEqual(self.verdict(known).reason, "OK")
+
+        self.api.key_set = {"kind": "Status"}
+        wait_until("doctor names the answer", lambda: (
+            self.caller(unknown).code == "UNAVAILABLE" and "no JWKS" in self.findings()))
+        self.assertEqual(self.cluster.metrics(1)["quorum_credentials_stale"], 1)
+        self.assertEqual(self.caller(known).reason, "OK")
+        self.publish("first", "next")
+        self.assertEqual(self.verdict(unknown).reason, "OK")
+        wait_until("doctor finds nothing", lambda: not self.findings())
+
+
+if __name__ == "__main__":
+    case_report.main()
