@@ -20,8 +20,8 @@ the life of a cluster while a pod writes and reads. It needs root, cgroup v1 and
   --build              build the programs of this tree, and make an image of them
   --dns-cache=SECONDS  the cluster's name server keeps its answers for so long (default: 0)
   --old-programs=DIR   run the manifests of 13b958d with the quorumd and quorumctl of DIR
-  --story=NAME         only this story: routine, disasters, secure, trial, apply or adopt; may be
-                       repeated
+  --story=NAME         only this story: routine, disasters, secure, trial, apply, adopt or keys;
+                       may be repeated
   -- COMMAND...        run this in place of the tests, with kubectl and helm; for example: -- bash
 TEXT
 }
@@ -40,7 +40,7 @@ while (($#)); do
     --dns-cache=*) dns_cache="${1#*=}" ;;
     --old-programs=?*) old="$(cd "${caller}" && realpath -m -- "${1#*=}")" ;;
     --story=routine | --story=disasters | --story=secure | --story=trial | --story=apply | \
-      --story=adopt)
+      --story=adopt | --story=keys)
       stories+=("${1#*=}")
       ;;
     --) command=("${@:2}") && break ;;

@@ -17,6 +17,7 @@ founding: auto
 mark:
   # Turn it off if you may not create a Role.
   enabled: true
+  # Also for tls.jwt.kubernetes.
   apiServer: https://kubernetes.default.svc:443
 
 # The first part of all names. Default: the name of the release, with "-quorum" unless it has that
@@ -95,9 +96,14 @@ tls:
   # The first administrators, such as cn:admin. They count only when the cluster is founded.
   # `kubectl exec NAME-1 -- quorumctl access grant` works without one.
   admins: []
+  # The URIs or DNS names that make a certificate a node's, such as a SPIFFE id. The certificate in
+  # secretName must have the first one. Default: urn:quorum:CLUSTER:nodes.
+  peerNames: []
   # Lets clients use JWTs, such as the tokens of service accounts.
   jwt:
-    # A ConfigMap with the issuer's public keys as jwks.json. You must refresh it when they change.
+    # The nodes fetch the keys of service accounts from the apiserver, and follow their rotation.
+    kubernetes: false
+    # For another issuer: a ConfigMap with its public keys as jwks.json. Keep it current.
     keysConfigMap: ""
     issuer: ""
     # Default: NAME.
@@ -124,6 +130,9 @@ jobResources:
 extraFlags: []
 # More variables for the container of a node, as in a pod.
 extraEnv: []
+# More volumes for the pod of a node, and their mounts in its container, as in a pod.
+extraVolumes: []
+extraVolumeMounts: []
 
 # For all objects and pods.
 commonLabels: {}

@@ -153,7 +153,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorum}
       volumes:
-        # Only the init container gets this token, for the mark.
+        # The init container gets this token for the mark, and the node only for tls.jwt.kubernetes.
         - name: account
           projected:
             sources:
@@ -163,9 +163,12 @@ spec:
                   items: [{key: ca.crt, path: ca.crt}]
               - downwardAPI:
                   items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
-  # Kubernetes refuses each change of this template, so it has no labels.
+  # Kubernetes refuses each change of this template, so it has no labels. The apiserver adds the
+  # kind itself, and Argo CD would report its absence as a difference.
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

@@ -19,6 +19,7 @@ EVERYTHING = {"topics": [{"name": "a"}], "backup": {"enabled": True, "restorePod
               "networkPolicy": {"enabled": True}}
 SECRET = {"secretName": "keys"}
 JWT = {"jwt": {"keysConfigMap": "jwks", "issuer": "https://issuer.example"}}
+OWN_JWT = {"jwt": {"kubernetes": True, "issuer": "https://kubernetes.default.svc"}}
 # Values that must be refused, each after the name that the error must contain.
 WRONG = [
     ("replicas", {"replicas": 0}),
@@ -77,6 +78,15 @@ WRONG = [
     ("tls.jwt.keysConfigMap", {"tls": JWT}),
     ("tls.jwt.keysConfigMap", {"tls": SECRET | {"jwt": {"issuer": "a"}}}),
     ("tls.jwt.issuer", {"tls": SECRET | {"jwt": {"keysConfigMap": "a"}}}),
+    ("tls.jwt.issuer", {"tls": SECRET | {"jwt": {"kubernetes": True}}}),
+    ("tls.jwt.kubernetes", {"tls": OWN_JWT}),
+    ("tls.jwt.keysConfigMap", {"tls": SECRET | {"jwt": JWT["jwt"] | OWN_JWT["jwt"]}}),
+    ("tls.peerNames", {"tls": {"peerNames": ["a"]}}),
+    ("tls.peerNames", {"tls": {"certManager": True, "peerNames": ["a"]}}),
+    ("tls.peerNames", {"tls": SECRET | {"peerNames": ["spiffe://a/{id}"]}}),
+    ("tls/peerNames/0", {"tls": SECRET | {"peerNames": ["a,b"]}}),
+    ("extraVolumes[0].name", {"extraVolumes": [{"name": "tls", "emptyDir": {}}]}),
+    ("extraVolumeMounts[0].name", {"extraVolumeMounts": [{"name": "a", "mountPath": "/a"}]}),
     ("extraFlags[0]", {"tls": SECRET, "extraFlags": ["--tls_mode=accept"]}),
     ("extraEnv[0].name", {"tls": SECRET, "extraEnv": [{"name": "QUORUM_TLS_DIR", "value": "x"}]}),
 ]
@@ -169,6 +179,9 @@ class ChartTest(unittest.TestCase):
         with tarfile.open(Path(__file__).with_name("manifests-13b958d.tar.gz")) as archive:
             files = filter(None, map(archive.extractfile, archive))
             old = by_name("---\n".join(file.read().decode() for file in files))
+        # The apiserver has added these. Argo CD needs them in the manifest.
+        (claim,) = old["StatefulSet", "quorum"]["spec"]["volumeClaimTemplates"]
+        claim.update(apiVersion="v1", kind="PersistentVolumeClaim")
         for values in ({}, EVERYTHING | {"profile": "small", "commonLabels": {"team": "a"}}):
             new = render(values)
             for key, fields in {
@@ -254,6 +267,48 @@ class TlsTest(unittest.TestCase):
     def test_the_hook_of_the_first_step_reaches_nodes_without_tls(self) -> None:
         first = render({"tls": {"certManager": True, "mode": "accept", "access": "audit"}})
         self.assertEqual(first["Job", "quorum-resize"], render({})["Job", "quorum-resize"])
+
+    def test_only_the_hook_starts_before_its_secret(self) -> None:
+        found = pods(render(EVERYTHING | {"tls": SECRET}))
+        self.assertEqual({name for (_, name), pod in found.items()
+                          for volume in pod["spec"].get("volumes", [])
+                          if volume.get("secret", {}).get("optional")}, {"quorum-resize"})
+
+    def test_a_node_fetches_the_keys_of_kubernetes_with_its_token(self) -> None:
+        for founding in ("auto", "never"):
+            spec = node_pod({"tls": SECRET | OWN_JWT, "founding": founding})["spec"]
+            (node,) = spec["containers"]
+            self.assertEqual([flag for flag in node["args"] if "jwt" in flag], [
+                "--jwt-kube-api=https://kubernetes.default.svc:443",
+                "--jwt-issuer=https://kubernetes.default.svc", "--jwt-audience=quorum"])
+            self.assertIn("account", [mount["name"] for mount in node["volumeMounts"]])
+            self.assertIn("account", [volume["name"] for volume in spec["volumes"]])
+        (node,) = node_pod({"tls": SECRET | JWT})["spec"]["containers"]
+        self.assertNotIn("account", [mount["name"] for mount in node["volumeMounts"]])
+
+    def test_nodes_and_tools_expect_the_same_peer_name(self) -> None:
+        names = ["spiffe://corp/ns/a/sa/quorum", "old.corp"]
+        found = pods(render(EVERYTHING | {"tls": SECRET | {"peerNames": names}}))
+        (node,) = found["StatefulSet", "quorum"]["spec"]["containers"]
+        self.assertIn("--peer-names=" + ",".join(names), node["args"])
+        self.assertEqual({variable["value"] for pod in found.values()
+                          for variable in pod["spec"]["containers"][0]["env"]
+                          if variable["name"] == "QUORUM_TLS_SERVER_NAME"}, {names[0]})
+
+    def test_a_further_volume_reaches_the_node(self) -> None:
+        volume = {"name": "public", "secret": {"secretName": "public"}}
+        mount = {"name": "public", "mountPath": "/etc/public"}
+        for values in ({"tls": SECRET}, {"founding": "never"}):
+            pod = node_pod(values | {"extraVolumes": [volume], "extraVolumeMounts": [mount]})
+            self.assertIn(volume, pod["spec"]["volumes"])
+            self.assertIn(mount, pod["spec"]["containers"][0]["volumeMounts"])
+
+    def test_the_notes_recommend_the_network_policy(self) -> None:
+        for enabled in (False, True):
+            notes = helm("install", "--dry-run=client", "quorum",
+                         values={"tls": SECRET, "networkPolicy": {"enabled": enabled}})
+            self.assertEqual(notes.returncode, 0, notes.stderr)
+            self.assertEqual("Set networkPolicy.enabled" in notes.stdout, not enabled)
 
     def test_clients_do_not_reach_the_peer_port(self) -> None:
         policy = {"enabled": True, "monitoring": [{"podSelector": {}}]}

@@ -26,10 +26,12 @@ def start_client(space: Namespace, service: str) -> None:
 
 
 class Load:
-    """Runs in the pod `client`."""
+    """`client` is the command that runs quorumctl, by default in the pod `client`."""
 
-    def __init__(self, space: Namespace) -> None:
+    def __init__(self, space: Namespace,
+                 client: str = "kubectl exec -i client -- quorumctl") -> None:
         self.space = space
+        self.client = client
         self.values: list[str] = []
         self.arrivals: list[float] = []
         self.given = 0
@@ -45,7 +47,7 @@ class Load:
     def _start(self, name: str, words: str) -> "subprocess.Popen[str]":
         with (self.space.folder / name).open("w") as errors:
             return subprocess.Popen(
-                f"kubectl exec -i client -- quorumctl {words} --timeout=10m".split(),
+                f"{self.client} {words} --timeout=10m".split(), cwd=self.space.folder,
                 env=self.space.environment, text=True, bufsize=1, stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE, stderr=errors)
 
@@ -92,8 +94,7 @@ class Load:
 
     def stored(self) -> list[str]:
         return self.space.run(
-            "kubectl exec client -- quorumctl read orders:0 --linearizable -o raw --timeout=2m"
-        ).splitlines()
+            f"{self.client} read orders:0 --linearizable -o raw --timeout=2m").splitlines()
 
     def finish(self) -> None:
         """Ends the load. The log and the reader must have each record once, and in order."""

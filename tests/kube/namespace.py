@@ -58,8 +58,8 @@ class Namespace:
 
     def write_values(self, values: dict[str, Any]) -> None:
         """The test cluster has no kube-proxy, so the apiserver's usual address leads nowhere."""
-        self.write("values.yaml",
-                   values | {"mark": {"apiServer": self.api_server}, "extraFlags": HASTE})
+        self.write("values.yaml", values | {"mark": {"apiServer": self.api_server},
+                                            "extraFlags": HASTE + values.get("extraFlags", [])})
 
     def attempt(self, script: str, given: str = "") -> "subprocess.CompletedProcess[str]":
         return subprocess.run(

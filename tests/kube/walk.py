@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 import manual
-from stories import disasters, old_manifests, routine, secure, trial
+from stories import disasters, keys, old_manifests, routine, secure, trial
 from story import Story
 
 STORIES = {
@@ -19,11 +19,14 @@ STORIES = {
     "trial": trial.tell,
     "apply": old_manifests.tell_apply,
     "adopt": old_manifests.tell_adoption,
+    "keys": keys.tell,
 }
 # This story runs alone, because its pauses are the measurement, and because it cordons the machine.
 # The others mostly wait, so they run at the same time, after it. But a first start waits up to a
 # minute for the DNS cache, so the long stories install their clusters together with this one.
 ALONE = "routine"
+# This story restarts the apiserver, which would end the `kubectl exec` of all others.
+LAST = "keys"
 
 
 def tell(story: Story) -> None:
@@ -37,6 +40,9 @@ def arrange(stories: list[Story]) -> None:
         alone.turn_after = [other.waiting for other in others]
         for other in others:
             other.turn_after = [alone.ended]
+    for last in stories:
+        if last.space.name == LAST:
+            last.turn_after = [story.ended for story in stories if story is not last]
 
 
 def main(names: list[str]) -> int:

@@ -47,7 +47,7 @@
   {{- if regexMatch "^--(data-dir|cluster-id|node-id|(listen|http|advertised)-address)(=|$)" (replace "_" "-" $flag) -}}
     {{- fail (printf "extraFlags[%d]: the chart sets this flag itself; remove %s" $place $flag) -}}
   {{- end -}}
-  {{- if regexMatch "^--(tls-(dir|mode)|access|peer-(names|(listen|advertised)-address)|jwt-(keys-file|issuer|audience))(=|$)" (replace "_" "-" $flag) -}}
+  {{- if regexMatch "^--(tls-(dir|mode)|access|peer-(names|(listen|advertised)-address)|jwt-(keys-file|kube-api|issuer|audience))(=|$)" (replace "_" "-" $flag) -}}
     {{- fail (printf "extraFlags[%d]: the values below tls decide this flag; remove %s" $place $flag) -}}
   {{- end -}}
 {{- end -}}
@@ -58,6 +58,18 @@
 {{- range $place, $variable := .Values.extraEnv -}}
   {{- if has .name $own -}}
     {{- fail (printf "extraEnv[%d].name: the chart sets this variable itself; remove %s" $place .name) -}}
+  {{- end -}}
+{{- end -}}
+{{- $volumes := list -}}
+{{- range $place, $volume := .Values.extraVolumes -}}
+  {{- if has .name (concat $volumes (list "data" "tls" "jwt" "account")) -}}
+    {{- fail (printf "extraVolumes[%d].name: the pod has or may get a volume %s; choose another name" $place .name) -}}
+  {{- end -}}
+  {{- $volumes = append $volumes .name -}}
+{{- end -}}
+{{- range $place, $mount := .Values.extraVolumeMounts -}}
+  {{- if not (has .name $volumes) -}}
+    {{- fail (printf "extraVolumeMounts[%d].name: extraVolumes has no volume %s" $place .name) -}}
   {{- end -}}
 {{- end -}}
 {{- range $value := list "commonLabels" "podLabels" -}}

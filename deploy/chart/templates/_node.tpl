@@ -112,6 +112,12 @@ all pods at each scaling.
     {{- if .Values.tls.jwt.keysConfigMap }}
     - {name: jwt, mountPath: /etc/quorum-jwt, readOnly: true}
     {{- end }}
+    {{- if .Values.tls.jwt.kubernetes }}
+    - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+    {{- end }}
+    {{- with .Values.extraVolumeMounts }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 {{- end }}
 
 {{/* Takes (list ROOT SERVICE PAGE). The kubelet speaks no TLS to gRPC, so it then asks the page. */}}

@@ -49,7 +49,7 @@ The spec of a pod that runs one command. Takes a dict:
   volume    optional: the source of a volume, which the pod has at `path`
   resources optional: in YAML; default: jobResources
   offline   optional: the command calls no node, so the pod gets no key
-  early     optional: the pod may start before cert-manager has made the Secret
+  early     optional: the pod may start before the Secret exists, as a hook does in the first sync of Argo CD
 */}}
 {{- define "quorum.toolPod" -}}
 {{- $tls := and (include "quorum.dialsTls" .root) (not .offline) -}}

@@ -5,7 +5,7 @@
 
 {{/* The name that makes a certificate that of all nodes. */}}
 {{- define "quorum.nodeName" -}}
-urn:quorum:{{ include "quorum.clusterId" . | urlquery }}:nodes
+{{ .Values.tls.peerNames | default list | first | default (printf "urn:quorum:%s:nodes" (include "quorum.clusterId" . | urlquery)) }}
 {{- end }}
 
 {{/*
@@ -31,9 +31,16 @@ pods without TLS still run beside them, and the hook runs before the first pod h
 - --access={{ .Values.tls.access }}
 - --peer-listen-address=[::]:7301
 - --peer-advertised-address=$(POD_IP):7301
+{{- with .Values.tls.peerNames }}
+- {{ printf "--peer-names=%s" (join "," .) | quote }}
+{{- end }}
 {{- with .Values.tls.jwt }}
-{{- if .keysConfigMap }}
+{{- if .kubernetes }}
+- --jwt-kube-api={{ $.Values.mark.apiServer }}
+{{- else if .keysConfigMap }}
 - --jwt-keys-file=/etc/quorum-jwt/jwks.json
+{{- end }}
+{{- if .issuer }}
 - {{ printf "--jwt-issuer=%s" .issuer | quote }}
 - {{ printf "--jwt-audience=%s" (.audience | default (include "quorum.name" $)) | quote }}
 {{- end }}
@@ -58,7 +65,7 @@ pods without TLS still run beside them, and the hook runs before the first pod h
   secret:
     secretName: {{ include "quorum.tlsSecret" .root | quote }}
     defaultMode: 288
-    {{- if and .early .root.Values.tls.certManager }}
+    {{- if .early }}
     optional: true
     {{- end }}
 {{- end }}
@@ -69,7 +76,7 @@ pods without TLS still run beside them, and the hook runs before the first pod h
   {{- fail "tls.secretName: cert-manager makes the Secret itself; remove this value or tls.certManager" -}}
 {{- end -}}
 {{- if not (include "quorum.tlsSecret" .) -}}
-  {{- range $value, $set := dict "mode" (ne $tls.mode "all") "access" (ne $tls.access "enforce") "admins" $tls.admins "jwt.keysConfigMap" $tls.jwt.keysConfigMap -}}
+  {{- range $value, $set := dict "mode" (ne $tls.mode "all") "access" (ne $tls.access "enforce") "admins" $tls.admins "peerNames" $tls.peerNames "jwt.kubernetes" $tls.jwt.kubernetes "jwt.keysConfigMap" $tls.jwt.keysConfigMap -}}
     {{- if $set -}}
       {{- fail (printf "tls.%s: this value needs TLS; set tls.secretName or tls.certManager" $value) -}}
     {{- end -}}
@@ -78,11 +85,21 @@ pods without TLS still run beside them, and the hook runs before the first pod h
 {{- if and (has $tls.mode (list "accept" "dial")) (ne $tls.access "audit") -}}
   {{- fail (printf "tls.access: the mode %s cannot tell nodes from strangers; set tls.access=audit" $tls.mode) -}}
 {{- end -}}
-{{- if and $tls.jwt.keysConfigMap (not $tls.jwt.issuer) -}}
+{{- if and $tls.certManager $tls.peerNames -}}
+  {{- fail "tls.peerNames: the Certificate of tls.certManager has the default name; make your own, and set tls.secretName" -}}
+{{- end -}}
+{{- if contains "{id}" (include "quorum.nodeName" .) -}}
+  {{- fail "tls.peerNames: all pods share one certificate, so the first name cannot have {id}" -}}
+{{- end -}}
+{{- if and $tls.jwt.kubernetes $tls.jwt.keysConfigMap -}}
+  {{- fail "tls.jwt.keysConfigMap: the nodes take one issuer; remove this value or tls.jwt.kubernetes" -}}
+{{- end -}}
+{{- $keys := or $tls.jwt.kubernetes $tls.jwt.keysConfigMap -}}
+{{- if and $keys (not $tls.jwt.issuer) -}}
   {{- fail "tls.jwt.issuer: the keys need their issuer; `kubectl get --raw /.well-known/openid-configuration` shows that of service accounts" -}}
 {{- end -}}
-{{- if and (or $tls.jwt.issuer $tls.jwt.audience) (not $tls.jwt.keysConfigMap) -}}
-  {{- fail "tls.jwt.keysConfigMap: no token can be verified without keys; name a ConfigMap with jwks.json" -}}
+{{- if and (or $tls.jwt.issuer $tls.jwt.audience) (not $keys) -}}
+  {{- fail "tls.jwt.keysConfigMap: no token can be verified without keys; name a ConfigMap with jwks.json, or set tls.jwt.kubernetes" -}}
 {{- end -}}
 {{- include "quorum.checkTlsStep" . -}}
 {{- end }}

@@ -33,7 +33,7 @@ spec:
       {{- include "quorum.placement" . | nindent 6 }}
       initContainers: {{- include "quorum.formatContainer" . | nindent 8 }}
       containers: {{- include "quorum.serveContainer" . | nindent 8 }}
-      {{- if or (include "quorum.marks" .) (include "quorum.tlsSecret" .) }}
+      {{- if or (include "quorum.marks" .) (include "quorum.tlsSecret" .) .Values.extraVolumes }}
       volumes:
       {{- end }}
       {{- if include "quorum.tlsSecret" . }}
@@ -44,8 +44,8 @@ spec:
         - name: jwt
           configMap: {name: {{ quote . }}, optional: true}
       {{- end }}
-      {{- if include "quorum.marks" . }}
-        # Only the init container gets this token, for the mark.
+      {{- if or (include "quorum.marks" .) .Values.tls.jwt.kubernetes }}
+        # The init container gets this token for the mark, and the node only for tls.jwt.kubernetes.
         - name: account
           projected:
             sources:
@@ -56,9 +56,15 @@ spec:
               - downwardAPI:
                   items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
       {{- end }}
-  # Kubernetes refuses each change of this template, so it has no labels.
+      {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+  # Kubernetes refuses each change of this template, so it has no labels. The apiserver adds the
+  # kind itself, and Argo CD would report its absence as a difference.
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
