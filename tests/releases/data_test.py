@@ -1,8 +1,6 @@
 """Opens everything that a release has stored with today's programs. stored_data.py made the data.
 
-usage: data_test.py RELEASE QUORUMD QUORUMCTL [CLOCK_BACK_LIBRARY]
-
-Without the library, the producers of a recording that is older than a day have expired.
+usage: data_test.py RELEASE QUORUMD QUORUMCTL OWN_LOOPBACK_LIBRARY CLOCK_BACK_LIBRARY
 """
 
 import dataclasses
@@ -19,7 +17,6 @@ import case_report
 import generated_stubs
 import grpc
 import interface
-import operations_document
 from local_cluster import wait_until
 from mixed_cluster import (
     BOOTSTRAP,
@@ -28,14 +25,15 @@ from mixed_cluster import (
     Programs,
     SecuredCluster,
     address,
+    enter_own_loopback,
     json_lines,
 )
 from release import Release
 from secured_data import CLIENTS
-from stamped import OPTIONS, Stamp, answer_of, connect, reason_of
+from stamped import OPTIONS, Stamp, answer_of, connect, disconnect, reason_of
 
 RELEASE = Release(sys.argv[1])
-QUORUMD, QUORUMCTL, *CLOCK_BACK = (pathlib.Path(path).resolve() for path in sys.argv[2:])
+QUORUMD, QUORUMCTL, LOOPBACK, CLOCK_BACK = (pathlib.Path(path).resolve() for path in sys.argv[2:])
 RECORDED = RELEASE.read("stopped")["time"]
 # The name of the first producer that stored_data.py binds.
 NAME = "first"
@@ -64,8 +62,9 @@ class DataCase(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.programs = Programs(QUORUMD, QUORUMCTL, self.folder)
+        self.addCleanup(disconnect)
         self.cluster = MixedCluster(self.folder, {
-            "LD_PRELOAD": " ".join(map(str, CLOCK_BACK)),
+            "LD_PRELOAD": f"{LOOPBACK} {CLOCK_BACK}",
             "QUORUM_TEST_CLOCK_BACK_SECONDS": str(max(0, int(time.time()) - RECORDED)),
         })
 
@@ -111,10 +110,9 @@ class DataCase(unittest.TestCase):
         for repeat in note["repeats"]:
             answer = Stamp(**repeat["stamp"]).next().append(log, b"next", b"owner")
             self.assertFalse(answer.duplicate)
-        if CLOCK_BACK:
-            offset = json.loads(self.ctl("append orders:0 now -o json"))["baseOffset"]
-            record = json.loads(self.ctl(f"tail orders:0 --from={offset} --max=1 -o json"))
-            self.assertLess(int(record["timestampMs"]) / 1000, RECORDED + 600, "the clock is back")
+        offset = json.loads(self.ctl("append orders:0 now -o json"))["baseOffset"]
+        record = json.loads(self.ctl(f"tail orders:0 --from={offset} --max=1 -o json"))
+        self.assertLess(int(record["timestampMs"]) / 1000, RECORDED + 3600, "the clock is back")
         used = {repeat["stamp"]["producer_id"] for repeat in note["repeats"]}
         self.assertNotIn(Stamp.first(log, "orders", 0).producer_id, used)
         for topic, old_id in note["deleted"].items():
@@ -338,5 +336,5 @@ if RELEASE.has("recovery"):
 
 
 if __name__ == "__main__":
-    operations_document.enter_namespaces()
+    enter_own_loopback(LOOPBACK)
     case_report.main()

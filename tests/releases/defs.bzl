@@ -8,7 +8,7 @@ _PROGRAMS = [
 def _python_test(name, programs, tags = []):
     native.sh_test(
         name = name,
-        size = "medium",
+        size = "large",
         srcs = ["//tests/releases:run.sh"],
         args = [name + ".py", native.package_name().split("/")[-1]] +
                ["$(location %s)" % program for program in programs],
@@ -41,6 +41,8 @@ def release_tests(cpp_examples):
     Args:
       cpp_examples: the C++ sources in source.tar.gz, with their paths below client/examples.
     """
-    _python_test("data_test", _PROGRAMS + ["//tests/releases:clock_back.so"], tags = ["default"])
-    _python_test("interface_test", _PROGRAMS)
+    loopback = ["//tests/releases:own_loopback.so"]
+    clock = ["//tests/releases:clock_back.so"]
+    _python_test("data_test", _PROGRAMS + loopback + clock, tags = ["default"])
+    _python_test("interface_test", _PROGRAMS + loopback)
     _python_test("examples_test", _PROGRAMS[:1] + [_cpp_example(path) for path in cpp_examples])

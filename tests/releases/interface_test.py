@@ -1,6 +1,6 @@
 """Demands the flags, exit codes, JSON, metrics and pages of a release from today's programs.
 
-usage: interface_test.py RELEASE QUORUMD QUORUMCTL
+usage: interface_test.py RELEASE QUORUMD QUORUMCTL OWN_LOOPBACK_LIBRARY
 """
 
 import pathlib
@@ -10,13 +10,12 @@ import unittest
 
 import case_report
 import interface
-import operations_document
-from mixed_cluster import Programs
+from mixed_cluster import Programs, enter_own_loopback
 from release import Release
 
 RELEASE = Release(sys.argv[1])
 RECORDED = RELEASE.read("interface")
-QUORUMD, QUORUMCTL = (pathlib.Path(path).resolve() for path in sys.argv[2:4])
+QUORUMD, QUORUMCTL, LOOPBACK = (pathlib.Path(path).resolve() for path in sys.argv[2:])
 
 
 def as_today(command):
@@ -61,5 +60,5 @@ class InterfaceTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    operations_document.enter_namespaces()
+    enter_own_loopback(LOOPBACK)
     case_report.main()

@@ -2,7 +2,7 @@
 
 The cluster uses only flags and pages that every release has. A data directory holds the addresses
 of the voters, so the ports are fixed, and a program that uses this module needs a network of its
-own: operations_document.enter_namespaces().
+own: operations_document.enter_namespaces(), or enter_own_loopback(), which needs no privileges.
 """
 
 import dataclasses
@@ -10,10 +10,12 @@ import http.client
 import json
 import os
 import pathlib
+import random
 import re
 import shlex
 import signal
 import subprocess
+import sys
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -21,6 +23,15 @@ from local_cluster import QUICK, WAIT_SECONDS, wait_until
 
 NODES = (1, 2, 3)
 CLUSTER_ID = "released"
+
+
+def enter_own_loopback(library: pathlib.Path) -> None:
+    """Starts this program again with own_loopback.cc, which its child processes inherit."""
+    if "QUORUM_TEST_LOOPBACK" in os.environ:
+        return
+    host = ".".join(["127", *(str(random.randrange(1, 255)) for _ in range(3))])
+    settings = {"LD_PRELOAD": str(library), "QUORUM_TEST_LOOPBACK": host}
+    os.execve(sys.executable, [sys.executable, "-B", *sys.argv], os.environ | settings)
 
 
 def address(node: int) -> str:
