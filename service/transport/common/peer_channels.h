@@ -10,6 +10,10 @@
 // A channel keeps the certificates with which it was made. New ones replace it only while it is not
 // connected, so that a wrong rotation cuts no connection that works.
 //
+// A frozen machine closes no connection, so its channels stay ready until a keepalive ping fails.
+// Only a call without an answer shows that earlier. Such a node is remembered as *silent*, so that
+// the next call need not lose its own time there.
+//
 // Example:
 //   const std::shared_ptr<PeerRoute> route = channels.Find(node, ChannelUse::kControl);
 //   const uint64_t answers = channels.addresses().Answers(node);
@@ -30,6 +34,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/ids.h"
@@ -90,6 +95,13 @@ class PeerChannels {
   // `answers_before` is addresses().Answers(node) before the call.
   void OnDone(NodeId node, PeerRoute& route, const grpc::Status& status, uint64_t answers_before);
 
+  // A call has ended without an answer of the node. OnDone calls this too.
+  void NoteSilent(NodeId node, uint64_t answers_before);
+  // The node has answered a call that AddressBook::Answers does not count.
+  void NoteHeard(NodeId node);
+  // Returns the nodes that have lately left a call unanswered, and have answered none since.
+  std::vector<NodeId> SilentNodes();
+
   // Must be called if another node answered at this address. The connection is closed, so that gRPC
   // resolves the host name again.
   void OnMisrouted(NodeId node, const PeerRoute& route, uint64_t answers_before);
@@ -103,6 +115,10 @@ class PeerChannels {
     MonoTime made_at;
     // The route has these certificates or newer ones (PeerFilesVersion).
     uint64_t files_version = 0;
+  };
+  struct Silence {
+    MonoTime until;
+    uint64_t answers_before = 0;
   };
   // By address. There may be several, because AddressBook tries the addresses of a node in turn.
   using Routes = std::map<std::string, Slot>;
@@ -122,6 +138,8 @@ class PeerChannels {
   Mutex mutex_;
   // One entry per node and use: bounded by the address book.
   std::map<Key, Routes> routes_ ABSL_GUARDED_BY(mutex_);
+  // Bounded by the address book.
+  std::map<NodeId, Silence> silent_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::transport

@@ -72,7 +72,7 @@ class WatermarkQuestion : public RoutedCall {
 
   // No failure is final here. If the topic is gone, this node's own catalog says so soon.
   void OnForwarded(const grpc::Status& status, const v1::ListOffsetsResponse& response) {
-    LeaveWrongPort(RpcStatusOf(status));
+    if (!status.ok()) ResultOfRepeatable(RpcStatusOf(status));
     if (!status.ok() || response.topics_size() != 1 || response.topics(0).partitions_size() != 1) {
       return Ended(AttemptResult::kElsewhere);
     }

@@ -1,10 +1,22 @@
 #include "service/transport/routing/routed_call.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "service/transport/routing/await_catalog.h"
 
 namespace quorum::transport {
+namespace {
+
+// A relay cancels the stream that its node does not acknowledge in time.
+bool IsUnanswered(const google::rpc::Status& status) {
+  const auto code = static_cast<grpc::StatusCode>(status.code());
+  return (code == grpc::StatusCode::DEADLINE_EXCEEDED || code == grpc::StatusCode::CANCELLED) &&
+         !ErrorInfoOf(status).has_value();
+}
+
+}  // namespace
 
 RoutedCall::RoutedCall(ClientParts& parts, CallOptions options, Rules rules)
     : parts_(parts),
@@ -31,10 +43,19 @@ void RoutedCall::Begin() {
   std::variant<FoundPartition, CallError> found = Find();
   if (const auto* error = std::get_if<CallError>(&found)) return Refuse(*error);
   partition_ = std::get<FoundPartition>(std::move(found));
+  if (options_.may_forward) avoided_ = parts_.channels.SilentNodes();
+  std::vector<NodeId> replicas = partition_.replicas;
+  for (const NodeId node : avoided_) {
+    replicas.erase(std::remove(replicas.begin(), replicas.end(), node), replicas.end());
+  }
+  if (replicas.empty()) {
+    avoided_.clear();
+    replicas = partition_.replicas;
+  }
   if (route_.has_value()) {
-    route_->SetReplicas(partition_.replicas);
+    route_->SetReplicas(std::move(replicas));
   } else {
-    route_.emplace(rules_, partition_.replicas, options_.deadline);
+    route_.emplace(rules_, std::move(replicas), options_.deadline);
   }
   Do(route_->Begin(Leader(), parts_.clock.Now()));
 }
@@ -42,6 +63,7 @@ void RoutedCall::Begin() {
 void RoutedCall::Do(const CallRoute::Next& next) {
   switch (next.step) {
     case CallRoute::Step::kHere:
+      way_ = nullptr;
       return TryHere();
     case CallRoute::Step::kForward:
       return Forward(next.target);
@@ -56,6 +78,7 @@ void RoutedCall::Do(const CallRoute::Next& next) {
 
 void RoutedCall::Forward(NodeId target) {
   target_ = target;
+  if (confirmed_ == target) confirmed_.reset();
   answers_before_ = parts_.channels.addresses().Answers(target);
   way_ = parts_.channels.Find(target, channel_use_);
   const std::shared_ptr<grpc::Channel> channel = way_ == nullptr ? nullptr : way_->channel;
@@ -71,6 +94,7 @@ void RoutedCall::Forward(NodeId target) {
 // Often runs on the thread of a shard. The next attempt encodes or copies the whole request, which
 // would take too long there, so the workers do it.
 void RoutedCall::Ended(AttemptResult result) {
+  if (way_ != nullptr && result == AttemptResult::kDone) parts_.channels.NoteHeard(target_);
   const CallRoute::Next next = route_->After(result, Leader(), parts_.clock.Now());
   if (next.step == CallRoute::Step::kHere || next.step == CallRoute::Step::kForward) {
     parts_.workers.Post([self = shared_from_this(), next] { self->Do(next); });
@@ -91,6 +115,7 @@ void RoutedCall::PostOrRefuse(shard::ShardCall call) {
 
 void RoutedCall::Note(const shard::LeaderHint& hint) {
   if (hint.epoch > Epoch(0)) parts_.hints.Note(partition_.id, hint);
+  if (hint.leader.has_value()) confirmed_ = hint.leader->id;
 }
 
 void RoutedCall::NoteAnswered(NodeId leader, Epoch epoch) {
@@ -108,6 +133,7 @@ bool RoutedCall::LeaveWrongPort(const google::rpc::Status& status) {
 
 AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool proven) {
   if (LeaveWrongPort(status)) return AttemptResult::kNotSent;
+  if (way_ != nullptr && IsUnanswered(status)) parts_.channels.NoteSilent(target_, answers_before_);
   if (!proven) return AttemptResult::kUnknown;
   const std::optional<shard::LeaderHint> hint = HintIn(parts_, status);
   if (hint.has_value()) Note(*hint);
@@ -132,7 +158,9 @@ AttemptResult RoutedCall::ResultOfRepeatable(const google::rpc::Status& status) 
 std::optional<NodeId> RoutedCall::Leader() const {
   const shard::LeaderHint hint = parts_.hints.Find(partition_.id);
   if (!hint.leader.has_value()) return std::nullopt;
-  return hint.leader->id;
+  const NodeId leader = hint.leader->id;
+  const bool avoided = std::count(avoided_.begin(), avoided_.end(), leader) > 0;
+  return avoided && confirmed_ != leader ? std::nullopt : std::optional(leader);
 }
 
 CallError RoutedCall::Cancelled() {

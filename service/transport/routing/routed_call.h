@@ -13,6 +13,10 @@
 //   };
 //   std::make_shared<Question>(...)->Start();
 //
+// A call avoids the nodes that this node remembers as silent (peer_channels.h), also if a hint
+// names one as the leader. It asks the other replicas instead. If one of them names that leader
+// too, the call goes there, because the node may have been merely slow.
+//
 // Lifecycle: owned by shared_ptr. Completions hold a reference, so the call lives until its client
 // is answered; `parts` must live as long. Thread: any, but one at a time, because each step begins
 // after the one before it has ended.
@@ -26,6 +30,7 @@
 #include <memory>
 #include <optional>
 #include <variant>
+#include <vector>
 
 #include "service/shard/api/client_calls.h"
 #include "service/transport/common/call_error.h"
@@ -114,6 +119,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   void Begin();
   void Do(const CallRoute::Next& next);
   void Forward(NodeId target);
+  // The hinted leader, unless the call avoids it.
   std::optional<NodeId> Leader() const;
   // The error if no node was found in time that could execute the call.
   CallError GivenUp() const;
@@ -123,7 +129,12 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   const ChannelUse channel_use_;
   FoundPartition partition_;
   std::optional<CallRoute> route_;
+  // The nodes that were silent at the last Begin.
+  std::vector<NodeId> avoided_;
+  // The leader that a replica has named, until the call has tried it.
+  std::optional<NodeId> confirmed_;
   // The last attempt that was forwarded: its node, its way, and the node's answers before it.
+  // `way_` is null during an attempt on this node.
   NodeId target_;
   std::shared_ptr<PeerRoute> way_;
   uint64_t answers_before_ = 0;

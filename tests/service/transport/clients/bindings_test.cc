@@ -139,6 +139,79 @@ TEST_F(BindingsTest, APartitionWithoutALeaderDoesNotDelayTheOthers) {
   EXPECT_EQ(answers.at(1).report.data_end, Offset(8));
 }
 
+// Node 2 leads according to the hint of node 1.
+class SilentLeaderTest : public BindingsTest {
+ protected:
+  SilentLeaderTest() {
+    one_.hints.Note(Orders(0), {KeyOf(2), Epoch(3)});
+    Play(&two_, [this](uint32_t, const auto&) {
+      ++asked_two_;
+      return Reported({Told::kFound, plain_, Offset(0)});
+    });
+  }
+
+  // The replica of node 1 has won an election, which no hint tells.
+  void ElectOne() {
+    Play(&one_, [this](uint32_t, const auto&) {
+      shard::BindingResult result = Reported({Told::kFound, granted_, Offset(0)});
+      result.hint = {KeyOf(1), Epoch(4)};
+      return result;
+    });
+  }
+  void TimeOutAFetch() {
+    one_.channels.OnDone(NodeId(2), *one_.channels.Find(NodeId(2), ChannelUse::kFetch),
+                         {grpc::StatusCode::DEADLINE_EXCEEDED, ""},
+                         one_.addresses.Answers(NodeId(2)));
+  }
+  std::optional<NameHolder> Ask() { return Exchange({{0, std::nullopt}}).at(0).report.holder; }
+
+  std::atomic<int> asked_two_{0};
+};
+
+TEST_F(SilentLeaderTest, ACallAvoidsTheNodeThatLeftAnEarlierCallUnanswered) {
+  ASSERT_EQ(Ask(), plain_);
+  const auto held = std::make_shared<std::promise<shard::WhoIsBoundCall>>();
+  two_.shards.on_call = [held](shard::ShardCall call) {
+    held->set_value(std::get<shard::WhoIsBoundCall>(std::move(call)));
+  };
+  std::promise<void> ended;
+  const MonoTime soon = one_.clock.Now() + std::chrono::seconds(1);
+  ExchangeBindings(one_.parts, {"orders", Orders(0).topic, "lead", {{0, std::nullopt}}, soon},
+                   [&ended](const std::vector<BindingAnswer>&) { ended.set_value(); });
+  ended.get_future().wait();
+  held->get_future().get().done(Elsewhere(1));
+  Play(&two_, [](uint32_t, const auto&) {
+    ADD_FAILURE() << "the silent node was asked again";
+    return Elsewhere(1);
+  });
+  ElectOne();
+  EXPECT_EQ(Ask(), granted_);
+}
+
+TEST_F(SilentLeaderTest, ACallAvoidsTheNodeThatLeftAFetchUnanswered) {
+  ASSERT_EQ(Ask(), plain_);
+  TimeOutAFetch();
+  ElectOne();
+  EXPECT_EQ(Ask(), granted_);
+  EXPECT_EQ(asked_two_.load(), 1);
+}
+
+TEST_F(SilentLeaderTest, ACallGoesToASilentNodeThatAnotherReplicaStillFollows) {
+  TimeOutAFetch();
+  ASSERT_EQ(one_.channels.SilentNodes(), std::vector<NodeId>{NodeId(2)});
+  EXPECT_EQ(Ask(), plain_);
+  EXPECT_TRUE(one_.channels.SilentNodes().empty());
+}
+
+TEST_F(SilentLeaderTest, AnyAnswerEndsTheSilence) {
+  TimeOutAFetch();
+  one_.addresses.Answered(KeyOf(2), two_.Address());
+  EXPECT_TRUE(one_.channels.SilentNodes().empty());
+  // This call began before that answer.
+  one_.channels.NoteSilent(NodeId(2), 0);
+  EXPECT_TRUE(one_.channels.SilentNodes().empty());
+}
+
 TEST_F(BindingsTest, RefusalsNameTheirReason) {
   Play(&two_, [](uint32_t, const auto&) {
     shard::BindingResult result;
