@@ -14,6 +14,10 @@ namespace {
 
 // Bounds the shift below. After six doublings an attempt time is longer than any usual call.
 constexpr int kDoublingsMax = 6;
+// The other nodes forward to a silent leader until they have elected a new one. So for kHurryTime
+// after a silence, an attempt that may be forwarded gets only kHurriedAttempt.
+constexpr Duration kHurryTime = std::chrono::seconds(10);
+constexpr Duration kHurriedAttempt = std::chrono::milliseconds(500);
 
 }  // namespace
 
@@ -45,9 +49,45 @@ void CallFlow::Cancel() {
   Conclude(&error);
 }
 
+void CallFlow::LeaveSilent(const std::string& address) {
+  if (state_ != State::kSending || address_ != address || cancelled_) return;
+  // A change that is cancelled would have an unknown outcome, so it waits for the node.
+  if (settings_.kind == CallKind::kChange) return;
+  Leave(ClientError(google::rpc::UNAVAILABLE,
+                    absl::StrCat("the node at ", address, " is silent, while others answer")));
+}
+
+void CallFlow::Leave(Error why) {
+  left_for_ = std::move(why);
+  CancelSend();
+}
+
+void CallFlow::ProbeNode() {
+  const bool has_one_way = core_.options.direct && core_.options.bootstrap.size() == 1;
+  if (state_ == State::kSending && !has_one_way) core_.pool.Probe(address_);
+}
+
+void CallFlow::ExpectAnswer(MonoTime due) {
+  if (state_ != State::kSending) return;
+  core_.loop.CancelTimer(timer_);
+  if (due == kNever) return;
+  timer_ = core_.loop.RunAfter(due + ChannelPool::kProbeAfter - core_.loop.Now(),
+                               [self = shared_from_this()] {
+                                 self->ExpectAnswer(self->core_.loop.Now());
+                                 self->ProbeNode();
+                               });
+}
+
 void CallFlow::BeginRound() {
   state_ = State::kConnecting;
   candidates_ = core_.cache.Candidates(settings_.partition, core_.loop.Now());
+  // The leader's address may be out of reach, as behind a tunnel. So another node forwards the
+  // call while that connection is being made.
+  if (attempts_ == 0 && candidates_.size() > 1 && settings_.partition.has_value() &&
+      candidates_[0] == core_.cache.LeaderAddress(*settings_.partition) &&
+      !core_.pool.IsReady(candidates_[0]) && core_.pool.IsReady(candidates_[1])) {
+    std::swap(candidates_[0], candidates_[1]);
+  }
   next_candidate_ = 0;
   TryCandidate();
 }
@@ -57,14 +97,26 @@ void CallFlow::TryCandidate() {
   // earlier by that time.
   const Duration left = std::min(deadline_ - core_.loop.Now() - SendTimeMin(), Left());
   if (next_candidate_ == candidates_.size() || left <= Duration(0)) {
-    Error error = NotSentError(
-        absl::StrCat("no node could be reached at ", absl::StrJoin(candidates_, ", ")));
-    error.unreached = candidates_;
-    return AttemptFailed(std::move(error));
+    return AttemptFailed(Unreached());
   }
   address_ = candidates_[next_candidate_++];
   core_.pool.Connect(address_, std::min(left, core_.options.connect_timeout),
                      [self = shared_from_this()](NodeStubs* node) { self->OnConnected(node); });
+}
+
+Error CallFlow::Unreached() const {
+  const std::vector<std::string>& given = core_.options.bootstrap;
+  const auto is_stranger = [this](const std::string& address) {
+    return core_.pool.StrangerAt(address).has_value();
+  };
+  if (std::all_of(given.begin(), given.end(), is_stranger)) return *core_.pool.StrangerAt(given[0]);
+  const auto name = [&](std::string* out, const std::string& address) {
+    absl::StrAppend(out, address, is_stranger(address) ? " (another cluster)" : "");
+  };
+  Error error = NotSentError(
+      absl::StrCat("no node could be reached at ", absl::StrJoin(candidates_, ", ", name)));
+  error.unreached = candidates_;
+  return error;
 }
 
 void CallFlow::OnConnected(NodeStubs* node) {
@@ -81,26 +133,26 @@ void CallFlow::OnConnected(NodeStubs* node) {
   }
   state_ = State::kSending;
   ++attempts_;
+  hurried_ = settings_.partition.has_value() &&
+             core_.pool.silence_at() + kHurryTime > core_.loop.Now() &&
+             address_ != core_.cache.LeaderAddress(*settings_.partition);
+  ExpectAnswer(core_.loop.Now());
   Send(*node);
 }
 
 void CallFlow::AttemptFailed(Error error) {
   CHECK(state_ != State::kDone) << "an attempt ended twice";
+  core_.loop.CancelTimer(timer_);
+  const std::optional<Error> left_for = std::exchange(left_for_, std::nullopt);
+  if (left_for.has_value() && error.code == google::rpc::CANCELLED) error = *left_for;
   error.attempts = attempts_;
   error.earlier_unproven = unproven_;
   if (!ProvesRefusal(error)) unproven_ = true;
-  if (error.code == google::rpc::DEADLINE_EXCEEDED) ++timeouts_;
-  LearnFrom(error);
-  const bool refused_token = error.reason == v1::ERROR_REASON_UNAUTHENTICATED;
-  const bool expired_token = error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED;
-  Credentials* const credentials = core_.options.credentials.get();
-  const bool renewed =
-      (refused_token || expired_token) && credentials != nullptr && credentials->RenewToken();
+  if (error.code == google::rpc::DEADLINE_EXCEEDED && !hurried_) ++timeouts_;
+  if (state_ == State::kSending) LearnFrom(error);
+  const std::optional<Duration> delay = DelayAfter(error);
   const bool may_repeat = !settings_.may_repeat || settings_.may_repeat();
   if (cancelled_ || !may_repeat) return Conclude(&error);
-  const std::optional<Duration> delay = refused_token && renewed
-                                            ? retry_->AfterNewToken(Left())
-                                            : retry_->AfterFailure(error, Left());
   if (error.origin == Error::Origin::kServer) judged_ = error;
   if (!delay.has_value()) {
     // "No node could be reached" hides the reason if a server has given one before.
@@ -113,8 +165,28 @@ void CallFlow::AttemptFailed(Error error) {
   timer_ = core_.loop.RunAfter(*delay, [self = shared_from_this()] { self->BeginRound(); });
 }
 
+std::optional<Duration> CallFlow::DelayAfter(const Error& error) {
+  // All given addresses lead to another cluster (Unreached).
+  if (state_ == State::kConnecting && error.origin == Error::Origin::kServer) return std::nullopt;
+  const bool refused_token = error.reason == v1::ERROR_REASON_UNAUTHENTICATED;
+  const bool expired_token = error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED;
+  Credentials* const credentials = core_.options.credentials.get();
+  const bool renewed =
+      (refused_token || expired_token) && credentials != nullptr && credentials->RenewToken();
+  // The issuer has a new key, which the nodes will learn. The appends and tables of a member have
+  // no time limit, and wait for that too.
+  const bool unlimited = settings_.options.timeout > kTimeMax / 2 && core_.pool.was_accepted();
+  if (HasUnknownKey(error) && (worked_ || unlimited)) {
+    RestartTimeout();
+    return retry_->AfterFailure(NotSentError(error.message), Left());
+  }
+  return refused_token && renewed ? retry_->AfterNewToken(Left())
+                                  : retry_->AfterFailure(error, Left());
+}
+
 Duration CallFlow::AttemptTime() const {
   const Duration time = std::min(core_.options.attempt_timeout, settings_.attempt_time_max);
+  if (hurried_) return std::min(time, kHurriedAttempt);
   if (settings_.kind != CallKind::kIdempotent) return time;
   return time * (1 << std::min(timeouts_, kDoublingsMax));
 }
@@ -125,6 +197,7 @@ Duration CallFlow::SendTimeMin() const {
 }
 
 void CallFlow::Progressed() {
+  worked_ = true;
   retry_->Reset();
   RestartTimeout();
 }
@@ -138,6 +211,7 @@ void CallFlow::Conclude(const Error* error) {
   // Keeps the flow alive until Finish has returned: `flows` may hold the last other reference.
   const std::shared_ptr<CallFlow> self = shared_from_this();
   core_.flows.erase(self);
+  core_.loop.CancelTimer(timer_);
   Finish(error);
   if (core_.closing && core_.flows.empty() && core_.drained) core_.drained();
 }
@@ -145,10 +219,16 @@ void CallFlow::Conclude(const Error* error) {
 void CallFlow::LearnFrom(const Error& error) {
   if (error.origin == Error::Origin::kNotSent) return;
   // The node is not at fault.
-  if (error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED) return;
+  if (cancelled_ || error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED ||
+      error.reason == v1::ERROR_REASON_MEMBER_EXPIRED) {
+    return;
+  }
+  if (error.origin == Error::Origin::kTransport && error.code != google::rpc::DEADLINE_EXCEEDED) {
+    core_.pool.Doubt(address_);
+  }
   const LeaderHint hint = error.leader();
   const bool elsewhere = RetryPolicy::MayRepeat(CallKind::kRead, error) ||
-                         RetryPolicy::MayRepeat(settings_.kind, error);
+                         RetryPolicy::MayRepeat(settings_.kind, error) || HasUnknownKey(error);
   if (settings_.partition.has_value() && error.reason != v1::ERROR_REASON_FENCED_LEADER_EPOCH) {
     if (hint.node.has_value()) {
       core_.cache.NoteLeader(*settings_.partition, *hint.node, hint.epoch, hint.address);

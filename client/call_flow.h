@@ -60,6 +60,11 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   // (ProvesRefusal) if certainly no attempt was executed.
   void Cancel();
 
+  // Ends the current attempt if it is at `address` and may be repeated elsewhere.
+  void LeaveSilent(const std::string& address);
+  // Probes the node of the current attempt (channel_pool.h), because a caller waits for it.
+  void ProbeNode();
+
  protected:
   // Starts an attempt. After Send has returned, the subclass calls either AttemptFailed or
   // Conclude(nullptr), exactly once.
@@ -68,10 +73,17 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   // Makes the current attempt fail soon.
   virtual void CancelSend() = 0;
 
+  // Makes the current attempt fail soon with `why`, although the call goes on.
+  virtual void Leave(Error why);
+
   // The call is over. `error` is null if it succeeded. Called once.
   virtual void Finish(const Error* error) = 0;
 
   void AttemptFailed(Error error);
+
+  // The node should send something by `due`, and is probed while it is late. At the start of an
+  // attempt that is at once. kNever ends the probes.
+  void ExpectAnswer(MonoTime due);
 
   // The attempt has worked and may go on for long, as a stream does. The next failure counts as the
   // first one, and the time-out starts again.
@@ -108,6 +120,10 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   void BeginRound();
   void TryCandidate();
   void OnConnected(NodeStubs* node);
+  // The error of a round in which no node could be used.
+  Error Unreached() const;
+  // The wait before the next attempt; empty: give up.
+  std::optional<Duration> DelayAfter(const Error& error);
   // An append or a change is not sent if less time than this is left.
   Duration SendTimeMin() const;
   // Updates the cache with what the error says about nodes and leaders.
@@ -123,8 +139,14 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   State state_ = State::kConnecting;
   bool cancelled_ = false;
   int attempts_ = 0;
-  // Attempts that ran out of time.
+  // Attempts that ran out of their full time.
   int timeouts_ = 0;
+  // The current attempt may be forwarded to a node that has just become silent, so it is short.
+  bool hurried_ = false;
+  // True from the first Progressed on.
+  bool worked_ = false;
+  // Why the flow has cancelled the current attempt.
+  std::optional<Error> left_for_;
   // True if an attempt ended without a proof that it was refused.
   bool unproven_ = false;
   // The last error that a server sent. If the attempts after it reach no node, the call ends with
@@ -135,6 +157,7 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   size_t next_candidate_ = 0;
   // The node of the current or the last attempt.
   std::string address_;
+  // Ends kWaiting. In kSending it probes the node.
   EventLoop::TimerId timer_;
 };
 

@@ -1,12 +1,16 @@
 #include "client/channel_pool.h"
 
+#include <grpcpp/client_context.h>
+#include <grpcpp/support/async_unary_call.h>
 #include <grpcpp/support/channel_arguments.h>
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/grpc_time.h"
+#include "client/learn.h"
 #include "client/version.h"
 
 namespace quorum::client {
@@ -20,6 +24,24 @@ constexpr Duration kFailedChannelLife = std::chrono::milliseconds(500);
 // Calls wait for such a replacement only until it has this age. The machine may be down and silent,
 // and they have other nodes to try.
 constexpr Duration kReplacementWait = std::chrono::milliseconds(100);
+// A node has at least this time for a probe. One that answers within kSlowProbeMax is only slow.
+constexpr Duration kProbePatienceMin = std::chrono::milliseconds(750);
+constexpr Duration kSlowProbeMax = std::chrono::seconds(5);
+// So many other nodes are probed to find one that answers.
+constexpr size_t kWitnessesMax = 4;
+
+Error StrangerError(const std::string& address, const v1::DescribeClusterResponse& answer) {
+  Error error = ClientError(
+      google::rpc::FAILED_PRECONDITION,
+      absl::StrCat(address, " leads to another cluster than the one that this client has used (id ",
+                   answer.cluster_id(), ", founding ", answer.founding_number(),
+                   "); check the address, or start the client again to use that cluster"));
+  error.origin = Error::Origin::kServer;
+  error.reason = v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID;
+  error.reason_name = "INCONSISTENT_CLUSTER_ID";
+  error.metadata["outcome"] = "refused";
+  return error;
+}
 
 grpc::ChannelArguments Arguments() {
   grpc::ChannelArguments arguments;
@@ -44,12 +66,40 @@ grpc::ChannelArguments Arguments() {
 
 }  // namespace
 
+struct ChannelPool::Question {
+  grpc::ClientContext context;
+  // Lies in memory that belongs to `context`.
+  std::unique_ptr<grpc::ClientAsyncResponseReader<v1::DescribeClusterResponse>> reader;
+  v1::DescribeClusterResponse answer;
+  grpc::Status status;
+  MonoTime sent_at;
+  EventLoop::TimerId timer;
+  // The node's patience has passed.
+  bool overdue = false;
+};
+
+ChannelPool::ChannelPool(EventLoop& loop, std::shared_ptr<Credentials> credentials, Cluster cluster)
+    : loop_(loop), credentials_(std::move(credentials)), cluster_(std::move(cluster)) {
+  if (cluster_.description != nullptr) identity_.Note(*cluster_.description);
+}
+
 void ChannelPool::Connect(const std::string& address, Duration time_max, Connected connected) {
   if (closed_) return connected(nullptr);
+  Node* const node = &NodeAt(address);
+  if (node->checked && node->waiters.empty()) return connected(&node->stubs);
+  if (node->in_doubt) time_max = std::min(time_max, node->made_at + kReplacementWait - loop_.Now());
+  const uint64_t id = ++last_waiter_;
+  const EventLoop::TimerId timer =
+      loop_.RunAfter(time_max, [node, id] { node->waiters.extract(id).mapped().second(nullptr); });
+  node->waiters[id] = {timer, std::move(connected)};
+  Advance(node);
+}
+
+bool ChannelPool::IsReady(const std::string& address) {
+  if (closed_) return false;
   Node& node = NodeAt(address);
-  MonoTime until = loop_.Now() + time_max;
-  if (node.in_doubt) until = std::min(until, node.made_at + kReplacementWait);
-  Await(&node, until, std::move(connected));
+  if (!node.checked) Advance(&node);
+  return node.checked;
 }
 
 ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
@@ -57,12 +107,15 @@ ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
   NodeStubs& stubs = node.stubs;
   if (stubs.channel != nullptr) {
     const grpc_connectivity_state state = stubs.channel->GetState(/*try_to_connect=*/false);
-    const bool fails =
-        state == GRPC_CHANNEL_TRANSIENT_FAILURE && loop_.Now() >= node.made_at + kFailedChannelLife;
+    if (state != GRPC_CHANNEL_READY) node.checked = false;
+    // The name of a stranger may have another IP address by now.
+    const bool fails = (state == GRPC_CHANNEL_TRANSIENT_FAILURE || node.IsRejected()) &&
+                       node.question == nullptr && loop_.Now() >= node.made_at + kFailedChannelLife;
     const bool ended = credentials_ != nullptr && node.was_ready && state == GRPC_CHANNEL_IDLE;
     if (!fails && !ended) return node;
     node.in_doubt = fails;
   }
+  node.address = address;
   node.was_ready = false;
   stubs.channel = MakeChannel(address, credentials_.get(), Arguments());
   stubs.log = v1::LogService::NewStub(stubs.channel);
@@ -72,23 +125,155 @@ ChannelPool::Node& ChannelPool::NodeAt(const std::string& address) {
   return node;
 }
 
-void ChannelPool::Await(Node* node, MonoTime until, Connected connected) {
-  if (closed_) return connected(nullptr);
+void ChannelPool::Advance(Node* node) {
+  if (closed_) return Serve(node, false);
   const std::shared_ptr<grpc::Channel> channel = node->stubs.channel;
   const grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/true);
   if (state == GRPC_CHANNEL_READY) {
     node->in_doubt = false;
     node->was_ready = true;
-    return connected(&node->stubs);
+    if (node->checked) return Serve(node, true);
+    if (!node->IsRejected()) Ask(node);
+    if (node->IsRejected() || node->silent) Serve(node, false);
+    return;
   }
-  const Duration left = until - loop_.Now();
-  if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN ||
-      left <= Duration(0)) {
-    return connected(nullptr);
+  node->checked = false;
+  const bool failed = state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN;
+  if (failed) node->stranger.reset();
+  if (failed && node->was_checked) LearnAddresses();
+  if (failed || node->silent) return Serve(node, false);
+  if (node->waiters.empty() || std::exchange(node->watched, true)) return;
+  channel->NotifyOnStateChange(state, TimeSpan(kWatch), loop_.queue(),
+                               EventLoop::Tag([this, node](bool) {
+                                 node->watched = false;
+                                 Advance(node);
+                               }));
+}
+
+void ChannelPool::Serve(Node* node, bool usable) {
+  for (const auto& [id, waiter] : std::exchange(node->waiters, {})) {
+    loop_.CancelTimer(waiter.first);
+    waiter.second(usable ? &node->stubs : nullptr);
   }
-  channel->NotifyOnStateChange(state, TimeSpan(std::min(left, kWatch)), loop_.queue(),
-                               EventLoop::Tag([this, node, until, connected = std::move(connected)](
-                                                  bool) { Await(node, until, connected); }));
+}
+
+void ChannelPool::Probe(const std::string& address) {
+  if (closed_ || cluster_.cache == nullptr) return;
+  Node& node = nodes_.at(address);
+  if (node.question != nullptr) {
+    if (node.question->overdue && !node.silent) OnOverdue(&node);
+  } else if (node.answered_at + kProbeAfter <= loop_.Now()) {
+    Ask(&node);
+  }
+}
+
+void ChannelPool::Doubt(const std::string& address) { nodes_.at(address).checked = false; }
+
+void ChannelPool::Ask(Node* node) {
+  if (node->question != nullptr) return;
+  const auto question = node->question = std::make_shared<Question>();
+  const Duration patience = std::max(node->patience, kProbePatienceMin);
+  question->sent_at = loop_.Now();
+  question->timer = loop_.RunAfter(patience, [this, node] { OnOverdue(node); });
+  // A slow link needs the time, so the deadline only ends a probe that a proxy has lost.
+  question->context.set_deadline(TimeSpan(patience + 4 * kSlowProbeMax));
+  v1::DescribeClusterRequest request;
+  request.set_no_forward(true);
+  question->reader =
+      node->stubs.admin->AsyncDescribeCluster(&question->context, request, loop_.queue());
+  question->reader->Finish(
+      &question->answer, &question->status,
+      EventLoop::Tag([this, node, question](bool) { OnAnswer(node, *question); }));
+}
+
+void ChannelPool::OnOverdue(Node* node) {
+  node->question->overdue = true;
+  if (closed_ || cluster_.cache == nullptr || node->silent) return;
+  LearnAddresses();
+  size_t witnesses = 0;
+  for (const std::string& address : cluster_.cache->Candidates(std::nullopt, loop_.Now())) {
+    if (address == node->address) continue;
+    if (++witnesses > kWitnessesMax) return;
+    Node& other = NodeAt(address);
+    if (other.checked) {
+      Ask(&other);
+    } else if (other.waiters.empty()) {
+      Connect(address, kProbePatienceMin, [](NodeStubs*) {});
+    }
+  }
+}
+
+void ChannelPool::OnAnswer(Node* node, const Question& question) {
+  loop_.CancelTimer(question.timer);
+  node->question = nullptr;
+  if (closed_) return Serve(node, false);
+  node->answered_at = loop_.Now();
+  const bool usable = Check(node, question);
+  if (question.status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED) node->silent = false;
+  const Duration took = loop_.Now() - question.sent_at;
+  if (took < kSlowProbeMax) node->patience = std::max(2 * took, node->patience / 2);
+  std::vector<std::string> silent;
+  for (auto& [address, other] : nodes_) {
+    if (!node->checked || other.silent || other.question == nullptr) continue;
+    // An earlier probe proves nothing, because this process itself may have stood still.
+    if (!other.question->overdue || question.sent_at < other.question->timer.first) continue;
+    other.silent = true;
+    other.checked = false;
+    silence_at_ = loop_.Now();
+    silent.push_back(address);
+  }
+  Serve(node, usable);
+  for (const std::string& address : silent) {
+    Serve(&nodes_.at(address), false);
+    if (cluster_.on_silent) cluster_.on_silent(address);
+  }
+}
+
+// A given node that cannot tell is used until some node can, so that a cluster without a catalog
+// can be examined. Its next call checks it again.
+bool ChannelPool::Check(Node* node, const Question& question) {
+  const bool given = cluster_.cache == nullptr || cluster_.cache->IsGiven(node->address);
+  const bool presumed = given && !identity_.known();
+  if (!question.status.ok()) {
+    const grpc::Status& status = question.status;
+    const Error error =
+        ErrorFromStatus(status.error_code(), status.error_message(), status.error_details());
+    if (error.origin == Error::Origin::kTransport) node->checked = false;
+    // The node will deny the call too, and the caller needs that error.
+    if (IsDenial(error)) return given || node->was_checked;
+    return node->checked || (presumed && error.code != google::rpc::DEADLINE_EXCEEDED);
+  }
+  if (presumed) identity_.Note(question.answer);
+  const ClusterIdentity::Match match = identity_.Compare(question.answer);
+  node->stranger.reset();
+  if (match == ClusterIdentity::Match::kOther) {
+    node->stranger = StrangerError(node->address, question.answer);
+    LearnAddresses();
+  }
+  node->checked = match == ClusterIdentity::Match::kSame;
+  if (!node->checked) return presumed;
+  node->was_checked = true;
+  identity_.Note(question.answer);
+  answer_ = question.answer;
+  return true;
+}
+
+// Addresses from another source may be newer, so they stay.
+void ChannelPool::LearnAddresses() {
+  if (cluster_.cache == nullptr || cluster_.cache->knows_nodes() || !answer_.has_value()) return;
+  Learn(*answer_, cluster_.cache);
+}
+
+std::optional<Error> ChannelPool::StrangerAt(const std::string& address) const {
+  const auto node = nodes_.find(address);
+  return node == nodes_.end() ? std::nullopt : node->second.stranger;
+}
+
+void ChannelPool::Close() {
+  closed_ = true;
+  for (auto& [address, node] : nodes_) {
+    if (node.question != nullptr) node.question->context.TryCancel();
+  }
 }
 
 }  // namespace quorum::client

@@ -15,20 +15,33 @@
 // A channel keeps the TLS files from which it was made. So one whose connection has ended is
 // replaced too, and the next connection presents a renewed certificate.
 //
+// A *probe* is a DescribeCluster that the node answers itself. It has two uses
+// (docs/client-contract.md, "Choosing a node"):
+//   * A new connection takes calls only after a probe has shown the client's own cluster.
+//   * A frozen machine closes no connection, and looks like a call that takes long. A node is
+//     *silent* if it leaves a probe unanswered while another node answers one. The second condition
+//     keeps a client at its node when the fault is the client's own link or processor.
+//
 // Thread: the event loop's.
 
 #pragma once
 
 #include <grpcpp/channel.h>
 
+#include <chrono>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "client/cluster_identity.h"
 #include "client/credentials.h"
+#include "client/error.h"
 #include "client/event_loop.h"
+#include "client/metadata_cache.h"
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
@@ -50,31 +63,89 @@ class ChannelPool {
   // Its members may be replaced later. A call that has started keeps its channel.
   using Connected = std::function<void(NodeStubs* node)>;
 
-  // `loop` must outlive the pool. `credentials` may be null.
-  explicit ChannelPool(EventLoop& loop, std::shared_ptr<Credentials> credentials = nullptr)
-      : loop_(loop), credentials_(std::move(credentials)) {}
+  // A node is probed when an answer is this late, and at most once in this time.
+  static constexpr Duration kProbeAfter = std::chrono::milliseconds(250);
 
-  // Calls `connected` when the connection is established, when the first attempt to connect fails,
+  struct Cluster {
+    // Knows the given addresses, and learns the others from the probes. Null: all count as given.
+    MetadataCache* cache;
+    // The cluster to stay in, if it is known in advance.
+    std::shared_ptr<const v1::DescribeClusterResponse> description;
+    // Moves the calls away from a node that has become silent.
+    std::function<void(const std::string& address)> on_silent;
+  };
+
+  // `loop` must outlive the pool. `credentials` may be null.
+  explicit ChannelPool(EventLoop& loop, std::shared_ptr<Credentials> credentials = nullptr,
+                       Cluster cluster = {});
+
+  // Calls `connected` when the connection is established and checked, when the first attempt fails,
   // or when `time_max` has passed. If the state is known already, it calls it before it returns.
   void Connect(const std::string& address, Duration time_max, Connected connected);
+  // True if Connect would succeed at once. Otherwise takes the next step towards that.
+  bool IsReady(const std::string& address);
+
+  // A caller waits for this node, so the pool finds out whether it is silent.
+  void Probe(const std::string& address);
+  // A call has failed without an answer. gRPC or a proxy may have connected to another process
+  // since, so the address is checked again.
+  void Doubt(const std::string& address);
+
+  // INCONSISTENT_CLUSTER_ID if the address led to another cluster at its last check.
+  std::optional<Error> StrangerAt(const std::string& address) const;
+  // True once a node has accepted the credentials and has described its cluster.
+  bool was_accepted() const { return answer_.has_value(); }
+  // When a node last became silent.
+  MonoTime silence_at() const { return silence_at_; }
 
   // From now on no address can be reached, and no operation is started on the loop's queue.
-  void Close() { closed_ = true; }
+  void Close();
 
  private:
+  struct Question;
   struct Node {
+    std::string address;
     NodeStubs stubs;
     MonoTime made_at;
     // The channel replaces one that has failed, and has not connected yet.
     bool in_doubt = false;
     bool was_ready = false;
+    bool watched = false;
+    // The present connection leads to the client's cluster; some connection has done so.
+    bool checked = false;
+    bool was_checked = false;
+    bool silent = false;
+    std::optional<Error> stranger;
+    // The probe on its way, the end of the last one, and the time that the node has for one.
+    std::shared_ptr<Question> question;
+    MonoTime answered_at = MonoTime::min();
+    Duration patience = Duration(0);
+    // The calls of Connect that wait, in their order.
+    std::map<uint64_t, std::pair<EventLoop::TimerId, Connected>> waiters;
+
+    // The present channel has shown a stranger.
+    bool IsRejected() const { return stranger.has_value() && answered_at >= made_at; }
   };
 
   Node& NodeAt(const std::string& address);
-  void Await(Node* node, MonoTime until, Connected connected);
+  void Advance(Node* node);
+  void Serve(Node* node, bool usable);
+  void Ask(Node* node);
+  void LearnAddresses();
+  void OnOverdue(Node* node);
+  void OnAnswer(Node* node, const Question& question);
+  // Returns whether the waiting calls may use the connection.
+  bool Check(Node* node, const Question& question);
 
   EventLoop& loop_;
   const std::shared_ptr<Credentials> credentials_;
+  const Cluster cluster_;
+  ClusterIdentity identity_;
+  // The last answer of the client's own cluster. Its addresses become candidates only when a node
+  // is lost or late, so that a command that was given one node shows the view of that node.
+  std::optional<v1::DescribeClusterResponse> answer_;
+  MonoTime silence_at_ = MonoTime::min();
+  uint64_t last_waiter_ = 0;
   bool closed_ = false;
   // Bounded by the addresses that MetadataCache knows.
   std::map<std::string, Node> nodes_;

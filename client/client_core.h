@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -36,7 +37,11 @@ struct ClientCore {
         prng(seed),
         cache(std::move(bootstrap), options.direct),
         loop(clock),
-        pool(loop, options.credentials) {}
+        pool(loop, options.credentials,
+             {&cache, options.cluster, [this](const std::string& node) { LeaveSilent(node); }}) {}
+
+  // Moves the calls and streams at this address to other nodes.
+  void LeaveSilent(const std::string& address);
 
   const ClientOptions options;
   const SystemClock clock;

@@ -16,6 +16,10 @@
 #include "client/retry_policy.h"
 #include "service/base/time.h"
 
+namespace quorum::v1 {
+class DescribeClusterResponse;
+}  // namespace quorum::v1
+
 namespace quorum::client {
 
 struct ClientOptions {
@@ -51,6 +55,10 @@ struct ClientOptions {
   // Call only the addresses of `bootstrap`, and none that the cluster names. The nodes forward the
   // calls. This suits a tunnel, a load balancer, and the port of the peers.
   bool direct = false;
+
+  // A result of Admin::DescribeCluster. The client then calls only nodes of that cluster. Null: it
+  // stays in the cluster that answers first.
+  std::shared_ptr<const v1::DescribeClusterResponse> cluster = nullptr;
 };
 
 // A failed attempt that will be repeated.

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <grpcpp/client_context.h>
+#include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/support/async_stream.h>
 #include <grpcpp/support/status.h>
 
@@ -18,6 +19,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "client/call_flow.h"
@@ -26,7 +28,7 @@
 namespace quorum::client {
 
 template <typename Request, typename Response>
-class DuplexFlow final : public CallFlow {
+class DuplexFlow : public CallFlow {
  public:
   using Call = std::unique_ptr<grpc::ClientAsyncReaderWriter<Request, Response>>;
   struct Steps {
@@ -39,7 +41,22 @@ class DuplexFlow final : public CallFlow {
     // The flow is over; `error` is null after such an end. No step runs after this one, nor after
     // Stop.
     std::function<void(const Error* error)> on_finish;
+    // True: the first request closes the sending side.
+    bool one_request = false;
   };
+
+  // The first steps of a call with one request and a stream of responses. On the wire, that is a
+  // stream in both directions too.
+  static Steps StepsOfOneRequest(std::string method) {
+    Steps steps;
+    steps.prepare = [method = std::move(method)](NodeStubs& node, grpc::ClientContext* context,
+                                                 grpc::CompletionQueue* queue) {
+      return grpc::TemplatedGenericStub<Request, Response>(node.channel)
+          .PrepareCall(context, method, queue);
+    };
+    steps.one_request = true;
+    return steps;
+  }
 
   DuplexFlow(ClientCore& core, std::optional<PartitionName> partition, CallOptions options,
              Steps steps)
@@ -53,8 +70,10 @@ class DuplexFlow final : public CallFlow {
     if (stream_->unsent.size() == 1 && stream_->started) WriteNext(stream_);
   }
 
-  // Leaves the stream unless the next call of this function comes within `time`.
-  void ExpectWithin(Duration time) {
+  // Leaves the stream unless the next call of this function comes within `time`. The node is
+  // probed if it does not come within `usual`.
+  void ExpectWithin(Duration time, Duration usual = Duration(0)) {
+    ExpectAnswer(paused_ ? kNever : core().loop.Now() + usual);
     core().loop.CancelTimer(watch_);
     watch_ = core().loop.RunAfter(time, [self = SharedAs<DuplexFlow>()] {
       if (self->paused_) return;
@@ -65,21 +84,22 @@ class DuplexFlow final : public CallFlow {
   // A paused flow reads no message, and leaves no stream for its silence.
   void SetPaused(bool paused) {
     paused_ = paused;
+    if (paused) ExpectAnswer(kNever);
     Read();
   }
 
   // The stream works: closes the earlier ones, and lets its end count as the first failure.
   void Settle() {
     stream_->settled = true;
+    ExpectAnswer(kNever);
     CloseLeft(0);
   }
 
-  // Goes on at another node. The client may have been given only the address of this one.
-  void Leave(Error why) {
+  // Goes on at another node.
+  void Leave(Error why) override {
     if (stream_ == nullptr) return;
     left_.push_back(stream_);
     CloseLeft(kLeftMax);
-    AskForNodes(core());
     EndAttempt(std::move(why));
   }
 
@@ -111,6 +131,38 @@ class DuplexFlow final : public CallFlow {
     if (!stopped_) steps_.on_finish(error);
   }
 
+  // The node has ended the stream with `status`, which may be OK. Calls End or EndAttempt.
+  virtual void OnEnd(Error status) {
+    if (status.code == google::rpc::OK) {
+      if (steps_.may_end && steps_.may_end()) return End(nullptr);
+      status = ClientError(google::rpc::UNAVAILABLE, "the stream ended too early");
+    }
+    // A stream that was left may have joined after this one, so the member must not wait long.
+    if (status.reason == v1::ERROR_REASON_MEMBER_EXPIRED) Progressed();
+    // gRPC itself ends a stream so when a node is short of memory. The next one may succeed.
+    if (status.origin == Error::Origin::kTransport &&
+        status.code == google::rpc::RESOURCE_EXHAUSTED) {
+      status.code = google::rpc::UNAVAILABLE;
+    }
+    EndAttempt(std::move(status));
+  }
+
+  // Ends the current stream and the flow.
+  void End(const Error* error) {
+    core().loop.CancelTimer(watch_);
+    std::exchange(stream_, nullptr)->context.TryCancel();
+    Conclude(error);
+  }
+
+  void EndAttempt(Error error) {
+    core().loop.CancelTimer(watch_);
+    if (stream_->settled) Progressed();
+    stream_.reset();
+    // The client may have been given only the address of this node.
+    if (!cancelled() && RetryPolicy::MayRepeat(CallKind::kRead, error)) AskForNodes(core());
+    AttemptFailed(std::move(error));
+  }
+
  private:
   struct Stream {
     grpc::ClientContext context;
@@ -138,7 +190,9 @@ class DuplexFlow final : public CallFlow {
 
   // After a failed write the read fails too, and asks for the status.
   void WriteNext(const StreamPointer& stream) {
-    stream->call->Write(stream->unsent.front(), Then(stream, [this](bool ok) {
+    grpc::WriteOptions options;
+    if (steps_.one_request) options.set_last_message();
+    stream->call->Write(stream->unsent.front(), options, Then(stream, [this](bool ok) {
                           if (!ok) return;
                           stream_->unsent.pop_front();
                           if (stream_->started && !stream_->unsent.empty()) WriteNext(stream_);
@@ -158,42 +212,10 @@ class DuplexFlow final : public CallFlow {
 
   void AwaitStatus() {
     stream_->started = false;
-    stream_->call->Finish(&stream_->status, Then(stream_, [this](bool) { OnStatus(); }));
-  }
-
-  void OnStatus() {
-    const grpc::Status status = stream_->status;
-    if (status.ok() && steps_.may_end && steps_.may_end()) {
-      core().loop.CancelTimer(watch_);
-      stream_.reset();
-      return Conclude(nullptr);
-    }
-    Error error =
-        ErrorFromStatus(status.error_code(), status.error_message(), status.error_details());
-    if (status.ok()) error.message = "the stream ended too early";
-    // A stream that was left may have joined after this one, so the member must not wait long.
-    if (error.reason == v1::ERROR_REASON_MEMBER_EXPIRED) Progressed();
-    if (EndsOnlyTheStream(error)) {
-      error = ClientError(google::rpc::UNAVAILABLE,
-                          error.reason_name.empty() ? error.message : error.ToString());
-    }
-    EndAttempt(std::move(error));
-  }
-
-  // For errors that would end an ordinary call, but that a new stream mends.
-  static bool EndsOnlyTheStream(const Error& error) {
-    if (error.origin == Error::Origin::kTransport) {
-      return error.code != google::rpc::UNIMPLEMENTED && !IsDenial(error);
-    }
-    return error.reason == v1::ERROR_REASON_MEMBER_EXPIRED ||
-           error.reason == v1::ERROR_REASON_REQUEST_TIMED_OUT;
-  }
-
-  void EndAttempt(Error error) {
-    core().loop.CancelTimer(watch_);
-    if (stream_->settled) Progressed();
-    stream_.reset();
-    AttemptFailed(std::move(error));
+    stream_->call->Finish(&stream_->status, Then(stream_, [this](bool) {
+      const grpc::Status& status = stream_->status;
+      OnEnd(ErrorFromStatus(status.error_code(), status.error_message(), status.error_details()));
+    }));
   }
 
   void CloseLeft(size_t kept) {

@@ -107,6 +107,12 @@ bool IsDenial(const Error& error) {
   return error.code == google::rpc::UNAUTHENTICATED || error.code == google::rpc::PERMISSION_DENIED;
 }
 
+bool HasUnknownKey(const Error& error) {
+  const auto cause = error.metadata.find("cause");
+  return error.reason == v1::ERROR_REASON_UNAUTHENTICATED && cause != error.metadata.end() &&
+         cause->second == "unknown_signing_key";
+}
+
 bool IsStall(const Error& error) { return error.metadata.count("stalled") > 0; }
 
 bool MayHaveHappened(const Error& error) {

@@ -87,6 +87,9 @@ bool ProvesRefusal(const Error& error);
 // still have been executed; see Error::earlier_unproven.
 bool IsDenial(const Error& error);
 
+// True if a node has refused a bearer token only because it lacks the key that signed it.
+bool HasUnknownKey(const Error& error);
+
 // True if a node has ended a tail because it cannot vouch for being current.
 bool IsStall(const Error& error);
 

@@ -64,12 +64,16 @@ bool MetadataCache::LacksLeaderAddress(const PartitionName& partition) const {
   return address.empty() || avoid_until_.count(address) > 0;
 }
 
+bool MetadataCache::IsGiven(const std::string& address) const {
+  return std::count(bootstrap_.begin(), bootstrap_.end(), address) > 0;
+}
+
 std::vector<std::string> MetadataCache::Candidates(const std::optional<PartitionName>& partition,
                                                    MonoTime now) const {
   std::vector<std::string> ordered;
   const auto add = [this, &ordered](const std::string& address) {
     if (address.empty()) return;
-    if (direct_ && std::count(bootstrap_.begin(), bootstrap_.end(), address) == 0) return;
+    if (direct_ && !IsGiven(address)) return;
     if (std::find(ordered.begin(), ordered.end(), address) != ordered.end()) return;
     ordered.push_back(address);
   };

@@ -51,6 +51,12 @@ class MetadataCache {
   // have a new one. DescribeCluster then tells the address.
   bool LacksLeaderAddress(const PartitionName& partition) const;
 
+  // True from the first NoteNode on.
+  bool knows_nodes() const { return !nodes_.empty(); }
+
+  // True for an address of the bootstrap list.
+  bool IsGiven(const std::string& address) const;
+
   // All known addresses, each once, the best first: the leader of `partition` if one is given, the
   // address that answered last, the bootstrap list, the other nodes. Addresses that were
   // unreachable come last, beginning with the one that failed longest ago. Never empty.

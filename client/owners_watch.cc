@@ -1,7 +1,7 @@
 #include "client/owners_watch.h"
 
-#include <grpcpp/generic/generic_stub.h>
-
+#include <algorithm>
+#include <chrono>
 #include <optional>
 #include <utility>
 
@@ -19,30 +19,47 @@ namespace quorum::client {
 struct OwnersWatch::Core {
   using Flow = DuplexFlow<v1::WatchOwnersRequest, v1::WatchOwnersResponse>;
 
+  static constexpr Duration kHoldMax = std::chrono::seconds(5);
+
   explicit Core(ClientCore& client_core) : client(client_core) {}
 
   void Start(std::function<void(const RetryNotice&)> on_retry) {
-    Flow::Steps steps;
-    // On the wire, a stream of responses is a stream in both directions with a single request.
-    steps.prepare = [](NodeStubs& node, grpc::ClientContext* context,
-                       grpc::CompletionQueue* queue) {
-      return grpc::TemplatedGenericStub<v1::WatchOwnersRequest, v1::WatchOwnersResponse>(
-                 node.channel)
-          .PrepareCall(context, "/quorum.v1.LeadService/WatchOwners", queue);
+    Flow::Steps steps = Flow::StepsOfOneRequest("/quorum.v1.LeadService/WatchOwners");
+    steps.on_open = [this] {
+      reconnected = shown.has_value();
+      flow->Write(request);
     };
-    steps.on_open = [this] { flow->Write(request); };
     steps.on_message = [this](v1::WatchOwnersResponse& message) {
       flow->Settle();
-      if (message.owners().has_topic_id()) request.set_topic_id(message.owners().topic_id());
-      std::string bytes = message.owners().SerializeAsString();
-      if (bytes == last_bytes) return;
-      last_bytes = std::move(bytes);
-      Give(std::move(*message.mutable_owners()));
+      Take(std::move(*message.mutable_owners()));
     };
-    steps.on_finish = [this](const Error* error) { Give(*error); };
+    steps.on_finish = [this](const Error* error) {
+      client.loop.CancelTimer(hold);
+      Give(*error);
+    };
     flow = std::make_shared<Flow>(client, PartitionName{request.topic(), 0},
                                   CallOptions{kTimeMax, std::move(on_retry)}, std::move(steps));
     flow->Start();
+  }
+
+  // A new coordinator knows only the members that have joined it. A router would drop the routes to
+  // all others, so such states are held back for a while.
+  void Take(v1::Owners owners) {
+    if (owners.has_topic_id()) request.set_topic_id(owners.topic_id());
+    const bool lacks_owners =
+        reconnected && !std::includes(shown->unowned().begin(), shown->unowned().end(),
+                                      owners.unowned().begin(), owners.unowned().end());
+    const bool was_holding = std::exchange(held, std::move(owners)).has_value();
+    if (!lacks_owners) return Show();
+    if (!was_holding) hold = client.loop.RunAfter(kHoldMax, [this] { Show(); });
+  }
+
+  void Show() {
+    client.loop.CancelTimer(hold);
+    reconnected = false;
+    const bool same = shown.has_value() && shown->SerializeAsString() == held->SerializeAsString();
+    shown = std::exchange(held, std::nullopt);
+    if (!same) Give(*shown);
   }
 
   void Give(Result<v1::Owners> result) {
@@ -52,10 +69,13 @@ struct OwnersWatch::Core {
   }
 
   ClientCore& client;
-  // These three belong to the loop's thread.
+  // These belong to the loop's thread.
   v1::WatchOwnersRequest request;
   std::shared_ptr<Flow> flow;
-  std::string last_bytes;
+  std::optional<v1::Owners> shown, held;
+  // No state of the current stream was shown yet, but one of an earlier stream.
+  bool reconnected = false;
+  EventLoop::TimerId hold;
 
   Mutex mutex;
   CondVar changed;
@@ -76,6 +96,7 @@ OwnersWatch::~OwnersWatch() {
   Waiter<bool> stopped;
   const bool posted = core_->client.loop.Post([&stopped, core = core_] {
     core->flow->Stop();
+    core->client.loop.CancelTimer(core->hold);
     stopped.Give(true);
   });
   if (posted) stopped.Take();

@@ -30,6 +30,8 @@ class OwnersWatch {
 
   // Returns the newest state, as soon as it differs from the last one. Waits without a limit, also
   // while no node answers. Errors: the lasting ones of WatchOwners in lead.proto; they are final.
+  // After a change of the coordinator, the members get up to 5 s to return before their partitions
+  // are shown without an owner.
   Result<v1::Owners> Next();
 
  private:

@@ -56,6 +56,12 @@ std::shared_ptr<ClientCore> MakeCore(ClientOptions options) {
 
 }  // namespace
 
+void ClientCore::LeaveSilent(const std::string& address) {
+  // A copy, because a flow may end, and its callback may start others.
+  const auto running = flows;
+  for (const std::shared_ptr<CallFlow>& flow : running) flow->LeaveSilent(address);
+}
+
 QuorumClient::QuorumClient(ClientOptions options) : core_(MakeCore(std::move(options))) {
   const std::vector<std::string>& bootstrap = core_->options.bootstrap;
   if (std::any_of(bootstrap.begin(), bootstrap.end(), NamesHost)) {

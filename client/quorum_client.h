@@ -11,6 +11,8 @@
 // All of them share these properties:
 //   * There is one thread, and one channel per node, for any number of calls and streams.
 //   * The client finds a live node, prefers the partition's leader, and follows leader hints.
+//   * The client stays in the cluster that answers first, and leaves a node that has fallen silent
+//     (docs/client-contract.md, "Choosing a node").
 //   * A call is repeated until its deadline if a repetition is safe (retry_policy.h). The pauses
 //     are random and grow.
 //   * A write is sent only over an established connection, so a dead node costs only time: "no node

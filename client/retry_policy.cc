@@ -17,18 +17,21 @@ bool IsTransient(CallKind kind, v1::ErrorReason reason) {
     case v1::ERROR_REASON_STORAGE_FULL:
     case v1::ERROR_REASON_SHUTTING_DOWN:
     case v1::ERROR_REASON_CREDENTIAL_EXPIRED:
+    case v1::ERROR_REASON_REPLICA_BEHIND:
+    case v1::ERROR_REASON_STORAGE_FAILED:
+    case v1::ERROR_REASON_WRONG_PORT:
+    case v1::ERROR_REASON_MEMBER_EXPIRED:
+    // A node of 0.2.0 passes this on when it has forwarded the call to a stranger.
+    case v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID:
       return true;
+    case v1::ERROR_REASON_COMMIT_UNKNOWN:
     case v1::ERROR_REASON_REQUEST_TIMED_OUT:
-      // The time of one attempt was over before the append reached the log, so it may be sent
-      // again. A change may have been made.
-      return kind == CallKind::kIdempotent;
+    case v1::ERROR_REASON_INTERNAL:
+      // The call may have been executed.
+      return kind != CallKind::kChange;
     case v1::ERROR_REASON_PARTITION_CREATING:
       // A new partition is created within moments, and nothing was changed.
       return kind == CallKind::kChange;
-    case v1::ERROR_REASON_REPLICA_BEHIND:
-    case v1::ERROR_REASON_STORAGE_FAILED:
-      // This node cannot read the partition; another one can.
-      return kind == CallKind::kRead;
     default:
       // Protobuf enums are open: a newer server may send a reason that this client does not know.
       // The caller has to judge it.
@@ -36,14 +39,11 @@ bool IsTransient(CallKind kind, v1::ErrorReason reason) {
   }
 }
 
+// An HTTP/2 proxy resets a stream with INTERNAL, or ends it without a status, which is UNKNOWN.
 bool IsLostConnection(google::rpc::Code code) {
   return code == google::rpc::UNAVAILABLE || code == google::rpc::DEADLINE_EXCEEDED ||
-         code == google::rpc::CANCELLED;
-}
-
-// True if the server does not know whether the append got into the log.
-bool IsUnknownOutcome(v1::ErrorReason reason) {
-  return reason == v1::ERROR_REASON_COMMIT_UNKNOWN || reason == v1::ERROR_REASON_INTERNAL;
+         code == google::rpc::CANCELLED || code == google::rpc::INTERNAL ||
+         code == google::rpc::UNKNOWN;
 }
 
 bool PointsAtLeader(const Error& error) {
@@ -59,10 +59,8 @@ bool RetryPolicy::MayRepeat(CallKind kind, const Error& error) {
     case Error::Origin::kNotSent:
       return true;
     case Error::Origin::kTransport:
-      return (kind == CallKind::kRead || kind == CallKind::kIdempotent) &&
-             IsLostConnection(error.code);
+      return kind != CallKind::kChange && IsLostConnection(error.code);
     case Error::Origin::kServer:
-      if (kind == CallKind::kIdempotent && IsUnknownOutcome(error.reason)) return true;
       return IsTransient(kind, error.reason);
   }
   return false;

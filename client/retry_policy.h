@@ -7,7 +7,8 @@
 //   kChange      an administrative change. Repeated only if certainly nothing was changed.
 //   kIdempotent  an append with a producer id and a sequence number, which the log takes only once,
 //                or the request for a producer id. Repeated also after unknown outcomes.
-// In each kind, only errors are retried that may disappear later or at another node.
+// In each kind, only errors are retried that may disappear later or at another node
+// (docs/client-contract.md, "Retries").
 //
 // Thread: a plain value of one call.
 

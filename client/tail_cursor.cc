@@ -119,6 +119,22 @@ bool TailCursor::StepBack() {
   return true;
 }
 
+std::optional<Error> TailCursor::AfterEnd(Error status) {
+  if (status.code == google::rpc::OK) {
+    StreamEnded();
+    if (done_) return std::nullopt;
+    return ClientError(google::rpc::UNAVAILABLE, "the stream ended too early");
+  }
+  if (status.reason != v1::ERROR_REASON_RECORDS_LOST || !StepBack()) return status;
+  return ClientError(google::rpc::UNAVAILABLE,
+                     "a recovery has given up records; checking whether any was delivered");
+}
+
+TailEvent TailCursor::LastEvent(const Error* error) const {
+  if (error == nullptr) return TailEnd{next_, topic_id_, last_epoch()};
+  return TailFailure{*error, next_, topic_id_, last_epoch()};
+}
+
 void TailCursor::NoteReplayEnd(Offset end) {
   if (!replay_end_.has_value()) replay_end_ = end;
 }
@@ -133,7 +149,13 @@ std::optional<TailReplayed> TailCursor::TakeReplayed() {
 std::optional<TailEvent> TailCursor::AcceptRecords(v1::TailResponse::Records message) {
   NoteHighWatermark(ValidOffset(message.has_high_watermark(), message.high_watermark()));
   TailRecords event;
-  for (v1::RecordBatch& batch : *message.mutable_batches()) TakeBatch(&batch, &event);
+  for (v1::RecordBatch& batch : *message.mutable_batches()) {
+    // Only a part of a batch lacks the checksum, and a part that goes on ends its message.
+    if (batch.has_crc() || !event.records.empty())
+      event.batch_starts.push_back(event.records.size());
+    TakeBatch(&batch, &event);
+    event.cut = !batch.has_crc();
+  }
   // If the tail has reached its end, the server's position may lie after records that were dropped
   // here.
   const auto next = ValidOffset(message.has_next_offset(), message.next_offset());
@@ -143,6 +165,8 @@ std::optional<TailEvent> TailCursor::AcceptRecords(v1::TailResponse::Records mes
   event.topic_id = topic_id_;
   event.in_snapshot = snapshot_end_.has_value();
   event.last_epoch = last_epoch();
+  event.cut = event.cut && !event.in_snapshot && *next_ == event.records.back().offset + 1 &&
+              next_->value() < message.high_watermark();
   return event;
 }
 

@@ -54,11 +54,18 @@ class TailCursor {
   // record.
   bool StepBack();
 
+  // Applies the two functions above to the status of a stream, which may be OK. Returns nothing if
+  // the tail is complete, and otherwise the error by which RetryPolicy decides on the next stream.
+  std::optional<Error> AfterEnd(Error status);
+
   // Sets the end of the replay: the high watermark when the tail began. Only the first call counts.
   void NoteReplayEnd(Offset end);
 
   // Returns a value once, as soon as everything below the end of the replay was delivered.
   std::optional<TailReplayed> TakeReplayed();
+
+  // A TailFailure at the present position, or a TailEnd if `error` is null.
+  TailEvent LastEvent(const Error* error) const;
 
   // True when everything asked for was delivered.
   bool done() const { return done_; }

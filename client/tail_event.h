@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -39,6 +40,10 @@ struct TailRecords {
   bool in_snapshot = false;
   // Store it with the offset, for TailSpec::last_epoch. Empty if no server has told it.
   std::optional<Epoch> last_epoch = {};
+  // The indexes of the records that certainly begin a batch. A batch is committed as a whole.
+  std::vector<size_t> batch_starts = {};
+  // True: the last batch exceeds one message, and may go on in the next event.
+  bool cut = false;
 };
 
 // The progress of the log and of the reader.

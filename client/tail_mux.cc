@@ -6,7 +6,8 @@ namespace quorum::client {
 namespace {
 
 constexpr int64_t kMuxHeartbeatSeconds = 2;
-constexpr Duration kMuxSilenceMax = std::chrono::seconds(3 * kMuxHeartbeatSeconds);
+constexpr Duration kMuxHeartbeat = std::chrono::seconds(kMuxHeartbeatSeconds);
+constexpr Duration kMuxSilenceMax = 3 * kMuxHeartbeat;
 // Slower than for a call, because thousands of tails may fail together at a node that is too busy.
 constexpr RetrySettings kMuxRetry{std::chrono::milliseconds(200), std::chrono::seconds(3), 0};
 // A partition without a leader is stalled at every node, and must not keep the others from reading.
@@ -29,7 +30,10 @@ void TailMux::Add(const TailPointer& tail) {
 }
 
 void TailMux::Remove(const TailPointer& tail) {
-  if (std::exchange(tail->ended, true)) return;
+  if (!std::exchange(tail->ended, true)) Suspend(tail);
+}
+
+void TailMux::Suspend(const TailPointer& tail) {
   TakeOffStream(tail.get());
   NoteRoom(tail);
   due_.erase(tail);
@@ -41,6 +45,10 @@ void TailMux::AwaitOffset(const TailPointer& tail, Offset min_offset) {
   tail->min_offset = min_offset;
   TakeOffStream(tail.get());
   Add(tail);
+}
+
+void TailMux::ProbeNode() {
+  if (flow_ != nullptr) flow_->ProbeNode();
 }
 
 void TailMux::Stop() {
@@ -116,7 +124,7 @@ void TailMux::OnOpen() {
 
 void TailMux::OnMessage(v1::TailManyResponse& message) {
   flow_->Settle();
-  flow_->ExpectWithin(kMuxSilenceMax);
+  flow_->ExpectWithin(kMuxSilenceMax, kMuxHeartbeat);
   for (v1::TailManyResponse::Entry& entry : *message.mutable_entries()) {
     const auto found = by_id_.find(entry.id());
     if (found == by_id_.end()) continue;
@@ -157,16 +165,13 @@ void TailMux::OnResponse(const TailPointer& tail, v1::TailResponse response) {
 void TailMux::NoteRoom(const TailPointer& tail) {
   if (full_.erase(tail) == 0 || !full_.empty() || flow_ == nullptr) return;
   flow_->SetPaused(false);
-  flow_->ExpectWithin(kMuxSilenceMax);
+  flow_->ExpectWithin(kMuxSilenceMax, kMuxHeartbeat);
 }
 
 void TailMux::OnTailEnd(const TailPointer& tail, const google::rpc::Status& status) {
-  if (status.code() == google::rpc::OK) tail->cursor.StreamEnded();
-  if (tail->cursor.done()) return Conclude(tail, nullptr);
-  const Error error = status.code() == google::rpc::OK
-                          ? ClientError(google::rpc::UNAVAILABLE, "the tail ended too early")
-                          : ErrorFromStatus(status);
-  if (error.reason == v1::ERROR_REASON_RECORDS_LOST && tail->cursor.StepBack()) return Add(tail);
+  const std::optional<Error> failure = tail->cursor.AfterEnd(ErrorFromStatus(status));
+  if (!failure.has_value()) return Conclude(tail, nullptr);
+  const Error& error = *failure;
   const MonoTime now = core_.loop.Now();
   if (!tail->retry.has_value()) {
     tail->retry.emplace(CallKind::kRead, kMuxRetry, core_.prng.Fork("tail"));
@@ -185,12 +190,7 @@ void TailMux::OnTailEnd(const TailPointer& tail, const google::rpc::Status& stat
 void TailMux::Conclude(const TailPointer& tail, const Error* error) {
   if (tail->ended) return;
   Remove(tail);
-  const TailCursor& cursor = tail->cursor;
-  if (error == nullptr) {
-    tail->Give(TailEnd{cursor.next_offset(), cursor.topic_id(), cursor.last_epoch()});
-  } else {
-    tail->Give(TailFailure{*error, cursor.next_offset(), cursor.topic_id(), cursor.last_epoch()});
-  }
+  tail->Give(tail->cursor.LastEvent(error));
 }
 
 }  // namespace quorum::client

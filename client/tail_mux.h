@@ -66,6 +66,10 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   void Add(const TailPointer& tail);
   // Does nothing if the tail is over.
   void Remove(const TailPointer& tail);
+  // Reads the tail no further, until Add continues it. Only for a tail that is being served.
+  void Suspend(const TailPointer& tail);
+  // A caller waits for a tail; see CallFlow::ProbeNode.
+  void ProbeNode();
   // Adds the tail, or opens it again at its position, with this TailSpec::min_offset. So it tells
   // when it has passed that offset, even if only records of the system lie on the way.
   void AwaitOffset(const TailPointer& tail, Offset min_offset);

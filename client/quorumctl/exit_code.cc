@@ -19,6 +19,12 @@ ExitCode ExitCodeOf(CallKind kind, const Error& error) {
       return error.code == google::rpc::NOT_FOUND ? ExitCode::kNotFound : ExitCode::kRefused;
     case CallKind::kRead:
       if (ours && error.code == google::rpc::NOT_FOUND) return ExitCode::kNotFound;
+      // These are retried, but if they last, the cause is a fault and not a missing node.
+      if (error.code == google::rpc::INTERNAL || error.code == google::rpc::UNKNOWN ||
+          error.reason == v1::ERROR_REASON_REQUEST_TIMED_OUT ||
+          error.reason == v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID) {
+        return ExitCode::kFailed;
+      }
       return RetryPolicy::MayRepeat(kind, error) ? ExitCode::kUnreachable : ExitCode::kFailed;
   }
   return ExitCode::kFailed;

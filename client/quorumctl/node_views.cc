@@ -4,6 +4,7 @@
 #include <chrono>
 #include <iterator>
 #include <map>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -25,10 +26,13 @@ using NodeClients = std::map<int32_t, QuorumClient>;
 // Only the controller knows which nodes live. Without it, all count.
 NodeClients ClientsOfLiveNodes(const ClusterDescription& cluster, const Session& session) {
   NodeClients clients;
+  const auto own_cluster = std::make_shared<const ClusterDescription>(cluster);
   for (const ClusterDescription::Node& node : cluster.nodes()) {
     const std::string address = AddressOf(node, /*peer=*/false);
     if (address.empty() || (node.has_live() && !node.live())) continue;
-    clients.try_emplace(node.node_id(), session.OptionsFor(address));
+    ClientOptions options = session.OptionsFor(address);
+    options.cluster = own_cluster;
+    clients.try_emplace(node.node_id(), std::move(options));
   }
   return clients;
 }

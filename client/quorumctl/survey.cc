@@ -69,10 +69,17 @@ void AskForReport(const QuorumClient& client, const std::string& address,
 void RefuseStranger(const std::string& cluster_id, SurveyedNode* node) {
   if (!node->report.has_value()) return;
   const v1::DescribeNodeResponse& report = *node->report;
-  if (report.node_id() == node->entry.node_id() && report.cluster_id() == cluster_id) return;
-  node->error = ClientError(google::rpc::FAILED_PRECONDITION,
-                            absl::StrCat("node ", report.node_id(), " of the cluster ",
-                                         report.cluster_id(), " answers there"));
+  // Another cluster may have the same ids. A node with a new disk has another directory too, but is
+  // not ready before the catalog names that.
+  const bool is_twin =
+      report.directory_id() != node->entry.directory_id() && report.not_ready_reasons().empty();
+  if (report.node_id() == node->entry.node_id() && report.cluster_id() == cluster_id && !is_twin) {
+    return;
+  }
+  node->error = ClientError(
+      google::rpc::FAILED_PRECONDITION,
+      absl::StrCat("node ", report.node_id(), is_twin ? " of another cluster " : " of the cluster ",
+                   report.cluster_id(), " answers there"));
   node->report.reset();
 }
 
@@ -168,7 +175,13 @@ std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
   }
   for (auto& [address, call] : calls) AskForReport(ClientOf(address), address, options, &call);
   std::map<std::string, SurveyedNode> answers;
-  for (auto& [address, call] : calls) answers[address] = call.Take();
+  for (auto& [address, call] : calls) {
+    const std::optional<Error>& error = (answers[address] = call.Take()).error;
+    // The cluster that this client has met first may have been the wrong one.
+    if (error.has_value() && error->reason == v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID) {
+      node_clients_.erase(address);
+    }
+  }
   for (SurveyedNode& node : nodes) {
     if (node.address.empty()) continue;
     SurveyedNode answer = answers[node.address];

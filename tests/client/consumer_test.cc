@@ -311,10 +311,7 @@ TEST(ConsumerTest, StalledNode_IsLeftForOneThatItNames) {
   const auto client = ClientOf({stalled.address()});
   const auto consumer = Reading(*client, SpecFrom(Offset(0)), options);
   EXPECT_FALSE(consumer->Next(seconds(2)).has_value()) << "a stall outlasts the time-out";
-  v1::DescribeClusterResponse cluster;
-  cluster.add_nodes()->set_node_id(2);
-  cluster.mutable_nodes(0)->add_endpoints()->set_address(current.address());
-  SetAnswer(stalled.describe_cluster, cluster);
+  SetAnswer(stalled.probe, ClusterOf({stalled.address(), current.address()}));
   EXPECT_THAT(Hear(*consumer, 2).offsets, ElementsAre(0, 1));
 }
 

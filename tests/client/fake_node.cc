@@ -125,14 +125,32 @@ class FakeNode::Admin : public v1::AdminService::Service {
   grpc::Status DescribeCluster(grpc::ServerContext* context,
                                const v1::DescribeClusterRequest* request,
                                v1::DescribeClusterResponse* response) override {
-    return node_.describe_cluster.Run(context, *request, response);
+    auto& script = request->no_forward() ? node_.probe : node_.describe_cluster;
+    return script.Run(context, *request, response);
   }
 
  private:
   FakeNode& node_;
 };
 
-FakeNode::FakeNode() : log_(std::make_unique<Log>(*this)), admin_(std::make_unique<Admin>(*this)) {
+class FakeNode::Lead : public v1::LeadService::Service {
+ public:
+  explicit Lead(FakeNode& node) : node_(node) {}
+
+  grpc::Status WatchOwners(grpc::ServerContext* context, const v1::WatchOwnersRequest* request,
+                           grpc::ServerWriter<v1::WatchOwnersResponse>* writer) override {
+    return node_.watch_owners.Run(context, *request, writer);
+  }
+
+ private:
+  FakeNode& node_;
+};
+
+FakeNode::FakeNode()
+    : log_(std::make_unique<Log>(*this)),
+      admin_(std::make_unique<Admin>(*this)),
+      lead_(std::make_unique<Lead>(*this)) {
+  SetAnswer(probe, ClusterOf());
   init_producer.Always(
       [id = std::make_shared<std::atomic<int64_t>>(100)](
           grpc::ServerContext*, const v1::InitProducerRequest&, v1::InitProducerResponse* answer) {
@@ -147,6 +165,7 @@ FakeNode::FakeNode() : log_(std::make_unique<Log>(*this)), admin_(std::make_uniq
   builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port);
   builder.RegisterService(log_.get());
   builder.RegisterService(admin_.get());
+  builder.RegisterService(lead_.get());
   server_ = builder.BuildAndStart();
   CHECK(server_ != nullptr) << "no port for the fake node";
   address_ = absl::StrCat("127.0.0.1:", port);
@@ -189,6 +208,19 @@ grpc::Status ToStatus(const FakeError& error) {
 FakeError AsRefused(FakeError error) {
   error.metadata["outcome"] = "refused";
   return error;
+}
+
+v1::DescribeClusterResponse ClusterOf(const std::vector<std::string>& addresses,
+                                      uint32_t founding_number) {
+  v1::DescribeClusterResponse cluster;
+  cluster.set_cluster_id("fake");
+  cluster.set_founding_number(founding_number);
+  for (const std::string& address : addresses) {
+    v1::DescribeClusterResponse::Node* node = cluster.add_nodes();
+    node->set_node_id(cluster.nodes_size());
+    node->add_endpoints()->set_address(address);
+  }
+  return cluster;
 }
 
 grpc::Status HangUntilCancelled(grpc::ServerContext* context) {

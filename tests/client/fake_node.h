@@ -1,6 +1,7 @@
-// FakeNode: a gRPC server on 127.0.0.1 whose answers a test scripts. It serves LogService and
-// AdminService. A call without a script gets UNIMPLEMENTED, without our ErrorInfo. InitProducer
-// needs no script: it gives each caller a new id.
+// FakeNode: a gRPC server on 127.0.0.1 whose answers a test scripts. It serves LogService,
+// AdminService and WatchOwners. A call without a script gets UNIMPLEMENTED, without our ErrorInfo.
+// InitProducer needs no script: it gives each caller a new id. Neither do probes: all nodes show
+// one cluster.
 //
 // Thread: scripts are set from the test's thread and run on gRPC's.
 
@@ -21,6 +22,7 @@
 #include "google/rpc/code.pb.h"
 #include "google/rpc/status.pb.h"
 #include "quorum/v1/admin.grpc.pb.h"
+#include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/mutex.h"
 
@@ -102,6 +104,7 @@ class FakeNode {
   std::atomic<bool> has_streams{false};
   Script<v1::InitProducerRequest, v1::InitProducerResponse*> init_producer;
   Script<v1::TailRequest, TailWriter> tail;
+  Script<v1::WatchOwnersRequest, grpc::ServerWriter<v1::WatchOwnersResponse>*> watch_owners;
   Script<v1::ReadRequest, v1::ReadResponse*> read;
   // Gets the first message of each upload.
   Script<v1::UploadSnapshotRequest, v1::UploadSnapshotResponse*> upload;
@@ -113,6 +116,8 @@ class FakeNode {
   Script<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse*> describe_quorum;
   Script<v1::ElectLeaderRequest, v1::ElectLeaderResponse*> elect_leader;
   Script<v1::DescribeClusterRequest, v1::DescribeClusterResponse*> describe_cluster;
+  // Gets the calls of DescribeCluster that have `no_forward`.
+  Script<v1::DescribeClusterRequest, v1::DescribeClusterResponse*> probe;
   Script<v1::AlterTopicRequest, v1::AlterTopicResponse*> alter_topic;
   Script<v1::AlterQuorumRequest, v1::AlterQuorumResponse*> alter_quorum;
   Script<v1::AddVoterRequest, v1::AddVoterResponse*> add_voter;
@@ -126,9 +131,11 @@ class FakeNode {
  private:
   class Log;
   class Admin;
+  class Lead;
 
   const std::unique_ptr<Log> log_;
   const std::unique_ptr<Admin> admin_;
+  const std::unique_ptr<Lead> lead_;
   std::unique_ptr<grpc::Server> server_;
   std::string address_;
 };
@@ -166,6 +173,10 @@ void SetAnswer(Script<Request, Answer>& script, const Message& message) {
     return grpc::Status::OK;
   });
 }
+
+// The answer to a probe, with the addresses of the nodes 1, 2, and so on.
+v1::DescribeClusterResponse ClusterOf(const std::vector<std::string>& addresses = {},
+                                      uint32_t founding_number = 7);
 
 // Waits until the client, the deadline or Kill cancels the call.
 grpc::Status HangUntilCancelled(grpc::ServerContext* context);

@@ -141,16 +141,11 @@ TEST(AppendTest, LeaderKnownByIdOnly_IsLookedUp) {
   FakeNode leader;
   first.append.Always(CommitAt(1, 2, 3));
   leader.append.Always(CommitAt(2, 2, 3));
-  const std::string address = leader.address();
-  first.describe_cluster.Always([address](grpc::ServerContext*, const v1::DescribeClusterRequest&,
-                                          v1::DescribeClusterResponse* answer) {
-    auto* node = answer->add_nodes();
-    node->set_node_id(2);
-    auto* endpoint = node->add_endpoints();
-    endpoint->set_listener("client");
-    endpoint->set_address(address);
+  first.probe.Then([](auto*, const auto&, auto* answer) {
+    *answer = ClusterOf();
     return grpc::Status::OK;
   });
+  SetAnswer(first.probe, ClusterOf({first.address(), leader.address()}));
   const auto client = ClientOf({first.address()});
   // The client looks up the address while it appends, so some appends may still go to the first
   // node.
@@ -158,7 +153,6 @@ TEST(AppendTest, LeaderKnownByIdOnly_IsLookedUp) {
     ASSERT_TRUE(std::holds_alternative<Committed>(client->Append()));
   }
   EXPECT_FALSE(leader.append.requests().empty());
-  EXPECT_EQ(first.describe_cluster.requests().size(), 1u);
 }
 
 TEST(AppendTest, NameThatLeadsNowhereLater_ClientKnowsTheOtherNodes) {
@@ -166,21 +160,16 @@ TEST(AppendTest, NameThatLeadsNowhereLater_ClientKnowsTheOtherNodes) {
   FakeNode other;
   first.append.Always(CommitAt(1, 1, 3));
   other.append.Always(CommitAt(2, 2, 4));
-  v1::DescribeClusterResponse cluster;
-  cluster.add_nodes()->set_node_id(1);
-  cluster.mutable_nodes(0)->add_endpoints()->set_address(first.address());
-  // The client's own look-up of the leader comes before the other node has its address.
-  first.describe_cluster.Then([cluster](auto*, const auto&, auto* answer) {
-    *answer = cluster;
+  // The check of the connection comes before the other node has its address.
+  first.probe.Then([&first](auto*, const auto&, auto* answer) {
+    *answer = ClusterOf({first.address()});
     return grpc::Status::OK;
   });
-  cluster.add_nodes()->set_node_id(2);
-  cluster.mutable_nodes(1)->add_endpoints()->set_address(other.address());
-  SetAnswer(first.describe_cluster, cluster);
+  SetAnswer(first.probe, ClusterOf({first.address(), other.address()}));
   const auto client = ClientOf({"localhost" + first.address().substr(first.address().find(':'))});
   ASSERT_TRUE(std::holds_alternative<Committed>(client->Append()));
   // The third question shows that the second one was answered.
-  ASSERT_TRUE(first.describe_cluster.Await(3));
+  ASSERT_TRUE(first.probe.Await(3));
   first.Kill();
   EXPECT_TRUE(std::holds_alternative<Committed>(client->Append()));
 }

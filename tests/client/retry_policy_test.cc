@@ -37,27 +37,32 @@ std::set<v1::ErrorReason> RepeatedReasons(CallKind kind) {
 }
 
 TEST(RetryPolicyTest, EachKind_IsRepeatedForItsReasons) {
-  const std::set<v1::ErrorReason> transient = {
-      v1::ERROR_REASON_NOT_LEADER,    v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-      v1::ERROR_REASON_THROTTLED,     v1::ERROR_REASON_STORAGE_FULL,
-      v1::ERROR_REASON_SHUTTING_DOWN, v1::ERROR_REASON_CREDENTIAL_EXPIRED};
-  auto for_changes = transient;
-  for_changes.insert(for_changes.end(), v1::ERROR_REASON_PARTITION_CREATING);
-  EXPECT_EQ(RepeatedReasons(CallKind::kChange), for_changes);
-  std::set<v1::ErrorReason> read = transient;
-  read.insert({v1::ERROR_REASON_STORAGE_FAILED, v1::ERROR_REASON_REPLICA_BEHIND});
-  EXPECT_EQ(RepeatedReasons(CallKind::kRead), read);
-  std::set<v1::ErrorReason> idempotent = transient;
-  idempotent.insert({v1::ERROR_REASON_COMMIT_UNKNOWN, v1::ERROR_REASON_INTERNAL,
-                     v1::ERROR_REASON_REQUEST_TIMED_OUT});
-  EXPECT_EQ(RepeatedReasons(CallKind::kIdempotent), idempotent);
+  std::set<v1::ErrorReason> changes = {v1::ERROR_REASON_NOT_LEADER,
+                                       v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                                       v1::ERROR_REASON_THROTTLED,
+                                       v1::ERROR_REASON_STORAGE_FULL,
+                                       v1::ERROR_REASON_SHUTTING_DOWN,
+                                       v1::ERROR_REASON_CREDENTIAL_EXPIRED,
+                                       v1::ERROR_REASON_STORAGE_FAILED,
+                                       v1::ERROR_REASON_REPLICA_BEHIND,
+                                       v1::ERROR_REASON_WRONG_PORT,
+                                       v1::ERROR_REASON_MEMBER_EXPIRED,
+                                       v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID};
+  std::set<v1::ErrorReason> others = changes;
+  changes.insert(changes.end(), v1::ERROR_REASON_PARTITION_CREATING);
+  EXPECT_EQ(RepeatedReasons(CallKind::kChange), changes);
+  others.insert({v1::ERROR_REASON_COMMIT_UNKNOWN, v1::ERROR_REASON_INTERNAL,
+                 v1::ERROR_REASON_REQUEST_TIMED_OUT});
+  EXPECT_EQ(RepeatedReasons(CallKind::kRead), others);
+  EXPECT_EQ(RepeatedReasons(CallKind::kIdempotent), others);
 }
 
 TEST(RetryPolicyTest, LostConnections_AreRepeatedForAllButChanges) {
   for (int code = 1; code <= 16; ++code) {
     const auto gone = static_cast<google::rpc::Code>(code);
     const bool lost = gone == google::rpc::UNAVAILABLE || gone == google::rpc::DEADLINE_EXCEEDED ||
-                      gone == google::rpc::CANCELLED;
+                      gone == google::rpc::CANCELLED || gone == google::rpc::INTERNAL ||
+                      gone == google::rpc::UNKNOWN;
     EXPECT_FALSE(RetryPolicy::MayRepeat(CallKind::kChange, TransportError(gone))) << code;
     EXPECT_EQ(RetryPolicy::MayRepeat(CallKind::kRead, TransportError(gone)), lost) << code;
     EXPECT_EQ(RetryPolicy::MayRepeat(CallKind::kIdempotent, TransportError(gone)), lost) << code;
