@@ -10,8 +10,8 @@
 //
 // Guarantees:
 //   1. state() is always the result of all records below its `next_offset`. That falls only if a
-//      recovery gives up records that changed no row. A snapshot is loaded aside, and replaces the
-//      rows in one step.
+//      recovery gives up records that changed no row. The records of one append appear together. A
+//      snapshot is loaded aside, and replaces the rows in one step.
 //   2. `on_change` tells every difference. After a snapshot that includes the keys that vanished,
 //      although their tombstones are gone.
 //   3. All rows belong to one topic id. After TOPIC_REPLACED, make a table without a saved state.
@@ -46,7 +46,8 @@ class QuorumClient;
 
 struct TableOptions {
   // Called after a key has got a new row, or with null after it was deleted. The function may read
-  // the table, but must not call Poll, WaitFor or Sync. May be empty.
+  // the table, which has the whole batch by then, but must not call Poll, WaitFor or Sync. May be
+  // empty.
   std::function<void(const std::string& key, const TableRow* row)> on_change = nullptr;
   // The table keeps only the keys for which this function returns true. Empty: all keys.
   std::function<bool(const std::string& key)> keeps = nullptr;

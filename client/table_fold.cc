@@ -1,5 +1,7 @@
 #include "client/table_fold.h"
 
+#include <set>
+#include <string_view>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
@@ -21,12 +23,17 @@ TableFold::TableFold(PartitionName partition, Options options, TableState saved)
   for (const auto& [key, row] : state().rows) shown_.bytes += BytesOf(key, row.value);
 }
 
-TailSpec TableFold::Rest() const {
-  TailSpec spec{partition_, state().next_offset};
-  spec.topic_id = state().topic_id;
-  spec.last_epoch = state().last_epoch;
-  spec.last_used = shown_.last_used;
+TailSpec RestOf(const PartitionName& partition, const TableState& state) {
+  TailSpec spec{partition, state.next_offset};
+  spec.topic_id = state.topic_id;
+  spec.last_epoch = state.last_epoch;
   spec.tell_replayed = false;
+  return spec;
+}
+
+TailSpec TableFold::Rest() const {
+  TailSpec spec = RestOf(partition_, state());
+  spec.last_used = shown_.last_used;
   return spec;
 }
 
@@ -35,6 +42,7 @@ Result<bool> TableFold::Handle(TailEvent& next) {
   if (!result.ok()) {
     in_snapshot_ = false;
     aside_.reset();
+    DropBatch();
   }
   return result;
 }
@@ -45,24 +53,38 @@ const TableRow* TableFold::Find(const std::string& key) const {
 }
 
 Result<bool> TableFold::Take(TailRecords& event) {
-  for (TailRecord& record : event.records) {
-    if (Apply(&record)) continue;
-    return ClientError(google::rpc::RESOURCE_EXHAUSTED,
-                       absl::StrCat("the table of ", partition_.ToString(), " needs more than ",
-                                    options_.bytes_max,
-                                    " bytes of memory; keep fewer keys, or allow more memory"));
+  auto start = event.batch_starts.begin();
+  for (size_t index = 0; index < event.records.size(); ++index) {
+    for (; start != event.batch_starts.end() && *start <= index; ++start) {
+      if (!ApplyBatch()) return FullError();
+    }
+    const v1::Record& record = event.records[index].record;
+    if (!record.has_key() || (options_.keeps && !options_.keeps(record.key()))) continue;
+    batch_bytes_ += BytesOf(record.key(), record.value());
+    batch_.push_back(std::move(event.records[index]));
   }
+  // Parts of several batches in a row look like one batch, so their memory has a limit too.
+  if (event.cut && batch_bytes_ <= options_.bytes_max) {
+    cut_at_ = event.next_offset;
+    return true;
+  }
+  if (!ApplyBatch()) return FullError();
   Reach(event.next_offset, event.last_epoch);
   return true;
 }
 
 Result<bool> TableFold::Take(const TailProgress& event) {
   shown_.state.topic_id = event.topic_id;
-  return event.next_offset.has_value() && Reach(*event.next_offset, event.last_epoch);
+  if (!event.next_offset.has_value()) return false;
+  if (event.next_offset == cut_at_ && event.next_offset != event.high_watermark) return false;
+  const bool was_cut = cut_at_.has_value();
+  if (!ApplyBatch()) return FullError();
+  return Reach(*event.next_offset, event.last_epoch) || was_cut;
 }
 
 Result<bool> TableFold::Take(const TailReset& event) {
   if (event.kind == v1::SNAPSHOT_KIND_UPLOADED) return Take(TailSnapshotPiece());
+  DropBatch();
   aside_ = Version();
   in_snapshot_ = event.snapshot;
   Reach(event.offset, event.last_epoch);
@@ -82,31 +104,71 @@ Result<bool> TableFold::Take(const TailSnapshotEnd& event) {
   return true;
 }
 
-bool TableFold::Apply(TailRecord* record) {
-  const std::string& key = record->record.key();
-  if (!record->record.has_key() || (options_.keeps && !options_.keeps(key))) return true;
+bool TableFold::ApplyBatch() {
   Version& version = loading() ? *aside_ : shown_;
-  auto& rows = version.state.rows;
-  const auto old = rows.find(key);
-  const bool tombstone = !record->record.has_value();
-  if (tombstone && old == rows.end()) return true;
+  if (!BatchFits(version)) return false;
+  std::vector<std::pair<std::string, std::optional<TableRow>>> changes;
+  for (TailRecord& record : batch_) {
+    if (!Apply(&record, &version) || loading()) continue;
+    shown_.state.next_offset = record.offset + 1;
+    shown_.state.last_epoch = record.leader_epoch;
+    shown_.last_used.reset();
+    if (!options_.on_change) continue;
+    const TableRow* row = Find(record.record.key());
+    changes.emplace_back(record.record.key(), row == nullptr ? std::nullopt : std::optional(*row));
+  }
+  DropBatch();
+  for (const auto& [key, row] : changes) {
+    // The callback may keep the pointer as long as one from Find, unless the row is replaced
+    // already.
+    const TableRow* shown = Find(key);
+    const bool replaced = row.has_value() && (shown == nullptr || shown->offset != row->offset);
+    options_.on_change(key, !row.has_value() ? nullptr : replaced ? &*row : shown);
+  }
+  return true;
+}
+
+bool TableFold::BatchFits(const Version& version) const {
+  if (batch_.empty() || version.bytes + batch_bytes_ <= options_.bytes_max) return true;
   size_t bytes = version.bytes;
-  if (old != rows.end()) bytes -= BytesOf(key, old->second.value);
-  if (!tombstone) bytes += BytesOf(key, record->record.value());
-  if (bytes > options_.bytes_max) return false;
-  version.bytes = bytes;
-  if (tombstone) {
-    rows.erase(old);
-  } else {
+  std::set<std::string_view> seen;
+  for (auto last = batch_.rbegin(); last != batch_.rend(); ++last) {
+    const v1::Record& record = last->record;
+    if (!seen.insert(record.key()).second) continue;
+    const auto old = version.state.rows.find(record.key());
+    if (old != version.state.rows.end()) bytes -= BytesOf(record.key(), old->second.value);
+    if (record.has_value()) bytes += BytesOf(record.key(), record.value());
+  }
+  return bytes <= options_.bytes_max;
+}
+
+bool TableFold::Apply(TailRecord* record, Version* version) {
+  const std::string& key = record->record.key();
+  auto& rows = version->state.rows;
+  const auto old = rows.find(key);
+  if (old != rows.end()) version->bytes -= BytesOf(key, old->second.value);
+  if (record->record.has_value()) {
+    version->bytes += BytesOf(key, record->record.value());
     rows.insert_or_assign(old, key,
                           TableRow{std::move(*record->record.mutable_value()), record->offset});
+    return true;
   }
-  if (loading()) return true;
-  shown_.state.next_offset = record->offset + 1;
-  shown_.state.last_epoch = record->leader_epoch;
-  shown_.last_used.reset();
-  if (options_.on_change) options_.on_change(key, Find(key));
+  if (old == rows.end()) return false;
+  rows.erase(old);
   return true;
+}
+
+void TableFold::DropBatch() {
+  batch_.clear();
+  batch_bytes_ = 0;
+  cut_at_.reset();
+}
+
+Error TableFold::FullError() const {
+  return ClientError(
+      google::rpc::RESOURCE_EXHAUSTED,
+      absl::StrCat("the table of ", partition_.ToString(), " needs more than ", options_.bytes_max,
+                   " bytes of memory; keep fewer keys, or allow more memory"));
 }
 
 bool TableFold::Reach(Offset offset, std::optional<Epoch> epoch) {

@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/error.h"
 #include "client/partition_name.h"
@@ -36,6 +37,9 @@ struct TableState {
   // The epoch that belongs to `next_offset`. Empty until a server has told it.
   std::optional<Epoch> last_epoch = {};
 };
+
+// The tail that continues a table at this state.
+TailSpec RestOf(const PartitionName& partition, const TableState& state);
 
 class TableFold {
  public:
@@ -76,8 +80,14 @@ class TableFold {
   Result<bool> Take(const TailFailure& event) { return event.error; }
   Result<bool> Take(const TailReplayed&) { return false; }
   Result<bool> Take(const TailEnd&) { return false; }
-  // Returns false if the record does not fit into `bytes_max`.
-  bool Apply(TailRecord* record);
+  // Applies `batch_`, and then tells its changes. Returns false, and changes no row, if the result
+  // does not fit into `bytes_max`.
+  bool ApplyBatch();
+  bool BatchFits(const Version& version) const;
+  // Returns false if the record changes nothing.
+  static bool Apply(TailRecord* record, Version* version);
+  Error FullError() const;
+  void DropBatch();
   // Notes that everything below `offset` is applied. Returns true if that is new.
   bool Reach(Offset offset, std::optional<Epoch> epoch);
   // Replaces the rows with those that were loaded aside, and tells the differences.
@@ -86,6 +96,11 @@ class TableFold {
   const PartitionName partition_;
   const Options options_;
   bool in_snapshot_ = false;
+  // The records of the current batch that the table keeps, and their memory.
+  std::vector<TailRecord> batch_;
+  size_t batch_bytes_ = 0;
+  // Set between the parts of a batch that exceeds one message: the end of the last part.
+  std::optional<Offset> cut_at_;
   Version shown_;
   std::optional<Version> aside_;
 };
