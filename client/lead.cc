@@ -15,7 +15,7 @@ ProducerOptions ProducerOptionsOf(const LeadOptions& lead) {
   ProducerOptions options;
   // The producer only adopts grants, so it never sends this name.
   options.name = "lead";
-  options.timeout = lead.timeout;
+  options.timeout = AppendTimeOf(lead);
   options.on_retry = lead.on_retry;
   return options;
 }
@@ -26,6 +26,13 @@ void Shard::AwaitEnd() {
   while (!AwaitEnd(kTimeMax)) {
   }
 }
+
+std::set<std::string> Shard::AwaitChanges(Duration time_max) {
+  AwaitEnd(time_max);
+  return {};
+}
+
+std::set<std::string> Shard::AwaitChanges() { return AwaitChanges(kTimeMax); }
 
 const TableRow* Shard::Find(const std::string& key) const {
   const auto found = table().rows.find(key);

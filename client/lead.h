@@ -18,16 +18,20 @@
 //   5. All shards are lost when 0.9 of the topic's `lead.timeout.ms` has passed since the member
 //      sent its last heartbeat that was answered. If `lead.grace.ms` equals that timeout, no two
 //      members own a partition at the same time, so the function may act outside of the log too.
+// docs/client-contract.md, "When a shard ends", lists what ends a shard, and what ends the member.
 //
 // Thread: any, except the client's. Each function runs on a thread of its own, and may call Leave.
 // Ownership: the client must outlive the member.
 
 #pragma once
 
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -85,18 +89,34 @@ class Shard {
   virtual MonoTime lease_end() const = 0;
 
   // The last value of each key: of the records that earlier owners have written, and of the appends
-  // of this shard. To see what other programs append from now on, start a Consumer at the table's
-  // `next_offset`, which does not move.
+  // of this shard. With LeadOptions::follow it gets the records of other producers too; otherwise
+  // its `next_offset` does not move. It changes only inside Append and AwaitChanges, so it needs no
+  // lock.
   virtual const TableState& table() const = 0;
-  // Null if the key has no value. Valid until the next append.
+  // Null if the key has no value. Valid until the table changes.
   const TableRow* Find(const std::string& key) const;
+
+  // Needs LeadOptions::follow. Applies the records that have arrived, and returns the keys that any
+  // producer has set or deleted since the last call, or since the function began. If there is none,
+  // it waits for one while the state is kOwned, at most for `time_max`.
+  virtual std::set<std::string> AwaitChanges(Duration time_max);
+  std::set<std::string> AwaitChanges();
 
   // Appends all records or none, at most once, and waits for the outcome. The shard is lost if the
   // outcome is unknown or the producer is fenced. The next owner's table then tells what happened.
+  // After a commit, the table shows the records, or the shard is lost.
   virtual AppendOutcome Append(std::vector<v1::Record> records) = 0;
   AppendOutcome Put(std::string key, std::string value);
   AppendOutcome Delete(std::string key);
+
+  // Reports that the function cannot go on, and must be followed by its return. The shard is lost,
+  // and the member ends with `error`, unless LeadOptions::restart_on_error is set. After the end of
+  // the shard the error is ignored, because that end has probably caused it.
+  virtual void Fail(Error /*error*/) {}
 };
+
+// The default of LeadOptions::timeout. The nanosecond tells it from a limit that a program has set.
+inline constexpr Duration kLeadTimeoutDefault = std::chrono::seconds(30) + Duration(1);
 
 struct LeadOptions {
   // The name of the group, and of its producer in each partition. At most 255 bytes.
@@ -109,14 +129,29 @@ struct LeadOptions {
 
   // False: the member reads nothing, and each table stays empty. It then needs no right to read.
   bool tables = true;
-  // Memory for the records of earlier owners in one table, in bytes.
+  // Memory for the rows that one table reads from the log, in bytes.
   size_t table_bytes_max = size_t{4} << 30;
 
-  // The limit for the first join, for one append, and for leaving. A member that has joined once
-  // tries to join again without a limit. Positive.
-  Duration timeout = std::chrono::seconds(30);
+  // The limit for the first join and for leaving. A member that has joined once tries to join again
+  // without a limit. Positive.
+  Duration timeout = kLeadTimeoutDefault;
   // Called on the client's thread before a stream or an append is repeated; must not block.
   std::function<void(const RetryNotice&)> on_retry = nullptr;
+  // The limit for one append. Empty: `timeout` if the program has set that, and otherwise an append
+  // waits for a leader as long as its shard lives. Positive.
+  std::optional<Duration> append_timeout = {};
+
+  // True: the table of a shard follows the log; see Shard::AwaitChanges. Needs `tables`.
+  bool follow = false;
+  // True: a failure of a function or a table ends only its own shard, which starts again after a
+  // growing pause. Errors of the whole topic, such as ACCESS_DENIED, still end the member.
+  bool restart_on_error = false;
+  // True: if a function still runs one `lead.timeout.ms` after the end of its shard, the member
+  // leaves the group, so that others get its partitions. It joins again when that has returned.
+  bool leave_on_hang = false;
+  // Called on the client's thread for each such restart and each function that hangs, also without
+  // `leave_on_hang`; must not block.
+  std::function<void(uint32_t partition, const Error&)> on_error = nullptr;
 };
 
 class Member {
@@ -137,7 +172,8 @@ class Member {
 
   // Waits until the member has ended and all its functions have returned. Returns nothing after
   // Leave. Errors: the lasting ones of Lead in lead.proto, such as MEMBER_REPLACED; those of a
-  // KeyedTable; and the last failure if the first join does not succeed in time.
+  // KeyedTable; that of Shard::Fail; and the last failure if the first join does not succeed in
+  // time.
   std::optional<Error> Wait();
   // Waits at most for `time_max`. Returns true if Wait would return at once.
   bool AwaitEnd(Duration time_max);

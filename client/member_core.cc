@@ -19,6 +19,11 @@ namespace {
 
 // A node may take this long for `joined`, however short the group's timeout is.
 constexpr Duration kJoinPatienceMin = std::chrono::seconds(1);
+// The pause after a failure doubles from the first to the last of these. It begins again if the
+// partition has worked for kFailureMemory.
+constexpr Duration kRestartPauseMin = std::chrono::milliseconds(100);
+constexpr Duration kRestartPauseMax = std::chrono::seconds(10);
+constexpr Duration kFailureMemory = std::chrono::minutes(1);
 
 // Not from the client's seed, because two copies of a program may have the same one.
 uint64_t RandomInstance() {
@@ -75,16 +80,18 @@ void MemberCore::Start() {
     Stop(last_failure_.value_or(
         ClientError(google::rpc::DEADLINE_EXCEEDED, "no coordinator has answered in time")));
   });
+  OpenFlow();
+}
+
+void MemberCore::OpenFlow() {
   Flow::Steps steps;
   steps.prepare = [](NodeStubs& node, grpc::ClientContext* context, grpc::CompletionQueue* queue) {
     return node.lead->PrepareAsyncLead(context, queue);
   };
   steps.on_open = [this] { SendJoin(); };
   steps.on_message = [this](const v1::LeadResponse& message) { OnMessage(message); };
-  steps.may_end = [this] { return leaving_; };
-  steps.on_finish = [this](const Error* error) {
-    Stop(error == nullptr ? std::nullopt : std::optional(*error));
-  };
+  steps.may_end = [this] { return leaving_ || stepping_out_; };
+  steps.on_finish = [this](const Error* error) { OnFlowEnd(error); };
   const auto on_retry = [this](const RetryNotice& notice) {
     joined_ = false;
     last_failure_ = notice.error;
@@ -93,6 +100,22 @@ void MemberCore::Start() {
   flow_ = std::make_shared<Flow>(client_, PartitionName{topic_, 0}, CallOptions{kTimeMax, on_retry},
                                  std::move(steps));
   flow_->Start();
+}
+
+void MemberCore::OnFlowEnd(const Error* error) {
+  if (error != nullptr) return Stop(*error);
+  if (leaving_) return Stop(std::nullopt);
+  flow_ = nullptr;
+  joined_ = false;
+  lease_end_ = keep_tables_until_ = MonoTime::min();
+  releases_.clear();
+  for (auto& [partition, place] : places_) {
+    Lose(partition);
+    place.grant.reset();
+    place.standby = false;
+  }
+  AdvanceAll();
+  ReturnAfterHangs();
 }
 
 void MemberCore::Leave() {
@@ -167,7 +190,10 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   if (options_.tables && !tables_.has_value()) {
     tables_.emplace(client_, topic_, topic_id_, options_,
                     ShardTables::Steps{[this](uint32_t partition) { Advance(partition); },
-                                       [this](const Error& error) { Stop(error); }});
+                                       [this](const Error& error) { Stop(error); },
+                                       [this](uint32_t partition, const Error& error) {
+                                         OnFailure(partition, error);
+                                       }});
   }
   std::set<uint32_t> confirmed;
   for (const v1::Holding& claim : joined.claims()) {
@@ -187,7 +213,7 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   Set(&sweep_, timeout_, [this] { AdvanceAll(); });
   Beat();
   FlushSoon();
-  if (leaving_) SendLeave();
+  if (leaving_ || stepping_out_) SendLeave();
 }
 
 void MemberCore::OnStandby(const v1::LeadResponse::Standby& standby) {
@@ -225,7 +251,7 @@ void MemberCore::OnAlive(uint64_t number) {
   beats_.erase(beats_.begin(), std::next(beat));
   Set(&lease_, lease_end_.load() - loop().Now(),
       [this] { leaving_ ? Stop(std::nullopt) : LoseAllIfLeaseIsOver(); });
-  flow_->ExpectWithin(Patience());
+  flow_->ExpectWithin(Patience(), heartbeat_interval_);
   if (!had_lease) AdvanceAll();
 }
 
@@ -260,6 +286,7 @@ void MemberCore::LoseAllIfLeaseIsOver() {
 void MemberCore::Advance(uint32_t partition) {
   if (stopped_) return;
   Place& place = places_[partition];
+  if (loop().Now() < place.failed_at + place.pause) return;
   if (place.grant.has_value() && place.running == nullptr && loop().Now() < lease_end_.load() &&
       (!tables_.has_value() || tables_->IsComplete(*place.grant))) {
     Run(partition);
@@ -289,11 +316,18 @@ void MemberCore::Run(uint32_t partition) {
   Place& place = places_[partition];
   std::optional<TableState> table;
   if (tables_.has_value()) table = tables_->Take(partition);
+  const bool follows = options_.follow && table.has_value();
+  const TailSpec rest = follows ? RestOf(place.grant->partition, *table) : TailSpec();
   producer_.Adopt(place.grant->partition, place.grant->producer);
   const auto shard = std::make_shared<OwnedShard>(*place.grant, std::move(table), producer_,
                                                   lease_end_, client_.clock);
   place.running = shard;
-  threads_[shard.get()] = std::thread([self = shared_from_this(), shard, partition] {
+  if (threads_.empty()) Set(&hangs_, timeout_, [this] { LookForHangs(); });
+  threads_[shard.get()] = std::thread([self = shared_from_this(), shard, partition, follows] {
+    const auto on_hunger = [&self, partition] {
+      self->loop().Post([self, partition] { self->tables_->NoteHunger(partition); });
+    };
+    if (follows) shard->Follow(self->options_, on_hunger);
     self->work_(*shard);
     shard->Shard::AwaitEnd();
     // The successor does not wait while a large table is freed, and neither does the loop.
@@ -304,13 +338,59 @@ void MemberCore::Run(uint32_t partition) {
       self->EndIfIdle();
     });
   });
+  if (follows) tables_->Feed(shard, rest);
 }
 
 void MemberCore::OnReturned(uint32_t partition) {
   Place& place = places_[partition];
   if (place.RunsGrant()) Release(partition);
-  place.running.reset();
+  if (tables_.has_value()) tables_->EndFeed(partition);
+  const std::optional<Error> failure = std::exchange(place.running, nullptr)->failure();
+  if (failure.has_value()) OnFailure(partition, *failure);
   Advance(partition);
+  if (std::exchange(place.hangs, false)) ReturnAfterHangs();
+}
+
+void MemberCore::OnFailure(uint32_t partition, const Error& error) {
+  Place& place = places_[partition];
+  const bool again = loop().Now() < place.failed_at + kFailureMemory;
+  place.failed_at = loop().Now();
+  if (!options_.restart_on_error) {
+    place.pause = kTimeMax;
+    if (!error_.has_value()) error_ = error;
+    return Leave();
+  }
+  place.pause = again ? std::min(2 * place.pause, kRestartPauseMax) : kRestartPauseMin;
+  loop().RunAfter(place.pause, [weak = weak_from_this(), partition] {
+    if (const std::shared_ptr<MemberCore> self = weak.lock()) self->Advance(partition);
+  });
+  if (options_.on_error) options_.on_error(partition, error);
+}
+
+void MemberCore::LookForHangs() {
+  if (threads_.empty()) return;
+  Set(&hangs_, timeout_ / 4, [this] { LookForHangs(); });
+  for (auto& [partition, place] : places_) {
+    if (place.running == nullptr || place.running->ended_at() > loop().Now() - timeout_) continue;
+    if (std::exchange(place.hangs, true)) continue;
+    const Error error = ClientError(
+        google::rpc::DEADLINE_EXCEEDED,
+        absl::StrCat("the function for ", place.running->grant().partition.ToString(),
+                     " hangs: it has not returned within lead.timeout.ms after its shard ended"));
+    if (options_.on_error) options_.on_error(partition, error);
+    if (!options_.leave_on_hang || stopped_) continue;
+    // `leave` comes first, so that the coordinator gives the partition to another member.
+    if (!std::exchange(stepping_out_, true) && joined_) SendLeave();
+    Lose(partition);
+    if (place.grant.has_value()) Release(partition);
+  }
+}
+
+void MemberCore::ReturnAfterHangs() {
+  const auto hangs = [](const auto& entry) { return entry.second.hangs; };
+  if (stopped_ || flow_ != nullptr || std::any_of(places_.begin(), places_.end(), hangs)) return;
+  stepping_out_ = false;
+  OpenFlow();
 }
 
 void MemberCore::Release(uint32_t partition) {
@@ -341,7 +421,7 @@ void MemberCore::Set(EventLoop::TimerId* timer, Duration delay, EventLoop::Task 
 void MemberCore::Stop(std::optional<Error> error) {
   if (std::exchange(stopped_, true)) return;
   joined_ = false;
-  error_ = std::move(error);
+  if (!error_.has_value()) error_ = std::move(error);
   for (const auto& timer : {limit_, beat_, lease_, sweep_, flush_}) loop().CancelTimer(timer);
   for (const auto& [partition, place] : places_) Lose(partition);
   if (tables_.has_value()) tables_->Stop();
@@ -352,6 +432,7 @@ void MemberCore::Stop(std::optional<Error> error) {
 
 void MemberCore::EndIfIdle() {
   if (!stopped_ || !threads_.empty()) return;
+  loop().CancelTimer(hangs_);
   MutexLock lock(&mutex_);
   ended_ = true;
   changed_.NotifyAll();

@@ -56,10 +56,17 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
     std::shared_ptr<OwnedShard> running;
     bool standby = false;
     bool told_ready = false;
+    // The function of `running` has outlived its shard by a timeout.
+    bool hangs = false;
+    // After a failure, neither the table nor the function starts before `failed_at + pause`.
+    MonoTime failed_at = MonoTime::min();
+    Duration pause = Duration(0);
 
     bool RunsGrant() const;
   };
 
+  void OpenFlow();
+  void OnFlowEnd(const Error* error);
   void SendJoin();
   void SendLeave();
   void Beat();
@@ -79,6 +86,12 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void AdvanceAll();
   void Run(uint32_t partition);
   void OnReturned(uint32_t partition);
+  // The function or the table of the partition has failed.
+  void OnFailure(uint32_t partition, const Error& error);
+  // Runs periodically while there are functions.
+  void LookForHangs();
+  // Joins again if the member has left because of functions that have all returned by now.
+  void ReturnAfterHangs();
   // Ends the grant, and tells the coordinator as soon as there is one.
   void Release(uint32_t partition);
   // Sends all releases and readies of this round of the loop together.
@@ -96,6 +109,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   const uint64_t instance_;
   const std::string id_;
 
+  // Null while the member is outside of the group because of a hang.
   std::shared_ptr<Flow> flow_;
   // Absent before the first `joined`, and without LeadOptions::tables.
   std::optional<ShardTables> tables_;
@@ -122,10 +136,15 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   // The current stream has brought `joined`.
   bool joined_ = false;
   bool leaving_ = false;
+  // The member leaves, or has left, because of a hang.
+  bool stepping_out_ = false;
   bool stopped_ = false;
+  // The first error that ends the member.
   std::optional<Error> error_;
   // Stop cancels all of them. `limit_` is for the first join, and later for leaving.
   EventLoop::TimerId limit_, beat_, lease_, sweep_, flush_;
+  // Goes on after Stop, because a function that hangs then keeps Wait from returning.
+  EventLoop::TimerId hangs_;
 
   Mutex mutex_;
   CondVar changed_;

@@ -5,10 +5,17 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "client/channel_pool.h"
 #include "client/deadline.h"
+#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {
+
+// Events wait for the function up to this size, plus one message. Its tail then rests, so that a
+// busy function does not delay the tables of other shards.
+constexpr size_t kShardBacklogMax = size_t{1} << 20;
+constexpr size_t kShardEventBytes = 256;
 
 // A named producer appends nothing more after these outcomes (producer.h).
 bool EndsProducer(const AppendOutcome& outcome) {
@@ -24,6 +31,11 @@ bool EndsProducer(const AppendOutcome& outcome) {
 
 }  // namespace
 
+Duration AppendTimeOf(const LeadOptions& options) {
+  const bool is_set = options.timeout != kLeadTimeoutDefault;
+  return options.append_timeout.value_or(is_set ? options.timeout : kTimeMax);
+}
+
 OwnedShard::OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
                        const std::atomic<MonoTime>& lease_end, const Clock& clock)
     : grant_(std::move(grant)),
@@ -33,10 +45,50 @@ OwnedShard::OwnedShard(Grant grant, std::optional<TableState> table, Producer& p
       clock_(clock),
       table_(std::move(table).value_or(TableState())) {}
 
+void OwnedShard::Follow(const LeadOptions& options, std::function<void()> on_hunger) {
+  const auto note = [this](const std::string& key, const TableRow*) { changed_keys_.insert(key); };
+  fold_.emplace(grant_.partition, TableFold::Options{options.table_bytes_max, note},
+                std::move(table_));
+  on_hunger_ = std::move(on_hunger);
+  append_time_ = AppendTimeOf(options);
+}
+
+bool OwnedShard::Offer(TailEvent event, size_t bytes) {
+  MutexLock lock(&mutex_);
+  events_.push_back(std::move(event));
+  event_bytes_ += bytes + kShardEventBytes;
+  changed_.NotifyAll();
+  return event_bytes_ < kShardBacklogMax;
+}
+
 void OwnedShard::End(State state) {
   MutexLock lock(&mutex_);
   state_ = std::max(state_, state);
+  ended_at_ = std::min(ended_at_, clock_.Now());
   changed_.NotifyAll();
+}
+
+void OwnedShard::Fail(Error error) {
+  if (state() == State::kOwned) {
+    MutexLock lock(&mutex_);
+    if (!failure_.has_value()) failure_ = std::move(error);
+  }
+  End(State::kLost);
+}
+
+void OwnedShard::DropTable() {
+  table_ = TableState();
+  fold_.reset();
+}
+
+MonoTime OwnedShard::ended_at() {
+  MutexLock lock(&mutex_);
+  return ended_at_;
+}
+
+std::optional<Error> OwnedShard::failure() {
+  MutexLock lock(&mutex_);
+  return failure_;
 }
 
 // After a pause of the process, this thread may run before the client's thread.
@@ -63,11 +115,59 @@ AppendOutcome OwnedShard::Append(std::vector<v1::Record> records) {
     error.code = google::rpc::FAILED_PRECONDITION;
     return Refused{std::move(error)};
   }
+  const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
   AppendOutcome outcome = producer_.AppendAndWait({grant_.partition, records});
   const auto* committed = std::get_if<Committed>(&outcome);
-  if (committed != nullptr && keeps_rows_) Apply(committed->base_offset, std::move(records));
+  if (committed != nullptr && fold_.has_value()) {
+    AwaitShown(committed->base_offset + static_cast<int64_t>(records.size()),
+               committed->leader_epoch, until);
+  } else if (committed != nullptr && keeps_rows_) {
+    Apply(committed->base_offset, std::move(records));
+  }
   if (EndsProducer(outcome)) End(State::kLost);
   return outcome;
+}
+
+// A function that does not see its own decision would make it again, so the shard ends instead.
+void OwnedShard::AwaitShown(Offset end, Epoch epoch, MonoTime until) {
+  MonoTime late = clock_.Now() + ChannelPool::kProbeAfter;
+  while (table().next_offset < end || table().last_epoch.value_or(epoch) < epoch) {
+    if (state() == State::kLost || clock_.Now() >= until) return End(State::kLost);
+    if (clock_.Now() >= late) {
+      on_hunger_();
+      late = clock_.Now() + ChannelPool::kProbeAfter;
+    }
+    Pump(std::min(until, late), State::kLost);
+  }
+}
+
+std::set<std::string> OwnedShard::AwaitChanges(Duration time_max) {
+  CHECK(fold_.has_value()) << "Shard::AwaitChanges needs LeadOptions::tables and follow";
+  const MonoTime until = DeadlineAfter(clock_.Now(), time_max);
+  do {
+    Pump(changed_keys_.empty() ? until : MonoTime::min(), State::kRevoked);
+  } while (changed_keys_.empty() && state() == State::kOwned && clock_.Now() < until);
+  return std::exchange(changed_keys_, {});
+}
+
+void OwnedShard::Pump(MonoTime until, State stop) {
+  std::deque<TailEvent> events;
+  bool was_full = false;
+  {
+    MutexLock lock(&mutex_);
+    while (events_.empty() && state_ < stop && clock_.Now() < until) {
+      changed_.WaitFor(&mutex_, until - clock_.Now());
+    }
+    // After a failure, the next events would leave a gap.
+    if (state_ == State::kLost) return;
+    events.swap(events_);
+    was_full = std::exchange(event_bytes_, 0) >= kShardBacklogMax;
+  }
+  if (was_full) on_hunger_();
+  for (TailEvent& event : events) {
+    const Result<bool> handled = fold_->Handle(event);
+    if (!handled.ok()) return Fail(handled.error());
+  }
 }
 
 void OwnedShard::Apply(Offset offset, std::vector<v1::Record> records) {

@@ -1,11 +1,19 @@
 // OwnedShard: the Shard that a member gives to its function.
 //
-// Thread: as Shard; End from any.
+// A table that follows the log gets its events from the client's thread, and applies them on the
+// function's thread. So the function reads its rows without a lock.
+//
+// Thread: as Shard; End, Offer and the queries from any.
 
 #pragma once
 
 #include <atomic>
+#include <cstddef>
+#include <deque>
+#include <functional>
 #include <optional>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -17,6 +25,9 @@
 
 namespace quorum::client {
 
+// How long one append of a shard may take.
+Duration AppendTimeOf(const LeadOptions& options);
+
 class OwnedShard final : public Shard {
  public:
   // `producer` has adopted the grant. Without a table, the shard keeps no rows. The references must
@@ -24,31 +35,56 @@ class OwnedShard final : public Shard {
   OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
              const std::atomic<MonoTime>& lease_end, const Clock& clock);
 
+  // Makes the table follow the events of Offer. Must run before the function. `on_hunger` is called
+  // on the function's thread when there is room again, and while an append waits for the table.
+  void Follow(const LeadOptions& options, std::function<void()> on_hunger);
+  // Returns false if no further event should come before `on_hunger`.
+  bool Offer(TailEvent event, size_t bytes);
+
   // Moves the state on, never back.
   void End(State state);
   // Frees the rows, after the function has returned.
-  void DropTable() { table_ = TableState(); }
+  void DropTable();
+  // When the state left kOwned, or kNever.
+  MonoTime ended_at();
+  // The error with which Fail has ended the shard.
+  std::optional<Error> failure();
 
   const Grant& grant() const override { return grant_; }
   State state() override;
   bool AwaitEnd(Duration time_max) override;
   MonoTime lease_end() const override { return lease_end_.load(); }
-  const TableState& table() const override { return table_; }
+  const TableState& table() const override { return fold_.has_value() ? fold_->state() : table_; }
+  using Shard::AwaitChanges;
+  std::set<std::string> AwaitChanges(Duration time_max) override;
+  void Fail(Error error) override;
   AppendOutcome Append(std::vector<v1::Record> records) override;
 
  private:
   void Apply(Offset offset, std::vector<v1::Record> records);
+  // Waits for events until `until` or the state `stop`, and applies those that have come.
+  void Pump(MonoTime until, State stop);
+  void AwaitShown(Offset end, Epoch epoch, MonoTime until);
 
   const Grant grant_;
   const bool keeps_rows_;
   Producer& producer_;
   const std::atomic<MonoTime>& lease_end_;
   const Clock& clock_;
+  // Follow moves the rows from `table_` to `fold_`.
   TableState table_;
+  std::optional<TableFold> fold_;
+  std::set<std::string> changed_keys_;
+  std::function<void()> on_hunger_;
+  Duration append_time_ = Duration(0);
 
   Mutex mutex_;
   CondVar changed_;
   State state_ ABSL_GUARDED_BY(mutex_) = State::kOwned;
+  MonoTime ended_at_ ABSL_GUARDED_BY(mutex_) = kNever;
+  std::optional<Error> failure_ ABSL_GUARDED_BY(mutex_);
+  std::deque<TailEvent> events_ ABSL_GUARDED_BY(mutex_);
+  size_t event_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quorum::client

@@ -6,6 +6,18 @@
 #include "client/deadline.h"
 
 namespace quorum::client {
+namespace {
+
+// True if all tables of the topic would fail in the same way.
+bool ConcernsWholeTopic(const Error& error) {
+  return IsDenial(error) || error.code == google::rpc::UNIMPLEMENTED ||
+         error.reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION ||
+         error.reason == v1::ERROR_REASON_TOPIC_REPLACED ||
+         error.reason == v1::ERROR_REASON_RESTORING ||
+         error.reason == v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID;
+}
+
+}  // namespace
 
 ShardTables::ShardTables(ClientCore& core, std::string topic, std::optional<uint64_t> topic_id,
                          const LeadOptions& options, Steps steps)
@@ -57,8 +69,41 @@ TableState ShardTables::Take(uint32_t partition) {
   return state;
 }
 
+void ShardTables::Feed(const std::shared_ptr<OwnedShard>& shard, const TailSpec& rest) {
+  const auto tail = std::make_shared<MuxedTail>(
+      rest, [this, shard](TailEvent event, size_t bytes, const std::function<void()>&) {
+        OnFedEvent(*shard, std::move(event), bytes);
+        return true;
+      });
+  feeds_[rest.partition.index] = {tail};
+  mux_->Add(tail);
+}
+
+void ShardTables::OnFedEvent(OwnedShard& shard, TailEvent event, size_t bytes) {
+  if (const auto* failure = std::get_if<TailFailure>(&event)) {
+    if (ConcernsWholeTopic(failure->error)) return steps_.on_failure(failure->error);
+    const bool recovered = failure->error.reason == v1::ERROR_REASON_RECORDS_LOST;
+    return recovered ? shard.End(Shard::State::kLost) : shard.Fail(failure->error);
+  }
+  if (shard.Offer(std::move(event), bytes)) return;
+  Fed& fed = feeds_.at(shard.grant().partition.index);
+  fed.suspended = true;
+  mux_->Suspend(fed.tail);
+}
+
+void ShardTables::NoteHunger(uint32_t partition) {
+  const auto fed = feeds_.find(partition);
+  if (fed == feeds_.end()) return;
+  std::exchange(fed->second.suspended, false) ? mux_->Add(fed->second.tail) : mux_->ProbeNode();
+}
+
+void ShardTables::EndFeed(uint32_t partition) {
+  if (const auto fed = feeds_.extract(partition)) mux_->Remove(fed.mapped().tail);
+}
+
 void ShardTables::Stop() {
   mux_->Stop();
+  feeds_.clear();
   tables_.clear();
 }
 
@@ -69,12 +114,12 @@ void ShardTables::OnEvent(uint32_t partition, TailEvent event) {
   }
   const Result<bool> handled = table.fold.Handle(event);
   if (handled.ok()) return steps_.on_progress(partition);
-  if (handled.error().reason != v1::ERROR_REASON_RECORDS_LOST) {
-    return steps_.on_failure(handled.error());
-  }
+  const Error& error = handled.error();
   const Offset min_offset = table.min_offset;
   Drop(partition);
-  Follow(partition, min_offset);
+  if (error.reason == v1::ERROR_REASON_RECORDS_LOST) return Follow(partition, min_offset);
+  if (ConcernsWholeTopic(error) || !steps_.on_table_failure) return steps_.on_failure(error);
+  steps_.on_table_failure(partition, error);
 }
 
 }  // namespace quorum::client

@@ -1,5 +1,6 @@
 // ShardTables: builds the tables of the partitions that a member is to get, over one TailMany. A
-// table with records that a recovery has given up begins again.
+// table with records that a recovery has given up begins again. The same stream feeds the shards
+// whose tables follow the log.
 //
 // Thread: the event loop's.
 
@@ -15,6 +16,7 @@
 
 #include "client/client_core.h"
 #include "client/lead.h"
+#include "client/owned_shard.h"
 #include "client/table_fold.h"
 #include "client/tail_mux.h"
 
@@ -27,6 +29,8 @@ class ShardTables {
     std::function<void(uint32_t partition)> on_progress;
     // No table can be built any more.
     std::function<void(const Error&)> on_failure;
+    // Only the table of this partition has failed, and was dropped. Empty: `on_failure` runs.
+    std::function<void(uint32_t partition, const Error&)> on_table_failure = nullptr;
   };
 
   ShardTables(ClientCore& core, std::string topic, std::optional<uint64_t> topic_id,
@@ -38,6 +42,11 @@ class ShardTables {
   void Drop(uint32_t partition);
   // Ends a table and returns it.
   TableState Take(uint32_t partition);
+  // Offers the events of `rest` to the shard, until EndFeed. A failure of the tail ends the shard.
+  void Feed(const std::shared_ptr<OwnedShard>& shard, const TailSpec& rest);
+  // The shard wants further events.
+  void NoteHunger(uint32_t partition);
+  void EndFeed(uint32_t partition);
   // Ends all tables. No step runs afterwards.
   void Stop();
 
@@ -53,7 +62,13 @@ class ShardTables {
     bool caught_up = false;
   };
 
+  struct Fed {
+    TailMux::TailPointer tail;
+    bool suspended = false;
+  };
+
   void OnEvent(uint32_t partition, TailEvent event);
+  void OnFedEvent(OwnedShard& shard, TailEvent event, size_t bytes);
 
   const std::string topic_;
   const std::optional<uint64_t> topic_id_;
@@ -62,6 +77,7 @@ class ShardTables {
   const std::shared_ptr<TailMux> mux_;
   // Bounded by the partitions of the topic.
   std::map<uint32_t, Followed> tables_;
+  std::map<uint32_t, Fed> feeds_;
 };
 
 }  // namespace quorum::client
