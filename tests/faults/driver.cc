@@ -1,0 +1,294 @@
+// The driver of the fault suite for the C++ library. README.md describes its protocol.
+//
+//   driver ROLE NODES TOPIC NAME [OPTION...]
+
+#include <chrono>
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <iostream>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <thread>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "client/bootstrap.h"
+#include "client/consumer.h"
+#include "client/keyed_table.h"
+#include "client/lead.h"
+#include "client/owners_watch.h"
+#include "client/producer.h"
+#include "client/quorum_client.h"
+#include "service/base/mutex.h"
+
+namespace quorum::client {
+namespace {
+
+using std::chrono::milliseconds;
+
+// How often the driver looks at its commands while it waits for the library.
+constexpr Duration kLook = milliseconds(50);
+// Stands for the end of the input among the commands.
+constexpr char kEnd[] = "";
+
+template <typename... Words>
+void Print(std::FILE* file, const Words&... words) {
+  std::fputs(absl::StrCat(words..., "\n").c_str(), file);
+  std::fflush(file);
+}
+
+void LogRetry(const RetryNotice& notice) { Print(stderr, "retry: ", notice.error.ToString()); }
+
+class Commands {
+ public:
+  void ReadAll() {
+    for (std::string line; std::getline(std::cin, line);) Add(line);
+    Add(kEnd);
+  }
+
+  // Returns whether the command has come, and waits for it at most for about `time_max`.
+  bool Await(const std::string& command, Duration time_max = Duration(0)) {
+    MutexLock lock(&mutex_);
+    if (given_.count(command) == 0 && time_max > Duration(0)) changed_.WaitFor(&mutex_, time_max);
+    return given_.count(command) > 0;
+  }
+
+  bool Take(const std::string& command) {
+    MutexLock lock(&mutex_);
+    return given_.erase(command) > 0;
+  }
+
+ private:
+  void Add(const std::string& command) {
+    MutexLock lock(&mutex_);
+    given_.insert(command);
+    changed_.NotifyAll();
+  }
+
+  Mutex mutex_;
+  CondVar changed_;
+  std::set<std::string> given_ ABSL_GUARDED_BY(mutex_);
+};
+
+struct Run {
+  const QuorumClient& client;
+  std::string topic;
+  std::string name;
+  std::map<std::string, int> options;
+  Commands& commands;
+
+  bool Has(const std::string& option) const { return options.count(option) > 0; }
+  uint32_t partitions() const {
+    return Has("partitions") ? static_cast<uint32_t>(options.at("partitions")) : 1;
+  }
+};
+
+std::string NameOf(const Shard& shard) {
+  return absl::StrCat(shard.grant().partition.index, " ", shard.grant().token.value());
+}
+
+int64_t NumberOf(const Shard& shard) {
+  const TableRow* row = shard.Find("n");
+  return row == nullptr ? 0 : std::atoll(row->value.c_str());
+}
+
+const Error* ErrorOf(const AppendOutcome& outcome) {
+  if (const auto* refused = std::get_if<Refused>(&outcome)) return &refused->error;
+  if (const auto* unknown = std::get_if<Unknown>(&outcome)) return &unknown->error;
+  return nullptr;
+}
+
+std::optional<Error> Step(const Run& run, Shard& shard) {
+  if (shard.Find("poison") != nullptr) {
+    return ClientError(google::rpc::INVALID_ARGUMENT, "the table has the key poison");
+  }
+  const AppendOutcome outcome =
+      shard.Put("n", absl::StrCat(NumberOf(shard) + 1, " ", shard.grant().token.value()));
+  const Error* error = ErrorOf(outcome);
+  if (error == nullptr) return std::nullopt;
+  Print(stdout, "failed ", NameOf(shard), " ", error->ToString());
+  return run.Has("deadline") ? std::nullopt : std::optional(*error);
+}
+
+void Count(const Run& run, Shard& shard) {
+  while (!run.commands.Await("count")) {
+    if (shard.AwaitEnd(5 * kLook)) return;
+  }
+  do {
+    if (std::optional<Error> error = Step(run, shard)) return shard.Fail(std::move(*error));
+  } while (!shard.AwaitEnd(milliseconds(run.Has("last-word") ? 0 : 50)));
+  if (!run.Has("last-word")) return;
+  Print(stdout, "last ", NameOf(shard), Step(run, shard).has_value() ? " failed" : " ok");
+}
+
+void ShowChanges(Shard& shard) {
+  for (std::set<std::string> keys = {"job"}; !keys.empty(); keys = shard.AwaitChanges()) {
+    const TableRow* job = shard.Find("job");
+    if (keys.count("job") == 0 || job == nullptr) continue;
+    Print(stdout, "seen ", shard.grant().partition.index, " ", job->value);
+  }
+}
+
+void Work(const Run& run, Shard& shard) {
+  Print(stdout, "own ", NameOf(shard), " ", shard.table().rows.size(), " ", NumberOf(shard));
+  while (run.Has("hang") && !run.commands.Await("return", kLook)) {
+  }
+  if (shard.state() == Shard::State::kOwned) {
+    run.Has("changes") ? ShowChanges(shard) : Count(run, shard);
+  }
+  Print(stdout, "end ", NameOf(shard));
+}
+
+std::optional<Error> PlayMember(const Run& run) {
+  LeadOptions options;
+  options.member = run.name;
+  options.address = "at-" + run.name;
+  options.follow = true;
+  if (run.Has("deadline")) options.append_timeout = milliseconds(run.options.at("deadline"));
+  options.restart_on_error = run.Has("restart");
+  options.leave_on_hang = run.Has("leave-stuck");
+  options.on_retry = LogRetry;
+  options.on_error = [](uint32_t partition, const Error& error) {
+    Print(stderr, "partition ", partition, ": ", error.ToString());
+  };
+  Member member(run.client, run.topic, options, [&run](Shard& shard) { Work(run, shard); });
+  while (!member.AwaitEnd(kLook)) {
+    if (run.commands.Take(kEnd)) member.Leave();
+  }
+  return member.Wait();
+}
+
+std::optional<Error> PlayProducer(const Run& run) {
+  ProducerOptions options;
+  options.on_retry = LogRetry;
+  Producer producer(run.client, options);
+  std::string padding;
+  if (run.Has("pad")) padding = " " + std::string(static_cast<size_t>(run.options.at("pad")), 'x');
+  for (uint32_t i = 1; !run.commands.Await(kEnd, milliseconds(10));) {
+    if (!run.commands.Await("count")) continue;
+    const uint32_t partition = i % run.partitions();
+    const AppendOutcome outcome = producer.AppendAndWait(
+        {{run.topic, partition}, {RecordOf(absl::StrCat(run.name, " ", i, padding))}});
+    if (const auto* committed = std::get_if<Committed>(&outcome)) {
+      Print(stdout, "acked ", i, " ", partition, " ", committed->base_offset.value());
+    } else {
+      Print(stdout, std::holds_alternative<Refused>(outcome) ? "refused " : "unknown ", i, " ",
+            ErrorOf(outcome)->ToString());
+    }
+    ++i;
+  }
+  return std::nullopt;
+}
+
+std::optional<Error> PlayTails(const Run& run, bool many) {
+  ConsumerOptions options;
+  options.one_stream = many;
+  options.on_retry = LogRetry;
+  Consumer consumer(run.client, options);
+  for (uint32_t partition = 0; partition < (many ? run.partitions() : 1); ++partition) {
+    consumer.Add(TailSpec{{run.topic, partition}});
+  }
+  while (!run.commands.Await(kEnd)) {
+    const std::optional<ConsumerEvent> next = consumer.Next(kLook);
+    if (!next.has_value()) continue;
+    if (const auto* failure = std::get_if<TailFailure>(&next->event)) return failure->error;
+    const auto* records = std::get_if<TailRecords>(&next->event);
+    if (records == nullptr) continue;
+    for (const TailRecord& one : records->records) {
+      Print(stdout, "record ", next->partition.index, " ", one.offset.value(), " ",
+            one.record.value());
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<Error> PlayTable(const Run& run) {
+  std::optional<KeyedTable> table;
+  std::string shown;
+  const auto look = [&table, &shown] {
+    const TableRow* a = table->Find("a");
+    const TableRow* b = table->Find("b");
+    const std::string view =
+        absl::StrCat(a == nullptr ? "-" : a->value, " ", b == nullptr ? "-" : b->value);
+    if (std::exchange(shown, view) != view) Print(stdout, "rows ", view);
+  };
+  TableOptions options;
+  options.consumer.on_retry = LogRetry;
+  // A callback is the only code that can see this table while it applies records.
+  options.on_change = [&look](const std::string&, const TableRow*) { look(); };
+  table.emplace(run.client, PartitionName{run.topic, 0}, options);
+  for (bool opened = false; !run.commands.Await(kEnd); opened = true) {
+    const bool syncs = run.commands.Take("sync");
+    if (syncs || !opened) {
+      const Result<Offset> synced = table->Sync(std::chrono::seconds(30));
+      if (!synced.ok()) return synced.error();
+    }
+    look();
+    if (syncs) Print(stdout, "synced ", shown);
+    const Result<bool> polled = table->Poll(kLook);
+    if (!polled.ok()) return polled.error();
+  }
+  return std::nullopt;
+}
+
+// OwnersWatch::Next cannot be interrupted, so the end of the input ends the process.
+std::optional<Error> PlayOwners(const Run& run) {
+  std::thread([&commands = run.commands] {
+    while (!commands.Await(kEnd, kLook)) {
+    }
+    Print(stdout, "exit ok");
+    std::_Exit(0);
+  }).detach();
+  OwnersWatch watch(run.client, run.topic, "", LogRetry);
+  for (;;) {
+    const Result<v1::Owners> owners = watch.Next();
+    if (!owners.ok()) return owners.error();
+    Print(stdout, "owners ", owners.value().members_size(), " ", owners.value().unowned_size());
+  }
+}
+
+std::optional<Error> Play(const std::vector<std::string>& words, Commands& commands) {
+  std::map<std::string, int> options;
+  for (size_t i = 5; i < words.size(); ++i) {
+    const std::pair<std::string, std::string> option = absl::StrSplit(words[i], '=');
+    options[option.first] = std::atoi(option.second.c_str());
+  }
+  ClientOptions client_options;
+  client_options.bootstrap = ParseBootstrap(words.at(2)).value();
+  client_options.direct = options.count("direct") > 0;
+  const QuorumClient client(client_options);
+  const Run run{client, words.at(3), words.at(4), options, commands};
+  const std::string& role = words[1];
+  if (role == "member") return PlayMember(run);
+  if (role == "produce") return PlayProducer(run);
+  if (role == "tail" || role == "tail-many") return PlayTails(run, role == "tail-many");
+  if (role == "table") return PlayTable(run);
+  if (role == "owners") return PlayOwners(run);
+  return ClientError(google::rpc::INVALID_ARGUMENT, "there is no role " + role);
+}
+
+[[noreturn]] void Drive(const std::vector<std::string>& words) {
+  Commands commands;
+  std::thread([&commands] { commands.ReadAll(); }).detach();
+  const std::optional<Error> error = Play(words, commands);
+  if (!error.has_value()) {
+    Print(stdout, "exit ok");
+  } else if (error->reason == v1::ERROR_REASON_MEMBER_REPLACED) {
+    Print(stdout, "exit replaced");
+  } else {
+    Print(stdout, "exit error ", error->ToString());
+  }
+  // The other thread may still wait for input.
+  std::_Exit(0);
+}
+
+}  // namespace
+}  // namespace quorum::client
+
+int main(int argc, char** argv) { quorum::client::Drive({argv, argv + argc}); }
