@@ -343,6 +343,63 @@ func (DescribeNodeResponse_Room) EnumDescriptor() ([]byte, []int) {
 	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{51, 0}
 }
 
+// How near a node is to its stop.
+type SetStopNoticeRequest_Stage int32
+
+const (
+	// Not valid.
+	SetStopNoticeRequest_STAGE_UNSPECIFIED SetStopNoticeRequest_Stage = 0
+	// Nobody waits to stop the node.
+	SetStopNoticeRequest_STAGE_NONE SetStopNoticeRequest_Stage = 1
+	// Somebody waits until the node may stop.
+	SetStopNoticeRequest_STAGE_WANTED SetStopNoticeRequest_Stage = 2
+	// The node will be stopped now.
+	SetStopNoticeRequest_STAGE_BEGUN SetStopNoticeRequest_Stage = 3
+)
+
+// Enum value maps for SetStopNoticeRequest_Stage.
+var (
+	SetStopNoticeRequest_Stage_name = map[int32]string{
+		0: "STAGE_UNSPECIFIED",
+		1: "STAGE_NONE",
+		2: "STAGE_WANTED",
+		3: "STAGE_BEGUN",
+	}
+	SetStopNoticeRequest_Stage_value = map[string]int32{
+		"STAGE_UNSPECIFIED": 0,
+		"STAGE_NONE":        1,
+		"STAGE_WANTED":      2,
+		"STAGE_BEGUN":       3,
+	}
+)
+
+func (x SetStopNoticeRequest_Stage) Enum() *SetStopNoticeRequest_Stage {
+	p := new(SetStopNoticeRequest_Stage)
+	*p = x
+	return p
+}
+
+func (x SetStopNoticeRequest_Stage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SetStopNoticeRequest_Stage) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorum_v1_admin_proto_enumTypes[5].Descriptor()
+}
+
+func (SetStopNoticeRequest_Stage) Type() protoreflect.EnumType {
+	return &file_quorum_v1_admin_proto_enumTypes[5]
+}
+
+func (x SetStopNoticeRequest_Stage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SetStopNoticeRequest_Stage.Descriptor instead.
+func (SetStopNoticeRequest_Stage) EnumDescriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52, 0}
+}
+
 // A replica, with its directory id as text.
 type ReplicaName struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3332,6 +3389,7 @@ type AccessGrant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// `uri:NAME`, `cn:NAME` or `dns:NAME` for a certificate, `jwt:SUBJECT`, `token:NAME`,
 	// `anonymous`, or `anyone` for every caller. A name may end in `*`, for all names that begin so.
+	// A `*` in a caller's own name is written `\x2a`, as DescribeCaller shows it.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
 	// The role.
 	Role AccessRole `protobuf:"varint,2,opt,name=role,proto3,enum=quorum.v1.AccessRole" json:"role,omitempty"`
@@ -3994,12 +4052,15 @@ type DescribeCallerResponse struct {
 	AccessMode string `protobuf:"bytes,7,opt,name=access_mode,json=accessMode,proto3" json:"access_mode,omitempty"`
 	// The node has applied the catalog below this offset. Absent until it has read the catalog.
 	CatalogPosition *int64 `protobuf:"varint,8,opt,name=catalog_position,json=catalogPosition,proto3,oneof" json:"catalog_position,omitempty"`
-	// The earliest end among the node's certificates and CAs. Absent without TLS.
+	// The earliest end among the certificates and CAs that the node depends on. Absent without TLS.
 	CertificateExpireTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=certificate_expire_time,json=certificateExpireTime,proto3" json:"certificate_expire_time,omitempty"`
 	// The start of that certificate's validity.
 	CertificateStartTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=certificate_start_time,json=certificateStartTime,proto3" json:"certificate_start_time,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The earliest end among those that are due for renewal, which is in the last fifth of their
+	// lifetime. Absent if none is due, and from nodes older than 0.3.0.
+	DueCertificateExpireTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=due_certificate_expire_time,json=dueCertificateExpireTime,proto3" json:"due_certificate_expire_time,omitempty"`
+	unknownFields            protoimpl.UnknownFields
+	sizeCache                protoimpl.SizeCache
 }
 
 func (x *DescribeCallerResponse) Reset() {
@@ -4098,6 +4159,13 @@ func (x *DescribeCallerResponse) GetCertificateExpireTime() *timestamppb.Timesta
 func (x *DescribeCallerResponse) GetCertificateStartTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.CertificateStartTime
+	}
+	return nil
+}
+
+func (x *DescribeCallerResponse) GetDueCertificateExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DueCertificateExpireTime
 	}
 	return nil
 }
@@ -4266,12 +4334,22 @@ type DescribeNodeResponse struct {
 	Peers []*DescribeNodeResponse_Peer `protobuf:"bytes,19,rep,name=peers,proto3" json:"peers,omitempty"`
 	// Its certificates and CAs, by file. Empty without TLS.
 	Certificates []*DescribeNodeResponse_Certificate `protobuf:"bytes,20,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	// True if it has refused a new TLS or JWKS file, and uses the old one.
+	// True if it has refused a new TLS or JWKS file, and uses the old one. Also true for an hour
+	// after it has taken a certificate that lacks a host of the one before.
 	CredentialsStale bool `protobuf:"varint,21,opt,name=credentials_stale,json=credentialsStale,proto3" json:"credentials_stale,omitempty"`
 	// The states that it has met although they should not exist. Each has a log line with `BUG:`.
 	SuspectedBugCount *uint64 `protobuf:"varint,22,opt,name=suspected_bug_count,json=suspectedBugCount,proto3,oneof" json:"suspected_bug_count,omitempty"`
 	// Absent unless the request has `with_details`.
-	Details       *DescribeNodeResponse_Details `protobuf:"bytes,23,opt,name=details,proto3" json:"details,omitempty"`
+	Details *DescribeNodeResponse_Details `protobuf:"bytes,23,opt,name=details,proto3" json:"details,omitempty"`
+	// Why `credentials_stale` is true, for people. Each entry names a file and its fault.
+	CredentialFaults []string `protobuf:"bytes,24,rep,name=credential_faults,json=credentialFaults,proto3" json:"credential_faults,omitempty"`
+	// Why it has refused credentials of callers in the last minutes, for people. Each entry names
+	// the certificate or the key at fault, and never a secret. The list holds only a few.
+	RefusedCredentials []string `protobuf:"bytes,25,rep,name=refused_credentials,json=refusedCredentials,proto3" json:"refused_credentials,omitempty"`
+	// The voters that have proven that its data directory has forgotten writes, in rising order. The
+	// node does not vote until each of them accepts it, or until `quorumd recover unfence`. Empty
+	// from nodes older than 0.3.0.
+	RefusedBy     []*ReplicaKey `protobuf:"bytes,26,rep,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4467,6 +4545,119 @@ func (x *DescribeNodeResponse) GetDetails() *DescribeNodeResponse_Details {
 	return nil
 }
 
+func (x *DescribeNodeResponse) GetCredentialFaults() []string {
+	if x != nil {
+		return x.CredentialFaults
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetRefusedCredentials() []string {
+	if x != nil {
+		return x.RefusedCredentials
+	}
+	return nil
+}
+
+func (x *DescribeNodeResponse) GetRefusedBy() []*ReplicaKey {
+	if x != nil {
+		return x.RefusedBy
+	}
+	return nil
+}
+
+// Sets or withdraws the stop notice of one node.
+type SetStopNoticeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node that the caller means. Another node refuses the call with INVALID_REQUEST.
+	NodeId int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The new stage. Required.
+	Stage         SetStopNoticeRequest_Stage `protobuf:"varint,2,opt,name=stage,proto3,enum=quorum.v1.SetStopNoticeRequest_Stage" json:"stage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetStopNoticeRequest) Reset() {
+	*x = SetStopNoticeRequest{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetStopNoticeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetStopNoticeRequest) ProtoMessage() {}
+
+func (x *SetStopNoticeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetStopNoticeRequest.ProtoReflect.Descriptor instead.
+func (*SetStopNoticeRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *SetStopNoticeRequest) GetNodeId() int32 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *SetStopNoticeRequest) GetStage() SetStopNoticeRequest_Stage {
+	if x != nil {
+		return x.Stage
+	}
+	return SetStopNoticeRequest_STAGE_UNSPECIFIED
+}
+
+// The health names of the node show the notice.
+type SetStopNoticeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetStopNoticeResponse) Reset() {
+	*x = SetStopNoticeResponse{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetStopNoticeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetStopNoticeResponse) ProtoMessage() {}
+
+func (x *SetStopNoticeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetStopNoticeResponse.ProtoReflect.Descriptor instead.
+func (*SetStopNoticeResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{53}
+}
+
 // One partition.
 type TopicDescription_Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4486,7 +4677,7 @@ type TopicDescription_Partition struct {
 
 func (x *TopicDescription_Partition) Reset() {
 	*x = TopicDescription_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	mi := &file_quorum_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4498,7 +4689,7 @@ func (x *TopicDescription_Partition) String() string {
 func (*TopicDescription_Partition) ProtoMessage() {}
 
 func (x *TopicDescription_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[53]
+	mi := &file_quorum_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4562,7 +4753,7 @@ type TrimTopicRequest_Topic struct {
 
 func (x *TrimTopicRequest_Topic) Reset() {
 	*x = TrimTopicRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[56]
+	mi := &file_quorum_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4574,7 +4765,7 @@ func (x *TrimTopicRequest_Topic) String() string {
 func (*TrimTopicRequest_Topic) ProtoMessage() {}
 
 func (x *TrimTopicRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[56]
+	mi := &file_quorum_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4812,7 @@ type TrimTopicRequest_Partition struct {
 
 func (x *TrimTopicRequest_Partition) Reset() {
 	*x = TrimTopicRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[57]
+	mi := &file_quorum_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4824,7 @@ func (x *TrimTopicRequest_Partition) String() string {
 func (*TrimTopicRequest_Partition) ProtoMessage() {}
 
 func (x *TrimTopicRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[57]
+	mi := &file_quorum_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4683,7 +4874,7 @@ type TrimTopicResponse_Topic struct {
 
 func (x *TrimTopicResponse_Topic) Reset() {
 	*x = TrimTopicResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[58]
+	mi := &file_quorum_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4695,7 +4886,7 @@ func (x *TrimTopicResponse_Topic) String() string {
 func (*TrimTopicResponse_Topic) ProtoMessage() {}
 
 func (x *TrimTopicResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[58]
+	mi := &file_quorum_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4742,7 +4933,7 @@ type TrimTopicResponse_Partition struct {
 
 func (x *TrimTopicResponse_Partition) Reset() {
 	*x = TrimTopicResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[59]
+	mi := &file_quorum_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4754,7 +4945,7 @@ func (x *TrimTopicResponse_Partition) String() string {
 func (*TrimTopicResponse_Partition) ProtoMessage() {}
 
 func (x *TrimTopicResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[59]
+	mi := &file_quorum_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4804,7 +4995,7 @@ type DescribeQuorumRequest_Topic struct {
 
 func (x *DescribeQuorumRequest_Topic) Reset() {
 	*x = DescribeQuorumRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[60]
+	mi := &file_quorum_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4816,7 +5007,7 @@ func (x *DescribeQuorumRequest_Topic) String() string {
 func (*DescribeQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[60]
+	mi := &file_quorum_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4863,7 +5054,7 @@ type DescribeQuorumResponse_Topic struct {
 
 func (x *DescribeQuorumResponse_Topic) Reset() {
 	*x = DescribeQuorumResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[61]
+	mi := &file_quorum_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +5066,7 @@ func (x *DescribeQuorumResponse_Topic) String() string {
 func (*DescribeQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[61]
+	mi := &file_quorum_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,14 +5175,18 @@ type DescribeQuorumResponse_Partition struct {
 	// Why the leader takes no step towards `target_replicas`; absent when it does not wait.
 	PlanWait *DescribeQuorumResponse_PlanWait `protobuf:"bytes,25,opt,name=plan_wait,json=planWait,proto3" json:"plan_wait,omitempty"`
 	// Why the assignment was changed, for people. Empty unless the partition is moving.
-	MoveReason    string `protobuf:"bytes,26,opt,name=move_reason,json=moveReason,proto3" json:"move_reason,omitempty"`
+	MoveReason string `protobuf:"bytes,26,opt,name=move_reason,json=moveReason,proto3" json:"move_reason,omitempty"`
+	// The time of the log, in milliseconds since the Unix epoch: the latest time that a leader has
+	// given a batch. It never falls, so no later record gets an earlier time from its leader.
+	// Absent from nodes older than 0.3.0.
+	LogTimeMs     *int64 `protobuf:"varint,27,opt,name=log_time_ms,json=logTimeMs,proto3,oneof" json:"log_time_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeQuorumResponse_Partition) Reset() {
 	*x = DescribeQuorumResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[62]
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5003,7 +5198,7 @@ func (x *DescribeQuorumResponse_Partition) String() string {
 func (*DescribeQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[62]
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5201,6 +5396,13 @@ func (x *DescribeQuorumResponse_Partition) GetMoveReason() string {
 	return ""
 }
 
+func (x *DescribeQuorumResponse_Partition) GetLogTimeMs() int64 {
+	if x != nil && x.LogTimeMs != nil {
+		return *x.LogTimeMs
+	}
+	return 0
+}
+
 // The reason why a leader does not change its voters at the moment.
 type DescribeQuorumResponse_PlanWait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5217,7 +5419,7 @@ type DescribeQuorumResponse_PlanWait struct {
 
 func (x *DescribeQuorumResponse_PlanWait) Reset() {
 	*x = DescribeQuorumResponse_PlanWait{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[63]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5229,7 +5431,7 @@ func (x *DescribeQuorumResponse_PlanWait) String() string {
 func (*DescribeQuorumResponse_PlanWait) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PlanWait) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[63]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5309,7 +5511,7 @@ type DescribeQuorumResponse_ReplicaState struct {
 
 func (x *DescribeQuorumResponse_ReplicaState) Reset() {
 	*x = DescribeQuorumResponse_ReplicaState{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5321,7 +5523,7 @@ func (x *DescribeQuorumResponse_ReplicaState) String() string {
 func (*DescribeQuorumResponse_ReplicaState) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_ReplicaState) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5454,7 +5656,7 @@ type DescribeQuorumResponse_PendingChange struct {
 
 func (x *DescribeQuorumResponse_PendingChange) Reset() {
 	*x = DescribeQuorumResponse_PendingChange{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[65]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5466,7 +5668,7 @@ func (x *DescribeQuorumResponse_PendingChange) String() string {
 func (*DescribeQuorumResponse_PendingChange) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[65]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5530,7 +5732,7 @@ type AlterQuorumRequest_Topic struct {
 
 func (x *AlterQuorumRequest_Topic) Reset() {
 	*x = AlterQuorumRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[66]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5744,7 @@ func (x *AlterQuorumRequest_Topic) String() string {
 func (*AlterQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[66]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5589,7 +5791,7 @@ type AlterQuorumRequest_Partition struct {
 
 func (x *AlterQuorumRequest_Partition) Reset() {
 	*x = AlterQuorumRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[67]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5601,7 +5803,7 @@ func (x *AlterQuorumRequest_Partition) String() string {
 func (*AlterQuorumRequest_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[67]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5651,7 +5853,7 @@ type AlterQuorumResponse_Topic struct {
 
 func (x *AlterQuorumResponse_Topic) Reset() {
 	*x = AlterQuorumResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[68]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5663,7 +5865,7 @@ func (x *AlterQuorumResponse_Topic) String() string {
 func (*AlterQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[68]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5706,7 +5908,7 @@ type AlterQuorumResponse_Partition struct {
 
 func (x *AlterQuorumResponse_Partition) Reset() {
 	*x = AlterQuorumResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[69]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +5920,7 @@ func (x *AlterQuorumResponse_Partition) String() string {
 func (*AlterQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[69]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5761,7 +5963,7 @@ type ElectLeaderRequest_Topic struct {
 
 func (x *ElectLeaderRequest_Topic) Reset() {
 	*x = ElectLeaderRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[70]
+	mi := &file_quorum_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5773,7 +5975,7 @@ func (x *ElectLeaderRequest_Topic) String() string {
 func (*ElectLeaderRequest_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[70]
+	mi := &file_quorum_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5818,7 +6020,7 @@ type ElectLeaderRequest_Partition struct {
 
 func (x *ElectLeaderRequest_Partition) Reset() {
 	*x = ElectLeaderRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[71]
+	mi := &file_quorum_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5830,7 +6032,7 @@ func (x *ElectLeaderRequest_Partition) String() string {
 func (*ElectLeaderRequest_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[71]
+	mi := &file_quorum_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5873,7 +6075,7 @@ type ElectLeaderResponse_Topic struct {
 
 func (x *ElectLeaderResponse_Topic) Reset() {
 	*x = ElectLeaderResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[72]
+	mi := &file_quorum_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5885,7 +6087,7 @@ func (x *ElectLeaderResponse_Topic) String() string {
 func (*ElectLeaderResponse_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[72]
+	mi := &file_quorum_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5933,7 +6135,7 @@ type ElectLeaderResponse_Partition struct {
 
 func (x *ElectLeaderResponse_Partition) Reset() {
 	*x = ElectLeaderResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[73]
+	mi := &file_quorum_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5945,7 +6147,7 @@ func (x *ElectLeaderResponse_Partition) String() string {
 func (*ElectLeaderResponse_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[73]
+	mi := &file_quorum_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6028,7 +6230,7 @@ type DescribeClusterResponse_Node struct {
 
 func (x *DescribeClusterResponse_Node) Reset() {
 	*x = DescribeClusterResponse_Node{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[74]
+	mi := &file_quorum_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6040,7 +6242,7 @@ func (x *DescribeClusterResponse_Node) String() string {
 func (*DescribeClusterResponse_Node) ProtoMessage() {}
 
 func (x *DescribeClusterResponse_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[74]
+	mi := &file_quorum_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6170,7 +6372,7 @@ type DescribeNodeResponse_Disk struct {
 
 func (x *DescribeNodeResponse_Disk) Reset() {
 	*x = DescribeNodeResponse_Disk{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[75]
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6182,7 +6384,7 @@ func (x *DescribeNodeResponse_Disk) String() string {
 func (*DescribeNodeResponse_Disk) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[75]
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6253,14 +6455,19 @@ type DescribeNodeResponse_Peer struct {
 	// The node. Range [1, 2^31).
 	NodeId int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// True if it has answered the last question, on the connection that carries votes.
-	Reached       *bool `protobuf:"varint,2,opt,name=reached,proto3,oneof" json:"reached,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reached *bool `protobuf:"varint,2,opt,name=reached,proto3,oneof" json:"reached,omitempty"`
+	// How many of its latest answers `late_answer_count` covers. Zero from nodes older than 0.3.0.
+	RecentAnswerCount uint32 `protobuf:"varint,3,opt,name=recent_answer_count,json=recentAnswerCount,proto3" json:"recent_answer_count,omitempty"`
+	// Those of them that took at least 200 ms longer than the fastest one. TCP waits that long
+	// before it retransmits a lost packet.
+	LateAnswerCount uint32 `protobuf:"varint,4,opt,name=late_answer_count,json=lateAnswerCount,proto3" json:"late_answer_count,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DescribeNodeResponse_Peer) Reset() {
 	*x = DescribeNodeResponse_Peer{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[76]
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6479,7 @@ func (x *DescribeNodeResponse_Peer) String() string {
 func (*DescribeNodeResponse_Peer) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[76]
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6302,20 +6509,36 @@ func (x *DescribeNodeResponse_Peer) GetReached() bool {
 	return false
 }
 
+func (x *DescribeNodeResponse_Peer) GetRecentAnswerCount() uint32 {
+	if x != nil {
+		return x.RecentAnswerCount
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_Peer) GetLateAnswerCount() uint32 {
+	if x != nil {
+		return x.LateAnswerCount
+	}
+	return 0
+}
+
 // A file with certificates that are in use.
 type DescribeNodeResponse_Certificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its path on the node.
 	File string `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
-	// The earliest end of a certificate in it.
-	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// The earliest end among the certificates in it that the node depends on.
+	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// The start of that certificate's validity. Absent from nodes older than 0.3.0.
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeNodeResponse_Certificate) Reset() {
 	*x = DescribeNodeResponse_Certificate{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	mi := &file_quorum_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6550,7 @@ func (x *DescribeNodeResponse_Certificate) String() string {
 func (*DescribeNodeResponse_Certificate) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	mi := &file_quorum_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6357,6 +6580,13 @@ func (x *DescribeNodeResponse_Certificate) GetExpireTime() *timestamppb.Timestam
 	return nil
 }
 
+func (x *DescribeNodeResponse_Certificate) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
 // The parts of a bug report. They hold no record, key or token, and their form may change.
 type DescribeNodeResponse_Details struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6373,7 +6603,7 @@ type DescribeNodeResponse_Details struct {
 
 func (x *DescribeNodeResponse_Details) Reset() {
 	*x = DescribeNodeResponse_Details{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6385,7 +6615,7 @@ func (x *DescribeNodeResponse_Details) String() string {
 func (*DescribeNodeResponse_Details) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6585,7 +6815,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x02 \x03(\rR\n" +
 	"partitionsB\x0f\n" +
-	"\r_forwarded_by\"\x9a\x18\n" +
+	"\r_forwarded_by\"\xcf\x18\n" +
 	"\x16DescribeQuorumResponse\x12?\n" +
 	"\x06topics\x18\x01 \x03(\v2'.quorum.v1.DescribeQuorumResponse.TopicR\x06topics\x12.\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x18.quorum.v1.NodeEndpointsR\x05nodes\x12&\n" +
@@ -6598,8 +6828,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2+.quorum.v1.DescribeQuorumResponse.PartitionR\n" +
 	"partitionsB\v\n" +
-	"\t_topic_id\x1a\xed\n" +
-	"\n" +
+	"\t_topic_id\x1a\xa2\v\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusR\x05error\x12 \n" +
@@ -6628,7 +6857,9 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x06moving\x18\x18 \x01(\bR\x06moving\x12G\n" +
 	"\tplan_wait\x18\x19 \x01(\v2*.quorum.v1.DescribeQuorumResponse.PlanWaitR\bplanWait\x12\x1f\n" +
 	"\vmove_reason\x18\x1a \x01(\tR\n" +
-	"moveReasonB\f\n" +
+	"moveReason\x12#\n" +
+	"\vlog_time_ms\x18\x1b \x01(\x03H\n" +
+	"R\tlogTimeMs\x88\x01\x01B\f\n" +
 	"\n" +
 	"_partitionB\f\n" +
 	"\n" +
@@ -6641,7 +6872,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x13_compaction_horizonB\x11\n" +
 	"\x0f_image_distanceB\f\n" +
 	"\n" +
-	"_log_bytes\x1a\\\n" +
+	"_log_bytesB\x0e\n" +
+	"\f_log_time_ms\x1a\\\n" +
 	"\bPlanWait\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x12\n" +
@@ -6985,7 +7217,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x06quotas\x18\x03 \x03(\v2\x19.quorum.v1.PrincipalQuotaR\x06quotas\x128\n" +
 	"\ftopic_quotas\x18\x04 \x03(\v2\x15.quorum.v1.TopicQuotaR\vtopicQuotas\x12&\n" +
 	"\x0fnext_page_token\x18\x05 \x01(\tR\rnextPageToken\"\x17\n" +
-	"\x15DescribeCallerRequest\"\xb0\x04\n" +
+	"\x15DescribeCallerRequest\"\x8b\x05\n" +
 	"\x16DescribeCallerResponse\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12.\n" +
 	"\x06grants\x18\x02 \x03(\v2\x16.quorum.v1.AccessGrantR\x06grants\x12/\n" +
@@ -6998,7 +7230,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x10catalog_position\x18\b \x01(\x03H\x01R\x0fcatalogPosition\x88\x01\x01\x12R\n" +
 	"\x17certificate_expire_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\x15certificateExpireTime\x12P\n" +
 	"\x16certificate_start_time\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\x14certificateStartTimeB\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x14certificateStartTime\x12Y\n" +
+	"\x1bdue_certificate_expire_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x18dueCertificateExpireTimeB\n" +
 	"\n" +
 	"\b_node_idB\x13\n" +
 	"\x11_catalog_position\"W\n" +
@@ -7010,7 +7243,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\rbound_seconds\x18\x01 \x03(\x01R\fboundSeconds\x12\x16\n" +
 	"\x06counts\x18\x02 \x03(\x04R\x06counts\x12\x1f\n" +
 	"\vsum_seconds\x18\x03 \x01(\x01R\n" +
-	"sumSeconds\"\xc0\x11\n" +
+	"sumSeconds\"\xed\x13\n" +
 	"\x14DescribeNodeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -7037,7 +7270,11 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\fcertificates\x18\x14 \x03(\v2+.quorum.v1.DescribeNodeResponse.CertificateR\fcertificates\x12+\n" +
 	"\x11credentials_stale\x18\x15 \x01(\bR\x10credentialsStale\x123\n" +
 	"\x13suspected_bug_count\x18\x16 \x01(\x04H\aR\x11suspectedBugCount\x88\x01\x01\x12A\n" +
-	"\adetails\x18\x17 \x01(\v2'.quorum.v1.DescribeNodeResponse.DetailsR\adetails\x1a\xb4\x03\n" +
+	"\adetails\x18\x17 \x01(\v2'.quorum.v1.DescribeNodeResponse.DetailsR\adetails\x12+\n" +
+	"\x11credential_faults\x18\x18 \x03(\tR\x10credentialFaults\x12/\n" +
+	"\x13refused_credentials\x18\x19 \x03(\tR\x12refusedCredentials\x124\n" +
+	"\n" +
+	"refused_by\x18\x1a \x03(\v2\x15.quorum.v1.ReplicaKeyR\trefusedBy\x1a\xb4\x03\n" +
 	"\x04Disk\x12\"\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12\"\n" +
@@ -7051,16 +7288,20 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x10sync_outstanding\x18\a \x01(\v2\x19.google.protobuf.DurationR\x0fsyncOutstandingB\r\n" +
 	"\v_size_bytesB\r\n" +
 	"\v_free_bytesB\x12\n" +
-	"\x10_low_water_bytes\x1aJ\n" +
+	"\x10_low_water_bytes\x1a\xa6\x01\n" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x1d\n" +
-	"\areached\x18\x02 \x01(\bH\x00R\areached\x88\x01\x01B\n" +
+	"\areached\x18\x02 \x01(\bH\x00R\areached\x88\x01\x01\x12.\n" +
+	"\x13recent_answer_count\x18\x03 \x01(\rR\x11recentAnswerCount\x12*\n" +
+	"\x11late_answer_count\x18\x04 \x01(\rR\x0flateAnswerCountB\n" +
 	"\n" +
-	"\b_reached\x1a^\n" +
+	"\b_reached\x1a\x99\x01\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12;\n" +
 	"\vexpire_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"expireTime\x1a\xc3\x01\n" +
+	"expireTime\x129\n" +
+	"\n" +
+	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x1a\xc3\x01\n" +
 	"\aDetails\x12H\n" +
 	"\x05flags\x18\x01 \x03(\v22.quorum.v1.DescribeNodeResponse.Details.FlagsEntryR\x05flags\x12\x18\n" +
 	"\ametrics\x18\x02 \x01(\tR\ametrics\x12\x1a\n" +
@@ -7081,7 +7322,17 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x16_leading_replica_countB\x1b\n" +
 	"\x19_leaderless_replica_countB\x1c\n" +
 	"\x1a_quarantined_replica_countB\x16\n" +
-	"\x14_suspected_bug_count*l\n" +
+	"\x14_suspected_bug_count\"\xbf\x01\n" +
+	"\x14SetStopNoticeRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12;\n" +
+	"\x05stage\x18\x02 \x01(\x0e2%.quorum.v1.SetStopNoticeRequest.StageR\x05stage\"Q\n" +
+	"\x05Stage\x12\x15\n" +
+	"\x11STAGE_UNSPECIFIED\x10\x00\x12\x0e\n" +
+	"\n" +
+	"STAGE_NONE\x10\x01\x12\x10\n" +
+	"\fSTAGE_WANTED\x10\x02\x12\x0f\n" +
+	"\vSTAGE_BEGUN\x10\x03\"\x17\n" +
+	"\x15SetStopNoticeResponse*l\n" +
 	"\x0ePartitionState\x12\x1f\n" +
 	"\x1bPARTITION_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18PARTITION_STATE_CREATING\x10\x01\x12\x1b\n" +
@@ -7104,7 +7355,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\x12ACCESS_ROLE_MANAGE\x10\x04\x12\x17\n" +
 	"\x13ACCESS_ROLE_OBSERVE\x10\x05\x12\x17\n" +
 	"\x13ACCESS_ROLE_OPERATE\x10\x06\x12\x15\n" +
-	"\x11ACCESS_ROLE_ADMIN\x10\a2\xad\r\n" +
+	"\x11ACCESS_ROLE_ADMIN\x10\a2\x81\x0e\n" +
 	"\fAdminService\x12L\n" +
 	"\vCreateTopic\x12\x1d.quorum.v1.CreateTopicRequest\x1a\x1e.quorum.v1.CreateTopicResponse\x12L\n" +
 	"\vDeleteTopic\x12\x1d.quorum.v1.DeleteTopicRequest\x1a\x1e.quorum.v1.DeleteTopicResponse\x12I\n" +
@@ -7129,7 +7380,8 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\vAlterAccess\x12\x1d.quorum.v1.AlterAccessRequest\x1a\x1e.quorum.v1.AlterAccessResponse\x12U\n" +
 	"\x0eDescribeAccess\x12 .quorum.v1.DescribeAccessRequest\x1a!.quorum.v1.DescribeAccessResponse\x12U\n" +
 	"\x0eDescribeCaller\x12 .quorum.v1.DescribeCallerRequest\x1a!.quorum.v1.DescribeCallerResponse\x12O\n" +
-	"\fDescribeNode\x12\x1e.quorum.v1.DescribeNodeRequest\x1a\x1f.quorum.v1.DescribeNodeResponseB|\n" +
+	"\fDescribeNode\x12\x1e.quorum.v1.DescribeNodeRequest\x1a\x1f.quorum.v1.DescribeNodeResponse\x12R\n" +
+	"\rSetStopNotice\x12\x1f.quorum.v1.SetStopNoticeRequest\x1a .quorum.v1.SetStopNoticeResponseB|\n" +
 	"\fio.quorum.v1B\n" +
 	"AdminProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
 	"Quorum::V1b\x06proto3"
@@ -7146,259 +7398,269 @@ func file_quorum_v1_admin_proto_rawDescGZIP() []byte {
 	return file_quorum_v1_admin_proto_rawDescData
 }
 
-var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
+var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
 var file_quorum_v1_admin_proto_goTypes = []any{
 	(PartitionState)(0), // 0: quorum.v1.PartitionState
 	(ReplicaRole)(0),    // 1: quorum.v1.ReplicaRole
 	(AccessRole)(0),     // 2: quorum.v1.AccessRole
 	(DescribeQuorumResponse_PendingChange_Kind)(0), // 3: quorum.v1.DescribeQuorumResponse.PendingChange.Kind
 	(DescribeNodeResponse_Room)(0),                 // 4: quorum.v1.DescribeNodeResponse.Room
-	(*ReplicaName)(nil),                            // 5: quorum.v1.ReplicaName
-	(*PartitionOrigin)(nil),                        // 6: quorum.v1.PartitionOrigin
-	(*TopicDescription)(nil),                       // 7: quorum.v1.TopicDescription
-	(*CreateTopicRequest)(nil),                     // 8: quorum.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),                    // 9: quorum.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),                     // 10: quorum.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),                    // 11: quorum.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),                      // 12: quorum.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),                     // 13: quorum.v1.AlterTopicResponse
-	(*TrimTopicRequest)(nil),                       // 14: quorum.v1.TrimTopicRequest
-	(*TrimTopicResponse)(nil),                      // 15: quorum.v1.TrimTopicResponse
-	(*ListTopicsRequest)(nil),                      // 16: quorum.v1.ListTopicsRequest
-	(*ListTopicsResponse)(nil),                     // 17: quorum.v1.ListTopicsResponse
-	(*DescribeTopicRequest)(nil),                   // 18: quorum.v1.DescribeTopicRequest
-	(*DescribeTopicResponse)(nil),                  // 19: quorum.v1.DescribeTopicResponse
-	(*DescribeQuorumRequest)(nil),                  // 20: quorum.v1.DescribeQuorumRequest
-	(*DescribeQuorumResponse)(nil),                 // 21: quorum.v1.DescribeQuorumResponse
-	(*AlterQuorumRequest)(nil),                     // 22: quorum.v1.AlterQuorumRequest
-	(*AlterQuorumResponse)(nil),                    // 23: quorum.v1.AlterQuorumResponse
-	(*VoterChange)(nil),                            // 24: quorum.v1.VoterChange
-	(*VoterChangeResult)(nil),                      // 25: quorum.v1.VoterChangeResult
-	(*AddVoterRequest)(nil),                        // 26: quorum.v1.AddVoterRequest
-	(*AddVoterResponse)(nil),                       // 27: quorum.v1.AddVoterResponse
-	(*RemoveVoterRequest)(nil),                     // 28: quorum.v1.RemoveVoterRequest
-	(*RemoveVoterResponse)(nil),                    // 29: quorum.v1.RemoveVoterResponse
-	(*DrainNodeRequest)(nil),                       // 30: quorum.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),                      // 31: quorum.v1.DrainNodeResponse
-	(*RemoveNodeRequest)(nil),                      // 32: quorum.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),                     // 33: quorum.v1.RemoveNodeResponse
-	(*ElectLeaderRequest)(nil),                     // 34: quorum.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),                    // 35: quorum.v1.ElectLeaderResponse
-	(*DescribeClusterRequest)(nil),                 // 36: quorum.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil),                // 37: quorum.v1.DescribeClusterResponse
-	(*UpgradeClusterRequest)(nil),                  // 38: quorum.v1.UpgradeClusterRequest
-	(*UpgradeClusterResponse)(nil),                 // 39: quorum.v1.UpgradeClusterResponse
-	(*RefillReplicaRequest)(nil),                   // 40: quorum.v1.RefillReplicaRequest
-	(*RefillReplicaResponse)(nil),                  // 41: quorum.v1.RefillReplicaResponse
-	(*AllocateProducerIdsRequest)(nil),             // 42: quorum.v1.AllocateProducerIdsRequest
-	(*AllocateProducerIdsResponse)(nil),            // 43: quorum.v1.AllocateProducerIdsResponse
-	(*AccessGrant)(nil),                            // 44: quorum.v1.AccessGrant
-	(*StaticToken)(nil),                            // 45: quorum.v1.StaticToken
-	(*PrincipalQuota)(nil),                         // 46: quorum.v1.PrincipalQuota
-	(*TopicQuota)(nil),                             // 47: quorum.v1.TopicQuota
-	(*AlterAccessRequest)(nil),                     // 48: quorum.v1.AlterAccessRequest
-	(*AlterAccessResponse)(nil),                    // 49: quorum.v1.AlterAccessResponse
-	(*DescribeAccessRequest)(nil),                  // 50: quorum.v1.DescribeAccessRequest
-	(*DescribeAccessResponse)(nil),                 // 51: quorum.v1.DescribeAccessResponse
-	(*DescribeCallerRequest)(nil),                  // 52: quorum.v1.DescribeCallerRequest
-	(*DescribeCallerResponse)(nil),                 // 53: quorum.v1.DescribeCallerResponse
-	(*DescribeNodeRequest)(nil),                    // 54: quorum.v1.DescribeNodeRequest
-	(*DurationHistogram)(nil),                      // 55: quorum.v1.DurationHistogram
-	(*DescribeNodeResponse)(nil),                   // 56: quorum.v1.DescribeNodeResponse
-	nil,                                            // 57: quorum.v1.TopicDescription.ConfigEntry
-	(*TopicDescription_Partition)(nil),             // 58: quorum.v1.TopicDescription.Partition
-	nil,                                            // 59: quorum.v1.CreateTopicRequest.ConfigEntry
-	nil,                                            // 60: quorum.v1.AlterTopicRequest.ConfigEntry
-	(*TrimTopicRequest_Topic)(nil),                 // 61: quorum.v1.TrimTopicRequest.Topic
-	(*TrimTopicRequest_Partition)(nil),             // 62: quorum.v1.TrimTopicRequest.Partition
-	(*TrimTopicResponse_Topic)(nil),                // 63: quorum.v1.TrimTopicResponse.Topic
-	(*TrimTopicResponse_Partition)(nil),            // 64: quorum.v1.TrimTopicResponse.Partition
-	(*DescribeQuorumRequest_Topic)(nil),            // 65: quorum.v1.DescribeQuorumRequest.Topic
-	(*DescribeQuorumResponse_Topic)(nil),           // 66: quorum.v1.DescribeQuorumResponse.Topic
-	(*DescribeQuorumResponse_Partition)(nil),       // 67: quorum.v1.DescribeQuorumResponse.Partition
-	(*DescribeQuorumResponse_PlanWait)(nil),        // 68: quorum.v1.DescribeQuorumResponse.PlanWait
-	(*DescribeQuorumResponse_ReplicaState)(nil),    // 69: quorum.v1.DescribeQuorumResponse.ReplicaState
-	(*DescribeQuorumResponse_PendingChange)(nil),   // 70: quorum.v1.DescribeQuorumResponse.PendingChange
-	(*AlterQuorumRequest_Topic)(nil),               // 71: quorum.v1.AlterQuorumRequest.Topic
-	(*AlterQuorumRequest_Partition)(nil),           // 72: quorum.v1.AlterQuorumRequest.Partition
-	(*AlterQuorumResponse_Topic)(nil),              // 73: quorum.v1.AlterQuorumResponse.Topic
-	(*AlterQuorumResponse_Partition)(nil),          // 74: quorum.v1.AlterQuorumResponse.Partition
-	(*ElectLeaderRequest_Topic)(nil),               // 75: quorum.v1.ElectLeaderRequest.Topic
-	(*ElectLeaderRequest_Partition)(nil),           // 76: quorum.v1.ElectLeaderRequest.Partition
-	(*ElectLeaderResponse_Topic)(nil),              // 77: quorum.v1.ElectLeaderResponse.Topic
-	(*ElectLeaderResponse_Partition)(nil),          // 78: quorum.v1.ElectLeaderResponse.Partition
-	(*DescribeClusterResponse_Node)(nil),           // 79: quorum.v1.DescribeClusterResponse.Node
-	(*DescribeNodeResponse_Disk)(nil),              // 80: quorum.v1.DescribeNodeResponse.Disk
-	(*DescribeNodeResponse_Peer)(nil),              // 81: quorum.v1.DescribeNodeResponse.Peer
-	(*DescribeNodeResponse_Certificate)(nil),       // 82: quorum.v1.DescribeNodeResponse.Certificate
-	(*DescribeNodeResponse_Details)(nil),           // 83: quorum.v1.DescribeNodeResponse.Details
-	nil,                                            // 84: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	(*durationpb.Duration)(nil),                    // 85: google.protobuf.Duration
-	(*NodeEndpoints)(nil),                          // 86: quorum.v1.NodeEndpoints
-	(*timestamppb.Timestamp)(nil),                  // 87: google.protobuf.Timestamp
-	(*status.Status)(nil),                          // 88: google.rpc.Status
-	(*ImageId)(nil),                                // 89: quorum.v1.ImageId
-	(*SnapshotId)(nil),                             // 90: quorum.v1.SnapshotId
-	(Soundness)(0),                                 // 91: quorum.v1.Soundness
-	(*errdetails.ErrorInfo)(nil),                   // 92: google.rpc.ErrorInfo
-	(*Endpoint)(nil),                               // 93: quorum.v1.Endpoint
+	(SetStopNoticeRequest_Stage)(0),                // 5: quorum.v1.SetStopNoticeRequest.Stage
+	(*ReplicaName)(nil),                            // 6: quorum.v1.ReplicaName
+	(*PartitionOrigin)(nil),                        // 7: quorum.v1.PartitionOrigin
+	(*TopicDescription)(nil),                       // 8: quorum.v1.TopicDescription
+	(*CreateTopicRequest)(nil),                     // 9: quorum.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),                    // 10: quorum.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),                     // 11: quorum.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),                    // 12: quorum.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),                      // 13: quorum.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),                     // 14: quorum.v1.AlterTopicResponse
+	(*TrimTopicRequest)(nil),                       // 15: quorum.v1.TrimTopicRequest
+	(*TrimTopicResponse)(nil),                      // 16: quorum.v1.TrimTopicResponse
+	(*ListTopicsRequest)(nil),                      // 17: quorum.v1.ListTopicsRequest
+	(*ListTopicsResponse)(nil),                     // 18: quorum.v1.ListTopicsResponse
+	(*DescribeTopicRequest)(nil),                   // 19: quorum.v1.DescribeTopicRequest
+	(*DescribeTopicResponse)(nil),                  // 20: quorum.v1.DescribeTopicResponse
+	(*DescribeQuorumRequest)(nil),                  // 21: quorum.v1.DescribeQuorumRequest
+	(*DescribeQuorumResponse)(nil),                 // 22: quorum.v1.DescribeQuorumResponse
+	(*AlterQuorumRequest)(nil),                     // 23: quorum.v1.AlterQuorumRequest
+	(*AlterQuorumResponse)(nil),                    // 24: quorum.v1.AlterQuorumResponse
+	(*VoterChange)(nil),                            // 25: quorum.v1.VoterChange
+	(*VoterChangeResult)(nil),                      // 26: quorum.v1.VoterChangeResult
+	(*AddVoterRequest)(nil),                        // 27: quorum.v1.AddVoterRequest
+	(*AddVoterResponse)(nil),                       // 28: quorum.v1.AddVoterResponse
+	(*RemoveVoterRequest)(nil),                     // 29: quorum.v1.RemoveVoterRequest
+	(*RemoveVoterResponse)(nil),                    // 30: quorum.v1.RemoveVoterResponse
+	(*DrainNodeRequest)(nil),                       // 31: quorum.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),                      // 32: quorum.v1.DrainNodeResponse
+	(*RemoveNodeRequest)(nil),                      // 33: quorum.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),                     // 34: quorum.v1.RemoveNodeResponse
+	(*ElectLeaderRequest)(nil),                     // 35: quorum.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),                    // 36: quorum.v1.ElectLeaderResponse
+	(*DescribeClusterRequest)(nil),                 // 37: quorum.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil),                // 38: quorum.v1.DescribeClusterResponse
+	(*UpgradeClusterRequest)(nil),                  // 39: quorum.v1.UpgradeClusterRequest
+	(*UpgradeClusterResponse)(nil),                 // 40: quorum.v1.UpgradeClusterResponse
+	(*RefillReplicaRequest)(nil),                   // 41: quorum.v1.RefillReplicaRequest
+	(*RefillReplicaResponse)(nil),                  // 42: quorum.v1.RefillReplicaResponse
+	(*AllocateProducerIdsRequest)(nil),             // 43: quorum.v1.AllocateProducerIdsRequest
+	(*AllocateProducerIdsResponse)(nil),            // 44: quorum.v1.AllocateProducerIdsResponse
+	(*AccessGrant)(nil),                            // 45: quorum.v1.AccessGrant
+	(*StaticToken)(nil),                            // 46: quorum.v1.StaticToken
+	(*PrincipalQuota)(nil),                         // 47: quorum.v1.PrincipalQuota
+	(*TopicQuota)(nil),                             // 48: quorum.v1.TopicQuota
+	(*AlterAccessRequest)(nil),                     // 49: quorum.v1.AlterAccessRequest
+	(*AlterAccessResponse)(nil),                    // 50: quorum.v1.AlterAccessResponse
+	(*DescribeAccessRequest)(nil),                  // 51: quorum.v1.DescribeAccessRequest
+	(*DescribeAccessResponse)(nil),                 // 52: quorum.v1.DescribeAccessResponse
+	(*DescribeCallerRequest)(nil),                  // 53: quorum.v1.DescribeCallerRequest
+	(*DescribeCallerResponse)(nil),                 // 54: quorum.v1.DescribeCallerResponse
+	(*DescribeNodeRequest)(nil),                    // 55: quorum.v1.DescribeNodeRequest
+	(*DurationHistogram)(nil),                      // 56: quorum.v1.DurationHistogram
+	(*DescribeNodeResponse)(nil),                   // 57: quorum.v1.DescribeNodeResponse
+	(*SetStopNoticeRequest)(nil),                   // 58: quorum.v1.SetStopNoticeRequest
+	(*SetStopNoticeResponse)(nil),                  // 59: quorum.v1.SetStopNoticeResponse
+	nil,                                            // 60: quorum.v1.TopicDescription.ConfigEntry
+	(*TopicDescription_Partition)(nil),             // 61: quorum.v1.TopicDescription.Partition
+	nil,                                            // 62: quorum.v1.CreateTopicRequest.ConfigEntry
+	nil,                                            // 63: quorum.v1.AlterTopicRequest.ConfigEntry
+	(*TrimTopicRequest_Topic)(nil),                 // 64: quorum.v1.TrimTopicRequest.Topic
+	(*TrimTopicRequest_Partition)(nil),             // 65: quorum.v1.TrimTopicRequest.Partition
+	(*TrimTopicResponse_Topic)(nil),                // 66: quorum.v1.TrimTopicResponse.Topic
+	(*TrimTopicResponse_Partition)(nil),            // 67: quorum.v1.TrimTopicResponse.Partition
+	(*DescribeQuorumRequest_Topic)(nil),            // 68: quorum.v1.DescribeQuorumRequest.Topic
+	(*DescribeQuorumResponse_Topic)(nil),           // 69: quorum.v1.DescribeQuorumResponse.Topic
+	(*DescribeQuorumResponse_Partition)(nil),       // 70: quorum.v1.DescribeQuorumResponse.Partition
+	(*DescribeQuorumResponse_PlanWait)(nil),        // 71: quorum.v1.DescribeQuorumResponse.PlanWait
+	(*DescribeQuorumResponse_ReplicaState)(nil),    // 72: quorum.v1.DescribeQuorumResponse.ReplicaState
+	(*DescribeQuorumResponse_PendingChange)(nil),   // 73: quorum.v1.DescribeQuorumResponse.PendingChange
+	(*AlterQuorumRequest_Topic)(nil),               // 74: quorum.v1.AlterQuorumRequest.Topic
+	(*AlterQuorumRequest_Partition)(nil),           // 75: quorum.v1.AlterQuorumRequest.Partition
+	(*AlterQuorumResponse_Topic)(nil),              // 76: quorum.v1.AlterQuorumResponse.Topic
+	(*AlterQuorumResponse_Partition)(nil),          // 77: quorum.v1.AlterQuorumResponse.Partition
+	(*ElectLeaderRequest_Topic)(nil),               // 78: quorum.v1.ElectLeaderRequest.Topic
+	(*ElectLeaderRequest_Partition)(nil),           // 79: quorum.v1.ElectLeaderRequest.Partition
+	(*ElectLeaderResponse_Topic)(nil),              // 80: quorum.v1.ElectLeaderResponse.Topic
+	(*ElectLeaderResponse_Partition)(nil),          // 81: quorum.v1.ElectLeaderResponse.Partition
+	(*DescribeClusterResponse_Node)(nil),           // 82: quorum.v1.DescribeClusterResponse.Node
+	(*DescribeNodeResponse_Disk)(nil),              // 83: quorum.v1.DescribeNodeResponse.Disk
+	(*DescribeNodeResponse_Peer)(nil),              // 84: quorum.v1.DescribeNodeResponse.Peer
+	(*DescribeNodeResponse_Certificate)(nil),       // 85: quorum.v1.DescribeNodeResponse.Certificate
+	(*DescribeNodeResponse_Details)(nil),           // 86: quorum.v1.DescribeNodeResponse.Details
+	nil,                                            // 87: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	(*durationpb.Duration)(nil),                    // 88: google.protobuf.Duration
+	(*NodeEndpoints)(nil),                          // 89: quorum.v1.NodeEndpoints
+	(*timestamppb.Timestamp)(nil),                  // 90: google.protobuf.Timestamp
+	(*ReplicaKey)(nil),                             // 91: quorum.v1.ReplicaKey
+	(*status.Status)(nil),                          // 92: google.rpc.Status
+	(*ImageId)(nil),                                // 93: quorum.v1.ImageId
+	(*SnapshotId)(nil),                             // 94: quorum.v1.SnapshotId
+	(Soundness)(0),                                 // 95: quorum.v1.Soundness
+	(*errdetails.ErrorInfo)(nil),                   // 96: google.rpc.ErrorInfo
+	(*Endpoint)(nil),                               // 97: quorum.v1.Endpoint
 }
 var file_quorum_v1_admin_proto_depIdxs = []int32{
-	58,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
-	57,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
-	6,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
-	85,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
-	59,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
-	6,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
-	7,   // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	85,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
-	60,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
-	85,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
-	7,   // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	61,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
-	85,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
-	63,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
-	7,   // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
-	7,   // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	65,  // 16: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
-	66,  // 17: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
-	86,  // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
-	71,  // 19: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
-	85,  // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
-	73,  // 21: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
-	5,   // 22: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
-	5,   // 23: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
-	5,   // 24: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	85,  // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
-	24,  // 26: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
-	5,   // 27: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
-	25,  // 28: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	5,   // 29: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	85,  // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
-	24,  // 31: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
-	5,   // 32: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
-	25,  // 33: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	85,  // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
-	85,  // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
-	75,  // 36: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
-	85,  // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
-	77,  // 38: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
-	79,  // 39: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
-	85,  // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
-	85,  // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
-	85,  // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
+	61,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
+	60,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
+	7,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
+	88,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
+	62,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
+	7,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
+	8,   // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	88,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
+	63,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
+	88,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
+	8,   // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	64,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
+	88,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
+	66,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
+	8,   // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
+	8,   // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
+	68,  // 16: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
+	69,  // 17: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
+	89,  // 18: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
+	74,  // 19: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
+	88,  // 20: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
+	76,  // 21: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
+	6,   // 22: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
+	6,   // 23: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
+	6,   // 24: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
+	88,  // 25: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
+	25,  // 26: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
+	6,   // 27: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
+	26,  // 28: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
+	6,   // 29: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
+	88,  // 30: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
+	25,  // 31: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
+	6,   // 32: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
+	26,  // 33: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
+	88,  // 34: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
+	88,  // 35: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
+	78,  // 36: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
+	88,  // 37: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
+	80,  // 38: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
+	82,  // 39: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
+	88,  // 40: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
+	88,  // 41: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
+	88,  // 42: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
 	2,   // 43: quorum.v1.AccessGrant.role:type_name -> quorum.v1.AccessRole
-	87,  // 44: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
-	44,  // 45: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
-	44,  // 46: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
-	45,  // 47: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
-	46,  // 48: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
-	47,  // 49: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
-	85,  // 50: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
-	44,  // 51: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
-	45,  // 52: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
-	46,  // 53: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
-	47,  // 54: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
-	44,  // 55: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
-	46,  // 56: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
-	87,  // 57: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
-	87,  // 58: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	87,  // 59: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
-	87,  // 60: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
-	87,  // 61: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
-	80,  // 62: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
-	55,  // 63: quorum.v1.DescribeNodeResponse.append_times:type_name -> quorum.v1.DurationHistogram
-	81,  // 64: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
-	82,  // 65: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
-	83,  // 66: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
-	0,   // 67: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
-	5,   // 68: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
-	62,  // 69: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
-	64,  // 70: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
-	88,  // 71: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
-	88,  // 72: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
-	67,  // 73: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
-	88,  // 74: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	69,  // 75: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	69,  // 76: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	5,   // 77: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
-	70,  // 78: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
-	5,   // 79: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	89,  // 80: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
-	68,  // 81: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
-	1,   // 82: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
-	87,  // 83: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
-	87,  // 84: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
-	85,  // 85: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
-	85,  // 86: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
-	90,  // 87: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
-	91,  // 88: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
-	3,   // 89: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	5,   // 90: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
-	85,  // 91: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
-	92,  // 92: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
-	72,  // 93: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
-	5,   // 94: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	74,  // 95: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
-	88,  // 96: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	76,  // 97: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
-	78,  // 98: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
-	88,  // 99: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
-	93,  // 100: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
-	4,   // 101: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
-	55,  // 102: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
-	55,  // 103: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
-	85,  // 104: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
-	87,  // 105: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
-	84,  // 106: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	8,   // 107: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
-	10,  // 108: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
-	12,  // 109: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
-	14,  // 110: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
-	16,  // 111: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
-	18,  // 112: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
-	20,  // 113: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
-	22,  // 114: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
-	26,  // 115: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
-	28,  // 116: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
-	30,  // 117: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
-	32,  // 118: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
-	34,  // 119: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
-	36,  // 120: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
-	38,  // 121: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
-	40,  // 122: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
-	42,  // 123: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
-	48,  // 124: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
-	50,  // 125: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
-	52,  // 126: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
-	54,  // 127: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
-	9,   // 128: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
-	11,  // 129: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
-	13,  // 130: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
-	15,  // 131: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
-	17,  // 132: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
-	19,  // 133: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
-	21,  // 134: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
-	23,  // 135: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
-	27,  // 136: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
-	29,  // 137: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
-	31,  // 138: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
-	33,  // 139: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
-	35,  // 140: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
-	37,  // 141: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
-	39,  // 142: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
-	41,  // 143: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
-	43,  // 144: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
-	49,  // 145: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
-	51,  // 146: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
-	53,  // 147: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
-	56,  // 148: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
-	128, // [128:149] is the sub-list for method output_type
-	107, // [107:128] is the sub-list for method input_type
-	107, // [107:107] is the sub-list for extension type_name
-	107, // [107:107] is the sub-list for extension extendee
-	0,   // [0:107] is the sub-list for field type_name
+	90,  // 44: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
+	45,  // 45: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
+	45,  // 46: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
+	46,  // 47: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
+	47,  // 48: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
+	48,  // 49: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
+	88,  // 50: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
+	45,  // 51: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
+	46,  // 52: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
+	47,  // 53: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
+	48,  // 54: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
+	45,  // 55: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
+	47,  // 56: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
+	90,  // 57: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
+	90,  // 58: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	90,  // 59: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
+	90,  // 60: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
+	90,  // 61: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
+	90,  // 62: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
+	83,  // 63: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
+	56,  // 64: quorum.v1.DescribeNodeResponse.append_times:type_name -> quorum.v1.DurationHistogram
+	84,  // 65: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
+	85,  // 66: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
+	86,  // 67: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
+	91,  // 68: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
+	5,   // 69: quorum.v1.SetStopNoticeRequest.stage:type_name -> quorum.v1.SetStopNoticeRequest.Stage
+	0,   // 70: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
+	6,   // 71: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
+	65,  // 72: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
+	67,  // 73: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
+	92,  // 74: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
+	92,  // 75: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
+	70,  // 76: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
+	92,  // 77: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	72,  // 78: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	72,  // 79: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	6,   // 80: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
+	73,  // 81: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
+	6,   // 82: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	93,  // 83: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
+	71,  // 84: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
+	1,   // 85: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
+	90,  // 86: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
+	90,  // 87: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
+	88,  // 88: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
+	88,  // 89: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
+	94,  // 90: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
+	95,  // 91: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
+	3,   // 92: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	6,   // 93: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
+	88,  // 94: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
+	96,  // 95: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
+	75,  // 96: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
+	6,   // 97: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	77,  // 98: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
+	92,  // 99: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	79,  // 100: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
+	81,  // 101: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
+	92,  // 102: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
+	97,  // 103: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
+	4,   // 104: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
+	56,  // 105: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
+	56,  // 106: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
+	88,  // 107: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
+	90,  // 108: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
+	90,  // 109: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
+	87,  // 110: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	9,   // 111: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
+	11,  // 112: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
+	13,  // 113: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
+	15,  // 114: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
+	17,  // 115: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
+	19,  // 116: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
+	21,  // 117: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
+	23,  // 118: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
+	27,  // 119: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
+	29,  // 120: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
+	31,  // 121: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
+	33,  // 122: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
+	35,  // 123: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
+	37,  // 124: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
+	39,  // 125: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
+	41,  // 126: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
+	43,  // 127: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
+	49,  // 128: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
+	51,  // 129: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
+	53,  // 130: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
+	55,  // 131: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
+	58,  // 132: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
+	10,  // 133: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
+	12,  // 134: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
+	14,  // 135: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
+	16,  // 136: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
+	18,  // 137: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
+	20,  // 138: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
+	22,  // 139: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
+	24,  // 140: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
+	28,  // 141: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
+	30,  // 142: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
+	32,  // 143: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
+	34,  // 144: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
+	36,  // 145: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
+	38,  // 146: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
+	40,  // 147: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
+	42,  // 148: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
+	44,  // 149: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
+	50,  // 150: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
+	52,  // 151: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
+	54,  // 152: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
+	57,  // 153: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
+	59,  // 154: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
+	133, // [133:155] is the sub-list for method output_type
+	111, // [111:133] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_admin_proto_init() }
@@ -7438,28 +7700,28 @@ func file_quorum_v1_admin_proto_init() {
 	file_quorum_v1_admin_proto_msgTypes[44].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[48].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[51].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[53].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[57].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[55].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[59].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[61].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[62].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[63].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[64].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[65].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[66].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[67].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[69].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[71].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[73].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[74].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[75].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[76].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[77].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[78].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_admin_proto_rawDesc), len(file_quorum_v1_admin_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   80,
+			NumEnums:      6,
+			NumMessages:   82,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -44,6 +44,7 @@ const (
 	AdminService_DescribeAccess_FullMethodName      = "/quorum.v1.AdminService/DescribeAccess"
 	AdminService_DescribeCaller_FullMethodName      = "/quorum.v1.AdminService/DescribeCaller"
 	AdminService_DescribeNode_FullMethodName        = "/quorum.v1.AdminService/DescribeNode"
+	AdminService_SetStopNotice_FullMethodName       = "/quorum.v1.AdminService/SetStopNotice"
 )
 
 // AdminServiceClient is the client API for AdminService service.
@@ -147,6 +148,10 @@ type AdminServiceClient interface {
 	// Reports the state of the node that receives the call: its clock, disk, latencies, peers and
 	// certificates. The call is never forwarded, and is answered without a leader. It needs OBSERVE.
 	DescribeNode(ctx context.Context, in *DescribeNodeRequest, opts ...grpc.CallOption) (*DescribeNodeResponse, error)
+	// Announces that the node that receives the call is about to stop, as `quorumctl node
+	// prepare-stop` does. The node only publishes the notice, for 20 s. The call is never forwarded,
+	// and is answered without a leader. It needs OPERATE. Nodes older than 0.3.0 answer UNIMPLEMENTED.
+	SetStopNotice(ctx context.Context, in *SetStopNoticeRequest, opts ...grpc.CallOption) (*SetStopNoticeResponse, error)
 }
 
 type adminServiceClient struct {
@@ -367,6 +372,16 @@ func (c *adminServiceClient) DescribeNode(ctx context.Context, in *DescribeNodeR
 	return out, nil
 }
 
+func (c *adminServiceClient) SetStopNotice(ctx context.Context, in *SetStopNoticeRequest, opts ...grpc.CallOption) (*SetStopNoticeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetStopNoticeResponse)
+	err := c.cc.Invoke(ctx, AdminService_SetStopNotice_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AdminServiceServer is the server API for AdminService service.
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
@@ -468,6 +483,10 @@ type AdminServiceServer interface {
 	// Reports the state of the node that receives the call: its clock, disk, latencies, peers and
 	// certificates. The call is never forwarded, and is answered without a leader. It needs OBSERVE.
 	DescribeNode(context.Context, *DescribeNodeRequest) (*DescribeNodeResponse, error)
+	// Announces that the node that receives the call is about to stop, as `quorumctl node
+	// prepare-stop` does. The node only publishes the notice, for 20 s. The call is never forwarded,
+	// and is answered without a leader. It needs OPERATE. Nodes older than 0.3.0 answer UNIMPLEMENTED.
+	SetStopNotice(context.Context, *SetStopNoticeRequest) (*SetStopNoticeResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }
 
@@ -540,6 +559,9 @@ func (UnimplementedAdminServiceServer) DescribeCaller(context.Context, *Describe
 }
 func (UnimplementedAdminServiceServer) DescribeNode(context.Context, *DescribeNodeRequest) (*DescribeNodeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeNode not implemented")
+}
+func (UnimplementedAdminServiceServer) SetStopNotice(context.Context, *SetStopNoticeRequest) (*SetStopNoticeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetStopNotice not implemented")
 }
 func (UnimplementedAdminServiceServer) mustEmbedUnimplementedAdminServiceServer() {}
 func (UnimplementedAdminServiceServer) testEmbeddedByValue()                      {}
@@ -940,6 +962,24 @@ func _AdminService_DescribeNode_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_SetStopNotice_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetStopNoticeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).SetStopNotice(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_SetStopNotice_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).SetStopNotice(ctx, req.(*SetStopNoticeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AdminService_ServiceDesc is the grpc.ServiceDesc for AdminService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1030,6 +1070,10 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeNode",
 			Handler:    _AdminService_DescribeNode_Handler,
+		},
+		{
+			MethodName: "SetStopNotice",
+			Handler:    _AdminService_SetStopNotice_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

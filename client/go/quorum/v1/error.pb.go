@@ -336,7 +336,12 @@ const (
 	// belongs to the offset directly after the record.
 	ErrorReason_ERROR_REASON_RECORDS_LOST ErrorReason = 41
 	// UNAUTHENTICATED: the caller's token or certificate is not valid, or a caller without either has
-	// no grant. Any call may fail so. Metadata: outcome = "refused".
+	// no grant. Any call may fail so. Metadata: outcome = "refused", cause.
+	//
+	// `cause` is "unknown_signing_key" if no key of the node verifies the caller's JWT. It is absent
+	// otherwise, and from nodes older than 0.3.0. An issuer may sign with a new key before the nodes
+	// have it. So a tail, table, watch or member that has worked before keeps retrying after this
+	// cause, with its usual back-off and a token that is read again. Other calls fail.
 	ErrorReason_ERROR_REASON_UNAUTHENTICATED ErrorReason = 42
 	// PERMISSION_DENIED: no grant allows the call. Any call may fail so, and the answer is the same
 	// whether the topic exists or not. Metadata: outcome = "refused", principal, role (the missing

@@ -124,6 +124,9 @@ type VoteResponse struct {
 	Topics []*VoteResponse_Topic `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// The addresses of the leaders that the entries name.
 	NodeEndpoints []*NodeEndpoints `protobuf:"bytes,3,rep,name=node_endpoints,json=nodeEndpoints,proto3" json:"node_endpoints,omitempty"`
+	// The responder's clock, in milliseconds since the Unix epoch. A new leader compares its own
+	// clock with it before the first Fetch arrives. A value outside [0, 2^62) counts as absent.
+	WallTimeMs    *int64 `protobuf:"varint,4,opt,name=wall_time_ms,json=wallTimeMs,proto3,oneof" json:"wall_time_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,6 +180,13 @@ func (x *VoteResponse) GetNodeEndpoints() []*NodeEndpoints {
 		return x.NodeEndpoints
 	}
 	return nil
+}
+
+func (x *VoteResponse) GetWallTimeMs() int64 {
+	if x != nil && x.WallTimeMs != nil {
+		return *x.WallTimeMs
+	}
+	return 0
 }
 
 // A batch of announcements. The leader is `envelope.from`.
@@ -1675,11 +1685,13 @@ const file_quorum_v1_voter_proto_rawDesc = "" +
 	"\bpre_vote\x18\x05 \x01(\bR\apreVoteB\f\n" +
 	"\n" +
 	"_partitionB\t\n" +
-	"\asubject\"\xe8\x04\n" +
+	"\asubject\"\xa0\x05\n" +
 	"\fVoteResponse\x125\n" +
 	"\tresponder\x18\x01 \x01(\v2\x17.quorum.v1.PeerIdentityR\tresponder\x125\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1d.quorum.v1.VoteResponse.TopicR\x06topics\x12?\n" +
-	"\x0enode_endpoints\x18\x03 \x03(\v2\x18.quorum.v1.NodeEndpointsR\rnodeEndpoints\x1ae\n" +
+	"\x0enode_endpoints\x18\x03 \x03(\v2\x18.quorum.v1.NodeEndpointsR\rnodeEndpoints\x12%\n" +
+	"\fwall_time_ms\x18\x04 \x01(\x03H\x00R\n" +
+	"wallTimeMs\x88\x01\x01\x1ae\n" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12A\n" +
 	"\n" +
@@ -1697,7 +1709,8 @@ const file_quorum_v1_voter_proto_rawDesc = "" +
 	"\n" +
 	"_leader_idB\x16\n" +
 	"\x14_leader_directory_idB\x0f\n" +
-	"\r_leader_epoch\"\x9f\x03\n" +
+	"\r_leader_epochB\x0f\n" +
+	"\r_wall_time_ms\"\x9f\x03\n" +
 	"\x17BeginQuorumEpochRequest\x12/\n" +
 	"\benvelope\x18\x01 \x01(\v2\x13.quorum.v1.EnvelopeR\benvelope\x12@\n" +
 	"\x06topics\x18\x02 \x03(\v2(.quorum.v1.BeginQuorumEpochRequest.TopicR\x06topics\x12>\n" +
@@ -1923,6 +1936,7 @@ func file_quorum_v1_voter_proto_init() {
 	file_quorum_v1_voter_proto_msgTypes[0].OneofWrappers = []any{
 		(*VoteRequest_StartQuestion_)(nil),
 	}
+	file_quorum_v1_voter_proto_msgTypes[1].OneofWrappers = []any{}
 	file_quorum_v1_voter_proto_msgTypes[10].OneofWrappers = []any{}
 	file_quorum_v1_voter_proto_msgTypes[12].OneofWrappers = []any{}
 	file_quorum_v1_voter_proto_msgTypes[14].OneofWrappers = []any{}

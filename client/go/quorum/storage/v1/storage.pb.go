@@ -87,7 +87,7 @@ func (x TopicSettings_Policy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TopicSettings_Policy.Descriptor instead.
 func (TopicSettings_Policy) EnumDescriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{26, 0}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{27, 0}
 }
 
 // The reasons for a new assignment.
@@ -160,7 +160,7 @@ func (x PartitionRecord_Move) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PartitionRecord_Move.Descriptor instead.
 func (PartitionRecord_Move) EnumDescriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{27, 0}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{28, 0}
 }
 
 // The states of a partition in the catalog.
@@ -216,7 +216,7 @@ func (x PartitionRecord_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PartitionRecord_State.Descriptor instead.
 func (PartitionRecord_State) EnumDescriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{27, 1}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{28, 1}
 }
 
 // A single number. In the column family `default`:
@@ -565,6 +565,54 @@ func (x *DirectoryStarts) GetRefused() []*StoredStart {
 	return nil
 }
 
+// The voters that have refused a start of this data directory with proof. Column family `default`,
+// under `nrefused_by`; absent if there are none. The node does not vote while the record exists.
+// Programs older than 0.3.0 neither write nor read it.
+type RefusedBy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The voters, sorted by node id and then directory id.
+	Voters        []*v1.ReplicaKey `protobuf:"bytes,1,rep,name=voters,proto3" json:"voters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedBy) Reset() {
+	*x = RefusedBy{}
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedBy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedBy) ProtoMessage() {}
+
+func (x *RefusedBy) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedBy.ProtoReflect.Descriptor instead.
+func (*RefusedBy) Descriptor() ([]byte, []int) {
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RefusedBy) GetVoters() []*v1.ReplicaKey {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
 // The file `peers` of a data directory: this message, and its CRC-32C (4 bytes, little endian). A
 // node ignores a damaged file, because it can learn everything in it again.
 type KnownPeers struct {
@@ -581,7 +629,7 @@ type KnownPeers struct {
 
 func (x *KnownPeers) Reset() {
 	*x = KnownPeers{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +641,7 @@ func (x *KnownPeers) String() string {
 func (*KnownPeers) ProtoMessage() {}
 
 func (x *KnownPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +654,7 @@ func (x *KnownPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownPeers.ProtoReflect.Descriptor instead.
 func (*KnownPeers) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{5}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KnownPeers) GetDirectoryId() []byte {
@@ -645,7 +693,7 @@ type StoredReplicaKey struct {
 
 func (x *StoredReplicaKey) Reset() {
 	*x = StoredReplicaKey{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +705,7 @@ func (x *StoredReplicaKey) String() string {
 func (*StoredReplicaKey) ProtoMessage() {}
 
 func (x *StoredReplicaKey) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +718,7 @@ func (x *StoredReplicaKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredReplicaKey.ProtoReflect.Descriptor instead.
 func (*StoredReplicaKey) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{6}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StoredReplicaKey) GetNodeId() int32 {
@@ -723,7 +771,7 @@ type QuorumState struct {
 
 func (x *QuorumState) Reset() {
 	*x = QuorumState{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +783,7 @@ func (x *QuorumState) String() string {
 func (*QuorumState) ProtoMessage() {}
 
 func (x *QuorumState) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +796,7 @@ func (x *QuorumState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumState.ProtoReflect.Descriptor instead.
 func (*QuorumState) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{7}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *QuorumState) GetEpoch() int64 {
@@ -814,7 +862,7 @@ type Recoveries struct {
 
 func (x *Recoveries) Reset() {
 	*x = Recoveries{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -826,7 +874,7 @@ func (x *Recoveries) String() string {
 func (*Recoveries) ProtoMessage() {}
 
 func (x *Recoveries) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -839,7 +887,7 @@ func (x *Recoveries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recoveries.ProtoReflect.Descriptor instead.
 func (*Recoveries) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{8}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Recoveries) GetLost() []*v1.ReplicaKey {
@@ -870,7 +918,7 @@ type ReplicaStart struct {
 
 func (x *ReplicaStart) Reset() {
 	*x = ReplicaStart{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +930,7 @@ func (x *ReplicaStart) String() string {
 func (*ReplicaStart) ProtoMessage() {}
 
 func (x *ReplicaStart) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +943,7 @@ func (x *ReplicaStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStart.ProtoReflect.Descriptor instead.
 func (*ReplicaStart) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{9}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReplicaStart) GetOffset() int64 {
@@ -928,7 +976,7 @@ type ReplicaLife struct {
 
 func (x *ReplicaLife) Reset() {
 	*x = ReplicaLife{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +988,7 @@ func (x *ReplicaLife) String() string {
 func (*ReplicaLife) ProtoMessage() {}
 
 func (x *ReplicaLife) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1001,7 @@ func (x *ReplicaLife) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLife.ProtoReflect.Descriptor instead.
 func (*ReplicaLife) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{10}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReplicaLife) GetTombstone() bool {
@@ -984,7 +1032,7 @@ type VoterSet struct {
 
 func (x *VoterSet) Reset() {
 	*x = VoterSet{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1044,7 @@ func (x *VoterSet) String() string {
 func (*VoterSet) ProtoMessage() {}
 
 func (x *VoterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1057,7 @@ func (x *VoterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoterSet.ProtoReflect.Descriptor instead.
 func (*VoterSet) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{11}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VoterSet) GetVoters() []*Voter {
@@ -1039,7 +1087,7 @@ type Voter struct {
 
 func (x *Voter) Reset() {
 	*x = Voter{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[12]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1099,7 @@ func (x *Voter) String() string {
 func (*Voter) ProtoMessage() {}
 
 func (x *Voter) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[12]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1112,7 @@ func (x *Voter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voter.ProtoReflect.Descriptor instead.
 func (*Voter) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{12}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Voter) GetKey() *StoredReplicaKey {
@@ -1103,7 +1151,7 @@ type ProducerSummary struct {
 
 func (x *ProducerSummary) Reset() {
 	*x = ProducerSummary{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[13]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1163,7 @@ func (x *ProducerSummary) String() string {
 func (*ProducerSummary) ProtoMessage() {}
 
 func (x *ProducerSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[13]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1176,7 @@ func (x *ProducerSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerSummary.ProtoReflect.Descriptor instead.
 func (*ProducerSummary) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{13}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ProducerSummary) GetOffset() int64 {
@@ -1191,7 +1239,7 @@ type ProducerState struct {
 
 func (x *ProducerState) Reset() {
 	*x = ProducerState{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[14]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1251,7 @@ func (x *ProducerState) String() string {
 func (*ProducerState) ProtoMessage() {}
 
 func (x *ProducerState) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[14]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1264,7 @@ func (x *ProducerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerState.ProtoReflect.Descriptor instead.
 func (*ProducerState) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{14}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ProducerState) GetEpoch() int32 {
@@ -1285,7 +1333,7 @@ type ProducerBatch struct {
 
 func (x *ProducerBatch) Reset() {
 	*x = ProducerBatch{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[15]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1297,7 +1345,7 @@ func (x *ProducerBatch) String() string {
 func (*ProducerBatch) ProtoMessage() {}
 
 func (x *ProducerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[15]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1310,7 +1358,7 @@ func (x *ProducerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerBatch.ProtoReflect.Descriptor instead.
 func (*ProducerBatch) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{15}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ProducerBatch) GetEpoch() int32 {
@@ -1377,7 +1425,7 @@ type CatalogRecord struct {
 
 func (x *CatalogRecord) Reset() {
 	*x = CatalogRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[16]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1437,7 @@ func (x *CatalogRecord) String() string {
 func (*CatalogRecord) ProtoMessage() {}
 
 func (x *CatalogRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[16]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1450,7 @@ func (x *CatalogRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRecord.ProtoReflect.Descriptor instead.
 func (*CatalogRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{16}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CatalogRecord) GetVersion() uint32 {
@@ -1713,7 +1761,7 @@ type CatalogRecovery struct {
 
 func (x *CatalogRecovery) Reset() {
 	*x = CatalogRecovery{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[17]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1773,7 @@ func (x *CatalogRecovery) String() string {
 func (*CatalogRecovery) ProtoMessage() {}
 
 func (x *CatalogRecovery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[17]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1786,7 @@ func (x *CatalogRecovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRecovery.ProtoReflect.Descriptor instead.
 func (*CatalogRecovery) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{17}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CatalogRecovery) GetGeneration() int64 {
@@ -1774,7 +1822,7 @@ type FoundTopic struct {
 
 func (x *FoundTopic) Reset() {
 	*x = FoundTopic{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[18]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +1834,7 @@ func (x *FoundTopic) String() string {
 func (*FoundTopic) ProtoMessage() {}
 
 func (x *FoundTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[18]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +1847,7 @@ func (x *FoundTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundTopic.ProtoReflect.Descriptor instead.
 func (*FoundTopic) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{18}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FoundTopic) GetTopicId() uint64 {
@@ -1822,7 +1870,7 @@ type DrainRecord struct {
 
 func (x *DrainRecord) Reset() {
 	*x = DrainRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[19]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1834,7 +1882,7 @@ func (x *DrainRecord) String() string {
 func (*DrainRecord) ProtoMessage() {}
 
 func (x *DrainRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[19]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1847,7 +1895,7 @@ func (x *DrainRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRecord.ProtoReflect.Descriptor instead.
 func (*DrainRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{19}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DrainRecord) GetNodeId() int32 {
@@ -1876,7 +1924,7 @@ type FormatLevelRecord struct {
 
 func (x *FormatLevelRecord) Reset() {
 	*x = FormatLevelRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[20]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +1936,7 @@ func (x *FormatLevelRecord) String() string {
 func (*FormatLevelRecord) ProtoMessage() {}
 
 func (x *FormatLevelRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[20]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +1949,7 @@ func (x *FormatLevelRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormatLevelRecord.ProtoReflect.Descriptor instead.
 func (*FormatLevelRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{20}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FormatLevelRecord) GetLevel() uint32 {
@@ -1924,7 +1972,7 @@ type FoundingRecord struct {
 
 func (x *FoundingRecord) Reset() {
 	*x = FoundingRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[21]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +1984,7 @@ func (x *FoundingRecord) String() string {
 func (*FoundingRecord) ProtoMessage() {}
 
 func (x *FoundingRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[21]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +1997,7 @@ func (x *FoundingRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundingRecord.ProtoReflect.Descriptor instead.
 func (*FoundingRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{21}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FoundingRecord) GetNumber() uint32 {
@@ -1970,7 +2018,7 @@ type NodeIdFloor struct {
 
 func (x *NodeIdFloor) Reset() {
 	*x = NodeIdFloor{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[22]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2030,7 @@ func (x *NodeIdFloor) String() string {
 func (*NodeIdFloor) ProtoMessage() {}
 
 func (x *NodeIdFloor) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[22]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2043,7 @@ func (x *NodeIdFloor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdFloor.ProtoReflect.Descriptor instead.
 func (*NodeIdFloor) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{22}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodeIdFloor) GetNodeId() int32 {
@@ -2027,7 +2075,7 @@ type DirectoryRecord struct {
 
 func (x *DirectoryRecord) Reset() {
 	*x = DirectoryRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[23]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2087,7 @@ func (x *DirectoryRecord) String() string {
 func (*DirectoryRecord) ProtoMessage() {}
 
 func (x *DirectoryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[23]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2100,7 @@ func (x *DirectoryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRecord.ProtoReflect.Descriptor instead.
 func (*DirectoryRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{23}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DirectoryRecord) GetDirectoryId() []byte {
@@ -2115,7 +2163,7 @@ type BrokerRegistration struct {
 
 func (x *BrokerRegistration) Reset() {
 	*x = BrokerRegistration{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[24]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2127,7 +2175,7 @@ func (x *BrokerRegistration) String() string {
 func (*BrokerRegistration) ProtoMessage() {}
 
 func (x *BrokerRegistration) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[24]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2140,7 +2188,7 @@ func (x *BrokerRegistration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerRegistration.ProtoReflect.Descriptor instead.
 func (*BrokerRegistration) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{24}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BrokerRegistration) GetNodeId() int32 {
@@ -2214,7 +2262,7 @@ type TopicRecord struct {
 
 func (x *TopicRecord) Reset() {
 	*x = TopicRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[25]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2226,7 +2274,7 @@ func (x *TopicRecord) String() string {
 func (*TopicRecord) ProtoMessage() {}
 
 func (x *TopicRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[25]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2239,7 +2287,7 @@ func (x *TopicRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicRecord.ProtoReflect.Descriptor instead.
 func (*TopicRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{25}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TopicRecord) GetTopicId() uint64 {
@@ -2306,7 +2354,7 @@ type TopicSettings struct {
 
 func (x *TopicSettings) Reset() {
 	*x = TopicSettings{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[26]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2366,7 @@ func (x *TopicSettings) String() string {
 func (*TopicSettings) ProtoMessage() {}
 
 func (x *TopicSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[26]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2379,7 @@ func (x *TopicSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicSettings.ProtoReflect.Descriptor instead.
 func (*TopicSettings) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{26}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TopicSettings) GetPolicy() TopicSettings_Policy {
@@ -2414,7 +2462,7 @@ type PartitionRecord struct {
 
 func (x *PartitionRecord) Reset() {
 	*x = PartitionRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[27]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2426,7 +2474,7 @@ func (x *PartitionRecord) String() string {
 func (*PartitionRecord) ProtoMessage() {}
 
 func (x *PartitionRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[27]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2439,7 +2487,7 @@ func (x *PartitionRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionRecord.ProtoReflect.Descriptor instead.
 func (*PartitionRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{27}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PartitionRecord) GetTopicId() uint64 {
@@ -2540,7 +2588,7 @@ type TopicDeletion struct {
 
 func (x *TopicDeletion) Reset() {
 	*x = TopicDeletion{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[28]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2600,7 @@ func (x *TopicDeletion) String() string {
 func (*TopicDeletion) ProtoMessage() {}
 
 func (x *TopicDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[28]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2613,7 @@ func (x *TopicDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicDeletion.ProtoReflect.Descriptor instead.
 func (*TopicDeletion) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{28}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TopicDeletion) GetTopicId() uint64 {
@@ -2595,7 +2643,7 @@ type NextId struct {
 
 func (x *NextId) Reset() {
 	*x = NextId{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[29]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2655,7 @@ func (x *NextId) String() string {
 func (*NextId) ProtoMessage() {}
 
 func (x *NextId) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[29]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2668,7 @@ func (x *NextId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextId.ProtoReflect.Descriptor instead.
 func (*NextId) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{29}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NextId) GetTopicId() uint64 {
@@ -2652,7 +2700,7 @@ type GrantRecord struct {
 
 func (x *GrantRecord) Reset() {
 	*x = GrantRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[30]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2664,7 +2712,7 @@ func (x *GrantRecord) String() string {
 func (*GrantRecord) ProtoMessage() {}
 
 func (x *GrantRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[30]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +2725,7 @@ func (x *GrantRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRecord.ProtoReflect.Descriptor instead.
 func (*GrantRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{30}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GrantRecord) GetPrincipal() string {
@@ -2716,7 +2764,7 @@ type TokenRecord struct {
 
 func (x *TokenRecord) Reset() {
 	*x = TokenRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[31]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2728,7 +2776,7 @@ func (x *TokenRecord) String() string {
 func (*TokenRecord) ProtoMessage() {}
 
 func (x *TokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[31]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2741,7 +2789,7 @@ func (x *TokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRecord.ProtoReflect.Descriptor instead.
 func (*TokenRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{31}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TokenRecord) GetName() string {
@@ -2782,7 +2830,7 @@ type QuotaRecord struct {
 
 func (x *QuotaRecord) Reset() {
 	*x = QuotaRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[32]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2794,7 +2842,7 @@ func (x *QuotaRecord) String() string {
 func (*QuotaRecord) ProtoMessage() {}
 
 func (x *QuotaRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[32]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2807,7 +2855,7 @@ func (x *QuotaRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRecord.ProtoReflect.Descriptor instead.
 func (*QuotaRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{32}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *QuotaRecord) GetPrincipal() string {
@@ -2851,7 +2899,7 @@ type TopicQuotaRecord struct {
 
 func (x *TopicQuotaRecord) Reset() {
 	*x = TopicQuotaRecord{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[33]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2863,7 +2911,7 @@ func (x *TopicQuotaRecord) String() string {
 func (*TopicQuotaRecord) ProtoMessage() {}
 
 func (x *TopicQuotaRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[33]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2876,7 +2924,7 @@ func (x *TopicQuotaRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicQuotaRecord.ProtoReflect.Descriptor instead.
 func (*TopicQuotaRecord) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{33}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TopicQuotaRecord) GetTopic() string {
@@ -2903,7 +2951,7 @@ type AccessFounded struct {
 
 func (x *AccessFounded) Reset() {
 	*x = AccessFounded{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[34]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +2963,7 @@ func (x *AccessFounded) String() string {
 func (*AccessFounded) ProtoMessage() {}
 
 func (x *AccessFounded) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[34]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +2976,7 @@ func (x *AccessFounded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessFounded.ProtoReflect.Descriptor instead.
 func (*AccessFounded) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{34}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{35}
 }
 
 // An address of one process.
@@ -2948,7 +2996,7 @@ type KnownPeers_Address struct {
 
 func (x *KnownPeers_Address) Reset() {
 	*x = KnownPeers_Address{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[35]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2960,7 +3008,7 @@ func (x *KnownPeers_Address) String() string {
 func (*KnownPeers_Address) ProtoMessage() {}
 
 func (x *KnownPeers_Address) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[35]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2973,7 +3021,7 @@ func (x *KnownPeers_Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownPeers_Address.ProtoReflect.Descriptor instead.
 func (*KnownPeers_Address) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{5, 0}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *KnownPeers_Address) GetKey() *v1.ReplicaKey {
@@ -3021,7 +3069,7 @@ type Recoveries_Partition struct {
 
 func (x *Recoveries_Partition) Reset() {
 	*x = Recoveries_Partition{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[36]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3033,7 +3081,7 @@ func (x *Recoveries_Partition) String() string {
 func (*Recoveries_Partition) ProtoMessage() {}
 
 func (x *Recoveries_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[36]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3046,7 +3094,7 @@ func (x *Recoveries_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recoveries_Partition.ProtoReflect.Descriptor instead.
 func (*Recoveries_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{8, 0}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{9, 0}
 }
 
 func (x *Recoveries_Partition) GetTopicId() uint64 {
@@ -3090,7 +3138,7 @@ type DirectoryRecord_Retirement struct {
 
 func (x *DirectoryRecord_Retirement) Reset() {
 	*x = DirectoryRecord_Retirement{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[37]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3102,7 +3150,7 @@ func (x *DirectoryRecord_Retirement) String() string {
 func (*DirectoryRecord_Retirement) ProtoMessage() {}
 
 func (x *DirectoryRecord_Retirement) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[37]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3115,7 +3163,7 @@ func (x *DirectoryRecord_Retirement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRecord_Retirement.ProtoReflect.Descriptor instead.
 func (*DirectoryRecord_Retirement) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{23, 0}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{24, 0}
 }
 
 func (x *DirectoryRecord_Retirement) GetTimeMs() int64 {
@@ -3147,7 +3195,7 @@ type TopicSettings_Lead struct {
 
 func (x *TopicSettings_Lead) Reset() {
 	*x = TopicSettings_Lead{}
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[38]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3207,7 @@ func (x *TopicSettings_Lead) String() string {
 func (*TopicSettings_Lead) ProtoMessage() {}
 
 func (x *TopicSettings_Lead) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_storage_v1_storage_proto_msgTypes[38]
+	mi := &file_quorum_storage_v1_storage_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3220,7 @@ func (x *TopicSettings_Lead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicSettings_Lead.ProtoReflect.Descriptor instead.
 func (*TopicSettings_Lead) Descriptor() ([]byte, []int) {
-	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{26, 0}
+	return file_quorum_storage_v1_storage_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *TopicSettings_Lead) GetTimeoutMs() uint32 {
@@ -3228,7 +3276,9 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"registered\x124\n" +
 	"\x05newer\x18\x02 \x01(\v2\x1e.quorum.storage.v1.StoredStartR\x05newer\x12C\n" +
 	"\rnewer_follows\x18\x03 \x01(\v2\x1e.quorum.storage.v1.StoredStartR\fnewerFollows\x128\n" +
-	"\arefused\x18\x04 \x03(\v2\x1e.quorum.storage.v1.StoredStartR\arefused\"\xb2\x02\n" +
+	"\arefused\x18\x04 \x03(\v2\x1e.quorum.storage.v1.StoredStartR\arefused\":\n" +
+	"\tRefusedBy\x12-\n" +
+	"\x06voters\x18\x01 \x03(\v2\x15.quorum.v1.ReplicaKeyR\x06voters\"\xb2\x02\n" +
 	"\n" +
 	"KnownPeers\x12!\n" +
 	"\fdirectory_id\x18\x01 \x01(\fR\vdirectoryId\x121\n" +
@@ -3485,7 +3535,7 @@ func file_quorum_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_quorum_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_quorum_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_quorum_storage_v1_storage_proto_goTypes = []any{
 	(TopicSettings_Policy)(0),          // 0: quorum.storage.v1.TopicSettings.Policy
 	(PartitionRecord_Move)(0),          // 1: quorum.storage.v1.PartitionRecord.Move
@@ -3495,42 +3545,43 @@ var file_quorum_storage_v1_storage_proto_goTypes = []any{
 	(*StoredStart)(nil),                // 5: quorum.storage.v1.StoredStart
 	(*StartChain)(nil),                 // 6: quorum.storage.v1.StartChain
 	(*DirectoryStarts)(nil),            // 7: quorum.storage.v1.DirectoryStarts
-	(*KnownPeers)(nil),                 // 8: quorum.storage.v1.KnownPeers
-	(*StoredReplicaKey)(nil),           // 9: quorum.storage.v1.StoredReplicaKey
-	(*QuorumState)(nil),                // 10: quorum.storage.v1.QuorumState
-	(*Recoveries)(nil),                 // 11: quorum.storage.v1.Recoveries
-	(*ReplicaStart)(nil),               // 12: quorum.storage.v1.ReplicaStart
-	(*ReplicaLife)(nil),                // 13: quorum.storage.v1.ReplicaLife
-	(*VoterSet)(nil),                   // 14: quorum.storage.v1.VoterSet
-	(*Voter)(nil),                      // 15: quorum.storage.v1.Voter
-	(*ProducerSummary)(nil),            // 16: quorum.storage.v1.ProducerSummary
-	(*ProducerState)(nil),              // 17: quorum.storage.v1.ProducerState
-	(*ProducerBatch)(nil),              // 18: quorum.storage.v1.ProducerBatch
-	(*CatalogRecord)(nil),              // 19: quorum.storage.v1.CatalogRecord
-	(*CatalogRecovery)(nil),            // 20: quorum.storage.v1.CatalogRecovery
-	(*FoundTopic)(nil),                 // 21: quorum.storage.v1.FoundTopic
-	(*DrainRecord)(nil),                // 22: quorum.storage.v1.DrainRecord
-	(*FormatLevelRecord)(nil),          // 23: quorum.storage.v1.FormatLevelRecord
-	(*FoundingRecord)(nil),             // 24: quorum.storage.v1.FoundingRecord
-	(*NodeIdFloor)(nil),                // 25: quorum.storage.v1.NodeIdFloor
-	(*DirectoryRecord)(nil),            // 26: quorum.storage.v1.DirectoryRecord
-	(*BrokerRegistration)(nil),         // 27: quorum.storage.v1.BrokerRegistration
-	(*TopicRecord)(nil),                // 28: quorum.storage.v1.TopicRecord
-	(*TopicSettings)(nil),              // 29: quorum.storage.v1.TopicSettings
-	(*PartitionRecord)(nil),            // 30: quorum.storage.v1.PartitionRecord
-	(*TopicDeletion)(nil),              // 31: quorum.storage.v1.TopicDeletion
-	(*NextId)(nil),                     // 32: quorum.storage.v1.NextId
-	(*GrantRecord)(nil),                // 33: quorum.storage.v1.GrantRecord
-	(*TokenRecord)(nil),                // 34: quorum.storage.v1.TokenRecord
-	(*QuotaRecord)(nil),                // 35: quorum.storage.v1.QuotaRecord
-	(*TopicQuotaRecord)(nil),           // 36: quorum.storage.v1.TopicQuotaRecord
-	(*AccessFounded)(nil),              // 37: quorum.storage.v1.AccessFounded
-	(*KnownPeers_Address)(nil),         // 38: quorum.storage.v1.KnownPeers.Address
-	(*Recoveries_Partition)(nil),       // 39: quorum.storage.v1.Recoveries.Partition
-	(*DirectoryRecord_Retirement)(nil), // 40: quorum.storage.v1.DirectoryRecord.Retirement
-	(*TopicSettings_Lead)(nil),         // 41: quorum.storage.v1.TopicSettings.Lead
-	(*v1.ReplicaKey)(nil),              // 42: quorum.v1.ReplicaKey
-	(*v1.Endpoint)(nil),                // 43: quorum.v1.Endpoint
+	(*RefusedBy)(nil),                  // 8: quorum.storage.v1.RefusedBy
+	(*KnownPeers)(nil),                 // 9: quorum.storage.v1.KnownPeers
+	(*StoredReplicaKey)(nil),           // 10: quorum.storage.v1.StoredReplicaKey
+	(*QuorumState)(nil),                // 11: quorum.storage.v1.QuorumState
+	(*Recoveries)(nil),                 // 12: quorum.storage.v1.Recoveries
+	(*ReplicaStart)(nil),               // 13: quorum.storage.v1.ReplicaStart
+	(*ReplicaLife)(nil),                // 14: quorum.storage.v1.ReplicaLife
+	(*VoterSet)(nil),                   // 15: quorum.storage.v1.VoterSet
+	(*Voter)(nil),                      // 16: quorum.storage.v1.Voter
+	(*ProducerSummary)(nil),            // 17: quorum.storage.v1.ProducerSummary
+	(*ProducerState)(nil),              // 18: quorum.storage.v1.ProducerState
+	(*ProducerBatch)(nil),              // 19: quorum.storage.v1.ProducerBatch
+	(*CatalogRecord)(nil),              // 20: quorum.storage.v1.CatalogRecord
+	(*CatalogRecovery)(nil),            // 21: quorum.storage.v1.CatalogRecovery
+	(*FoundTopic)(nil),                 // 22: quorum.storage.v1.FoundTopic
+	(*DrainRecord)(nil),                // 23: quorum.storage.v1.DrainRecord
+	(*FormatLevelRecord)(nil),          // 24: quorum.storage.v1.FormatLevelRecord
+	(*FoundingRecord)(nil),             // 25: quorum.storage.v1.FoundingRecord
+	(*NodeIdFloor)(nil),                // 26: quorum.storage.v1.NodeIdFloor
+	(*DirectoryRecord)(nil),            // 27: quorum.storage.v1.DirectoryRecord
+	(*BrokerRegistration)(nil),         // 28: quorum.storage.v1.BrokerRegistration
+	(*TopicRecord)(nil),                // 29: quorum.storage.v1.TopicRecord
+	(*TopicSettings)(nil),              // 30: quorum.storage.v1.TopicSettings
+	(*PartitionRecord)(nil),            // 31: quorum.storage.v1.PartitionRecord
+	(*TopicDeletion)(nil),              // 32: quorum.storage.v1.TopicDeletion
+	(*NextId)(nil),                     // 33: quorum.storage.v1.NextId
+	(*GrantRecord)(nil),                // 34: quorum.storage.v1.GrantRecord
+	(*TokenRecord)(nil),                // 35: quorum.storage.v1.TokenRecord
+	(*QuotaRecord)(nil),                // 36: quorum.storage.v1.QuotaRecord
+	(*TopicQuotaRecord)(nil),           // 37: quorum.storage.v1.TopicQuotaRecord
+	(*AccessFounded)(nil),              // 38: quorum.storage.v1.AccessFounded
+	(*KnownPeers_Address)(nil),         // 39: quorum.storage.v1.KnownPeers.Address
+	(*Recoveries_Partition)(nil),       // 40: quorum.storage.v1.Recoveries.Partition
+	(*DirectoryRecord_Retirement)(nil), // 41: quorum.storage.v1.DirectoryRecord.Retirement
+	(*TopicSettings_Lead)(nil),         // 42: quorum.storage.v1.TopicSettings.Lead
+	(*v1.ReplicaKey)(nil),              // 43: quorum.v1.ReplicaKey
+	(*v1.Endpoint)(nil),                // 44: quorum.v1.Endpoint
 }
 var file_quorum_storage_v1_storage_proto_depIdxs = []int32{
 	5,  // 0: quorum.storage.v1.StartChain.starts:type_name -> quorum.storage.v1.StoredStart
@@ -3538,51 +3589,52 @@ var file_quorum_storage_v1_storage_proto_depIdxs = []int32{
 	5,  // 2: quorum.storage.v1.DirectoryStarts.newer:type_name -> quorum.storage.v1.StoredStart
 	5,  // 3: quorum.storage.v1.DirectoryStarts.newer_follows:type_name -> quorum.storage.v1.StoredStart
 	5,  // 4: quorum.storage.v1.DirectoryStarts.refused:type_name -> quorum.storage.v1.StoredStart
-	42, // 5: quorum.storage.v1.KnownPeers.founders:type_name -> quorum.v1.ReplicaKey
-	38, // 6: quorum.storage.v1.KnownPeers.addresses:type_name -> quorum.storage.v1.KnownPeers.Address
-	9,  // 7: quorum.storage.v1.QuorumState.leader:type_name -> quorum.storage.v1.StoredReplicaKey
-	9,  // 8: quorum.storage.v1.QuorumState.voted:type_name -> quorum.storage.v1.StoredReplicaKey
-	42, // 9: quorum.storage.v1.Recoveries.lost:type_name -> quorum.v1.ReplicaKey
-	39, // 10: quorum.storage.v1.Recoveries.partitions:type_name -> quorum.storage.v1.Recoveries.Partition
-	14, // 11: quorum.storage.v1.ReplicaLife.initial_voters:type_name -> quorum.storage.v1.VoterSet
-	15, // 12: quorum.storage.v1.VoterSet.voters:type_name -> quorum.storage.v1.Voter
-	9,  // 13: quorum.storage.v1.Voter.key:type_name -> quorum.storage.v1.StoredReplicaKey
-	18, // 14: quorum.storage.v1.ProducerState.batches:type_name -> quorum.storage.v1.ProducerBatch
-	27, // 15: quorum.storage.v1.CatalogRecord.broker_registration:type_name -> quorum.storage.v1.BrokerRegistration
-	28, // 16: quorum.storage.v1.CatalogRecord.topic:type_name -> quorum.storage.v1.TopicRecord
-	30, // 17: quorum.storage.v1.CatalogRecord.partition:type_name -> quorum.storage.v1.PartitionRecord
-	31, // 18: quorum.storage.v1.CatalogRecord.topic_deletion:type_name -> quorum.storage.v1.TopicDeletion
-	32, // 19: quorum.storage.v1.CatalogRecord.next_id:type_name -> quorum.storage.v1.NextId
-	26, // 20: quorum.storage.v1.CatalogRecord.directory:type_name -> quorum.storage.v1.DirectoryRecord
-	23, // 21: quorum.storage.v1.CatalogRecord.format_level:type_name -> quorum.storage.v1.FormatLevelRecord
-	24, // 22: quorum.storage.v1.CatalogRecord.founding:type_name -> quorum.storage.v1.FoundingRecord
-	25, // 23: quorum.storage.v1.CatalogRecord.node_id_floor:type_name -> quorum.storage.v1.NodeIdFloor
-	22, // 24: quorum.storage.v1.CatalogRecord.drain:type_name -> quorum.storage.v1.DrainRecord
-	20, // 25: quorum.storage.v1.CatalogRecord.recovery:type_name -> quorum.storage.v1.CatalogRecovery
-	21, // 26: quorum.storage.v1.CatalogRecord.found_topic:type_name -> quorum.storage.v1.FoundTopic
-	33, // 27: quorum.storage.v1.CatalogRecord.grant:type_name -> quorum.storage.v1.GrantRecord
-	34, // 28: quorum.storage.v1.CatalogRecord.token:type_name -> quorum.storage.v1.TokenRecord
-	35, // 29: quorum.storage.v1.CatalogRecord.quota:type_name -> quorum.storage.v1.QuotaRecord
-	36, // 30: quorum.storage.v1.CatalogRecord.topic_quota:type_name -> quorum.storage.v1.TopicQuotaRecord
-	37, // 31: quorum.storage.v1.CatalogRecord.access_founded:type_name -> quorum.storage.v1.AccessFounded
-	5,  // 32: quorum.storage.v1.DirectoryRecord.starts:type_name -> quorum.storage.v1.StoredStart
-	5,  // 33: quorum.storage.v1.DirectoryRecord.refused:type_name -> quorum.storage.v1.StoredStart
-	40, // 34: quorum.storage.v1.DirectoryRecord.retired:type_name -> quorum.storage.v1.DirectoryRecord.Retirement
-	43, // 35: quorum.storage.v1.BrokerRegistration.endpoints:type_name -> quorum.v1.Endpoint
-	29, // 36: quorum.storage.v1.TopicRecord.settings:type_name -> quorum.storage.v1.TopicSettings
-	0,  // 37: quorum.storage.v1.TopicSettings.policy:type_name -> quorum.storage.v1.TopicSettings.Policy
-	41, // 38: quorum.storage.v1.TopicSettings.lead:type_name -> quorum.storage.v1.TopicSettings.Lead
-	42, // 39: quorum.storage.v1.PartitionRecord.assignment:type_name -> quorum.v1.ReplicaKey
-	2,  // 40: quorum.storage.v1.PartitionRecord.state:type_name -> quorum.storage.v1.PartitionRecord.State
-	42, // 41: quorum.storage.v1.PartitionRecord.leaving:type_name -> quorum.v1.ReplicaKey
-	1,  // 42: quorum.storage.v1.PartitionRecord.move:type_name -> quorum.storage.v1.PartitionRecord.Move
-	42, // 43: quorum.storage.v1.KnownPeers.Address.key:type_name -> quorum.v1.ReplicaKey
-	42, // 44: quorum.storage.v1.Recoveries.Partition.old_voters:type_name -> quorum.v1.ReplicaKey
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	43, // 5: quorum.storage.v1.RefusedBy.voters:type_name -> quorum.v1.ReplicaKey
+	43, // 6: quorum.storage.v1.KnownPeers.founders:type_name -> quorum.v1.ReplicaKey
+	39, // 7: quorum.storage.v1.KnownPeers.addresses:type_name -> quorum.storage.v1.KnownPeers.Address
+	10, // 8: quorum.storage.v1.QuorumState.leader:type_name -> quorum.storage.v1.StoredReplicaKey
+	10, // 9: quorum.storage.v1.QuorumState.voted:type_name -> quorum.storage.v1.StoredReplicaKey
+	43, // 10: quorum.storage.v1.Recoveries.lost:type_name -> quorum.v1.ReplicaKey
+	40, // 11: quorum.storage.v1.Recoveries.partitions:type_name -> quorum.storage.v1.Recoveries.Partition
+	15, // 12: quorum.storage.v1.ReplicaLife.initial_voters:type_name -> quorum.storage.v1.VoterSet
+	16, // 13: quorum.storage.v1.VoterSet.voters:type_name -> quorum.storage.v1.Voter
+	10, // 14: quorum.storage.v1.Voter.key:type_name -> quorum.storage.v1.StoredReplicaKey
+	19, // 15: quorum.storage.v1.ProducerState.batches:type_name -> quorum.storage.v1.ProducerBatch
+	28, // 16: quorum.storage.v1.CatalogRecord.broker_registration:type_name -> quorum.storage.v1.BrokerRegistration
+	29, // 17: quorum.storage.v1.CatalogRecord.topic:type_name -> quorum.storage.v1.TopicRecord
+	31, // 18: quorum.storage.v1.CatalogRecord.partition:type_name -> quorum.storage.v1.PartitionRecord
+	32, // 19: quorum.storage.v1.CatalogRecord.topic_deletion:type_name -> quorum.storage.v1.TopicDeletion
+	33, // 20: quorum.storage.v1.CatalogRecord.next_id:type_name -> quorum.storage.v1.NextId
+	27, // 21: quorum.storage.v1.CatalogRecord.directory:type_name -> quorum.storage.v1.DirectoryRecord
+	24, // 22: quorum.storage.v1.CatalogRecord.format_level:type_name -> quorum.storage.v1.FormatLevelRecord
+	25, // 23: quorum.storage.v1.CatalogRecord.founding:type_name -> quorum.storage.v1.FoundingRecord
+	26, // 24: quorum.storage.v1.CatalogRecord.node_id_floor:type_name -> quorum.storage.v1.NodeIdFloor
+	23, // 25: quorum.storage.v1.CatalogRecord.drain:type_name -> quorum.storage.v1.DrainRecord
+	21, // 26: quorum.storage.v1.CatalogRecord.recovery:type_name -> quorum.storage.v1.CatalogRecovery
+	22, // 27: quorum.storage.v1.CatalogRecord.found_topic:type_name -> quorum.storage.v1.FoundTopic
+	34, // 28: quorum.storage.v1.CatalogRecord.grant:type_name -> quorum.storage.v1.GrantRecord
+	35, // 29: quorum.storage.v1.CatalogRecord.token:type_name -> quorum.storage.v1.TokenRecord
+	36, // 30: quorum.storage.v1.CatalogRecord.quota:type_name -> quorum.storage.v1.QuotaRecord
+	37, // 31: quorum.storage.v1.CatalogRecord.topic_quota:type_name -> quorum.storage.v1.TopicQuotaRecord
+	38, // 32: quorum.storage.v1.CatalogRecord.access_founded:type_name -> quorum.storage.v1.AccessFounded
+	5,  // 33: quorum.storage.v1.DirectoryRecord.starts:type_name -> quorum.storage.v1.StoredStart
+	5,  // 34: quorum.storage.v1.DirectoryRecord.refused:type_name -> quorum.storage.v1.StoredStart
+	41, // 35: quorum.storage.v1.DirectoryRecord.retired:type_name -> quorum.storage.v1.DirectoryRecord.Retirement
+	44, // 36: quorum.storage.v1.BrokerRegistration.endpoints:type_name -> quorum.v1.Endpoint
+	30, // 37: quorum.storage.v1.TopicRecord.settings:type_name -> quorum.storage.v1.TopicSettings
+	0,  // 38: quorum.storage.v1.TopicSettings.policy:type_name -> quorum.storage.v1.TopicSettings.Policy
+	42, // 39: quorum.storage.v1.TopicSettings.lead:type_name -> quorum.storage.v1.TopicSettings.Lead
+	43, // 40: quorum.storage.v1.PartitionRecord.assignment:type_name -> quorum.v1.ReplicaKey
+	2,  // 41: quorum.storage.v1.PartitionRecord.state:type_name -> quorum.storage.v1.PartitionRecord.State
+	43, // 42: quorum.storage.v1.PartitionRecord.leaving:type_name -> quorum.v1.ReplicaKey
+	1,  // 43: quorum.storage.v1.PartitionRecord.move:type_name -> quorum.storage.v1.PartitionRecord.Move
+	43, // 44: quorum.storage.v1.KnownPeers.Address.key:type_name -> quorum.v1.ReplicaKey
+	43, // 45: quorum.storage.v1.Recoveries.Partition.old_voters:type_name -> quorum.v1.ReplicaKey
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_quorum_storage_v1_storage_proto_init() }
@@ -3591,14 +3643,14 @@ func file_quorum_storage_v1_storage_proto_init() {
 		return
 	}
 	file_quorum_storage_v1_storage_proto_msgTypes[0].OneofWrappers = []any{}
-	file_quorum_storage_v1_storage_proto_msgTypes[7].OneofWrappers = []any{}
-	file_quorum_storage_v1_storage_proto_msgTypes[9].OneofWrappers = []any{}
+	file_quorum_storage_v1_storage_proto_msgTypes[8].OneofWrappers = []any{}
 	file_quorum_storage_v1_storage_proto_msgTypes[10].OneofWrappers = []any{}
-	file_quorum_storage_v1_storage_proto_msgTypes[12].OneofWrappers = []any{}
+	file_quorum_storage_v1_storage_proto_msgTypes[11].OneofWrappers = []any{}
 	file_quorum_storage_v1_storage_proto_msgTypes[13].OneofWrappers = []any{}
 	file_quorum_storage_v1_storage_proto_msgTypes[14].OneofWrappers = []any{}
 	file_quorum_storage_v1_storage_proto_msgTypes[15].OneofWrappers = []any{}
-	file_quorum_storage_v1_storage_proto_msgTypes[16].OneofWrappers = []any{
+	file_quorum_storage_v1_storage_proto_msgTypes[16].OneofWrappers = []any{}
+	file_quorum_storage_v1_storage_proto_msgTypes[17].OneofWrappers = []any{
 		(*CatalogRecord_BrokerRegistration)(nil),
 		(*CatalogRecord_Topic)(nil),
 		(*CatalogRecord_Partition)(nil),
@@ -3617,17 +3669,17 @@ func file_quorum_storage_v1_storage_proto_init() {
 		(*CatalogRecord_TopicQuota)(nil),
 		(*CatalogRecord_AccessFounded)(nil),
 	}
-	file_quorum_storage_v1_storage_proto_msgTypes[25].OneofWrappers = []any{}
 	file_quorum_storage_v1_storage_proto_msgTypes[26].OneofWrappers = []any{}
-	file_quorum_storage_v1_storage_proto_msgTypes[31].OneofWrappers = []any{}
+	file_quorum_storage_v1_storage_proto_msgTypes[27].OneofWrappers = []any{}
 	file_quorum_storage_v1_storage_proto_msgTypes[32].OneofWrappers = []any{}
+	file_quorum_storage_v1_storage_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_storage_v1_storage_proto_rawDesc), len(file_quorum_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
