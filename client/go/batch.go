@@ -38,6 +38,9 @@ type stamp struct {
 // run works until the queue is empty.
 func (w *Writer) run() {
 	for resends := 0; ; {
+		if w.crowded {
+			fillUp(&w.buffer.mutex, &w.queue)
+		}
 		batch := w.take()
 		if batch == nil {
 			return
@@ -113,6 +116,9 @@ func (w *Writer) write(ctx context.Context, batch []*Pending) *Error {
 		at: w.at, topicID: w.topicID, entry: entry, bytes: bytes})
 	if failure == nil {
 		w.stamp.sequence += int64(len(entry.Records))
+		if w.onCommit != nil {
+			w.onCommit(entry.Records, committed)
+		}
 		w.commit(batch, committed)
 		return nil
 	}
@@ -132,8 +138,10 @@ func (w *Writer) deliver(
 	alone := w.trouble != nil
 	w.buffer.mutex.Unlock()
 	for failures := 0; ; failures++ {
-		try.timeout = max(min(time.Until(deadline), attemptTimeout), attemptTimeMin)
-		result := client.gatherer.send(w.buffer.life, try, alone)
+		node, limit := client.nodes.plan(w.leader)
+		try.timeout = min(max(time.Until(deadline), attemptTimeMin), limit)
+		result := client.gathererOf(node).send(w.buffer.life, try, alone)
+		w.leader = result.committed.GetLeaderId()
 		failure := result.failure
 		if failure == nil {
 			return result.committed, nil, false
@@ -232,7 +240,7 @@ func (w *Writer) conclude(batch []*Pending, failure *Error, v verdict) *Error {
 func (w *Writer) commit(batch []*Pending, answer *pb.AppendBatchResponse_Committed) {
 	w.buffer.mutex.Lock()
 	defer w.buffer.mutex.Unlock()
-	w.trouble = nil
+	w.trouble, w.crowded = nil, len(batch)+len(w.queue) > 1
 	next := Position{w.topicID, answer.GetBaseOffset(), answer.GetLeaderEpoch()}
 	for _, p := range batch {
 		first := next.Offset

@@ -101,10 +101,14 @@ func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
 	}
 	share := int64(min(p.bytes+recordOverhead*len(p.records), b.options.BufferBytes))
 	if !b.room.TryAcquire(share) {
-		// Close needs no case of its own, because it frees all room.
 		ctx, cancel := context.WithDeadline(ctx, p.deadline)
 		defer cancel()
+		// The end of a shard does not free the room that the other shards hold.
+		defer context.AfterFunc(b.life, cancel)()
 		if b.room.Acquire(ctx, share) != nil {
+			if b.life.Err() != nil {
+				return interrupted(b.life, nil)
+			}
 			failure := interrupted(ctx, nil)
 			failure.Message = "the producer's buffer is full"
 			return failure

@@ -3,15 +3,16 @@ package quorum
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 )
@@ -38,43 +39,58 @@ type Client struct {
 	log        pb.LogServiceClient
 	admin      pb.AdminServiceClient
 	lead       pb.LeadServiceClient
-	// Every request names it, so that a learnt address cannot lead to another cluster.
+	nodes      *pool
+	// Every request names it, because a proxy may send the calls of one connection to several nodes.
 	clusterID string
+	// Nil without a token.
+	token     *tokenSource
 	onRetry   func(error)
-	gatherer  gatherer
+	ownLogger *slog.Logger
+	// The gatherer of each leader, by node id. That of 0 sends to any node.
+	gatherers sync.Map
 	newTopics newTopics
+	// The node that has taken the last change of a topic.
+	changedAt atomic.Int32
 
 	// Ends at Close.
 	life context.Context
 	end  context.CancelCauseFunc
-	// Orders the start of a goroutine and Close.
+	// Orders the start of a goroutine and Close, and guards warnedAt.
 	mutex      sync.Mutex
 	goroutines sync.WaitGroup
+	warnedAt   time.Time
 }
 
 // Connect takes the addresses and options of [Dial], and returns when a node has answered. It fails
 // at once if the handshake or the caller's identity is refused. The client then learns the
 // addresses of the other nodes, unless [WithDirect] forbids it. The context limits only this call.
+//
+// The client stays in the cluster of that first answer, and ignores addresses that lead to another
+// one. That needs its own load balancer, so it ignores grpc.WithDefaultServiceConfig. Add
+// grpc.WithDisableServiceConfig to keep that config; the client then learns and checks no address.
 func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Client, error) {
 	list, err := parseNodes(nodes)
 	if err != nil {
 		return nil, err
 	}
-	list.learnt = &learntNodes{changed: make(chan struct{}, 1)}
-	connection, err := dial(list, append([]grpc.DialOption{
+	s := settingsOf(options)
+	c := &Client{onRetry: s.onRetry, ownLogger: s.logger}
+	c.nodes, c.newTopics.until = newPool(c), map[string]time.Time{}
+	c.life, c.end = context.WithCancelCause(context.Background())
+	list.learnt, list.pool = &learntNodes{changed: make(chan struct{}, 1)}, c.nodes
+	c.connection, c.token, err = dial(list, append([]grpc.DialOption{
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
 		// With windows of a fixed size, gRPC sends no ping with each answer.
 		grpc.WithStaticStreamWindowSize(1 << 20), grpc.WithStaticConnWindowSize(messageBytesMax),
+		grpc.WithChainUnaryInterceptor(restoreCodeOfCall),
+		grpc.WithChainStreamInterceptor(restoreCodeOfStream),
 	}, options...))
 	if err != nil {
+		c.end(ErrClosed)
 		return nil, err
 	}
-	s := settingsOf(options)
-	c := &Client{connection: connection, onRetry: s.onRetry, lead: pb.NewLeadServiceClient(connection),
-		log: pb.NewLogServiceClient(connection), admin: pb.NewAdminServiceClient(connection)}
-	c.gatherer.client, c.gatherer.wake = c, make(chan struct{}, streamsMax)
-	c.newTopics.until = map[string]time.Time{}
-	c.life, c.end = context.WithCancelCause(context.Background())
+	c.log, c.admin = pb.NewLogServiceClient(c.connection), pb.NewAdminServiceClient(c.connection)
+	c.lead = pb.NewLeadServiceClient(c.connection)
 	cluster, failure := c.greet(ctx, s)
 	if failure != nil {
 		_ = c.Close()
@@ -82,7 +98,7 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 	}
 	c.clusterID = cluster.ClusterId
 	if !s.direct {
-		list.learnt.set(clientAddresses(cluster))
+		c.adopt(list.learnt, cluster)
 		c.spawn(func() { c.learn(list.learnt) })
 	}
 	return c, nil
@@ -90,12 +106,15 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 
 func (c *Client) greet(ctx context.Context, s settings) (*pb.DescribeClusterResponse, *Error) {
 	return repeat(ctx, c, func(ctx context.Context) (*pb.DescribeClusterResponse, *Error, bool) {
+		r := c.nodes.route(ctx, wish{})
+		defer r.close()
+		r.expect(0)
 		cluster, err := c.admin.DescribeCluster(
-			ctx, &pb.DescribeClusterRequest{}, grpc.WaitForReady(false))
+			r.ctx, &pb.DescribeClusterRequest{}, grpc.WaitForReady(false))
 		if err == nil {
 			return cluster, nil, false
 		}
-		failure := errorOf(status.Convert(err))
+		failure := errorOf(r.statusOf(err))
 		// gRPC keeps only the text of a connection's error.
 		says := func(text string) bool { return strings.Contains(failure.Message, text) }
 		if !s.usesTLS() && says("server preface") {
@@ -111,9 +130,15 @@ func (c *Client) learn(learnt *learntNodes) {
 		ctx, cancel := context.WithTimeout(c.life, attemptTimeout)
 		request := &pb.DescribeClusterRequest{ClusterId: c.clusterID}
 		if cluster, err := c.admin.DescribeCluster(ctx, request); err == nil {
-			learnt.set(clientAddresses(cluster))
+			c.adopt(learnt, cluster)
 		}
 		cancel()
+	}
+}
+
+func (c *Client) adopt(learnt *learntNodes, cluster *pb.DescribeClusterResponse) {
+	if c.nodes.admits(cluster) {
+		learnt.set(clientAddresses(cluster))
 	}
 }
 
@@ -191,7 +216,7 @@ func (c *Client) pause(ctx context.Context, failures int, last *Error) bool {
 	if ctx.Err() != nil {
 		return false
 	}
-	c.tell(last)
+	c.tell(last, failures)
 	return sleep(ctx, pauseAfter(failures, last))
 }
 
@@ -200,24 +225,22 @@ func pauseAfter(failures int, last *Error) time.Duration {
 	return max(step/2+rand.N(step/2), last.retryDelay)
 }
 
-// tell gives a failed attempt to the hook of [WithRetryHook].
-func (c *Client) tell(failure *Error) {
-	if c.onRetry != nil {
-		c.onRetry(failure)
+// limit binds a context to the client, and gives it the default timeout if it has no deadline.
+func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, release := c.bind(ctx)
+	if _, limited := ctx.Deadline(); limited {
+		return ctx, release
 	}
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	return ctx, func() { cancel(); release() }
 }
 
 // repeat makes attempts until one succeeds, fails for good, or the time is over.
 func repeat[Answer any](
 	ctx context.Context, c *Client, try func(context.Context) (_ Answer, _ *Error, again bool),
 ) (Answer, *Error) {
-	ctx, release := c.bind(ctx)
+	ctx, release := c.limit(ctx)
 	defer release()
-	if _, limited := ctx.Deadline(); !limited {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, defaultTimeout)
-		defer cancel()
-	}
 	var last *Error
 	for failures := 0; ; failures++ {
 		answer, failure, again := try(ctx)
@@ -242,67 +265,50 @@ func ask[Request, Answer any](
 	ctx context.Context, c *Client,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 ) (*Answer, *Error) {
+	return askAt(ctx, c, 0, call, request)
+}
+
+// askAt makes the first attempt at a node, if that one is connected.
+func askAt[Request, Answer any](
+	ctx context.Context, c *Client, node int32,
+	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
+) (*Answer, *Error) {
 	return repeat(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
-		ctx, cancel := context.WithTimeout(ctx, attemptTimeout+answerGrace)
+		prefer, limit := c.nodes.plan(node)
+		if node = 0; limit == attemptTimeout {
+			// The request has this timeout too, and the node's own answer names the cause.
+			limit += answerGrace
+		}
+		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		answer, err := call(ctx, request)
+		r := c.nodes.route(ctx, wish{prefer: prefer})
+		defer r.close()
+		r.expect(0)
+		answer, err := call(r.ctx, request)
 		if err == nil {
 			return answer, nil, false
 		}
-		failure := errorOf(status.Convert(err))
+		failure := errorOf(r.statusOf(err))
 		return nil, failure, c.passing(failure)
 	})
 }
 
-// TopicOptions are the options of [Client.CreateTopic].
-type TopicOptions struct {
-	// Partitions is 1 by default.
-	Partitions uint32
-	// Replicas is 3 by default, or the number of nodes if there are fewer.
-	Replicas uint32
-	// Config has settings such as "cleanup.policy": "compact"; docs/api.md lists them.
-	Config map[string]string
+// logEnd is a position behind every append that was acknowledged before it was asked for. Its epoch
+// is that of the leader.
+type logEnd struct {
+	Position
+	leader int32
 }
 
-// CreateTopic creates a topic. It fails with [ErrTopicExists] if the name is taken. In both cases
-// the client can use the topic at once, although some nodes may not know it yet. The options may be
-// nil.
-func (c *Client) CreateTopic(ctx context.Context, name string, options *TopicOptions) error {
-	o := orZero(options)
-	request := &pb.CreateTopicRequest{Name: name, ClusterId: c.clusterID, Config: o.Config,
-		Partitions: unlessZero(o.Partitions), Replicas: unlessZero(o.Replicas)}
-	_, failure := repeat(ctx, c, func(ctx context.Context) (any, *Error, bool) {
-		var node peer.Peer
-		_, err := c.admin.CreateTopic(ctx, request, grpc.Peer(&node))
-		if err == nil {
-			return nil, nil, false
-		}
-		failure := errorOf(status.Convert(err))
-		switch failure.Reason {
-		case "", "REQUEST_TIMED_OUT", "INTERNAL":
-			if node.Addr != nil {
-				return nil, failure.with(ErrUnknown), false
-			}
-		}
-		return nil, failure.with(ErrRefused), Passing(failure)
-	})
-	if failure == nil || failure.Is(ErrTopicExists) {
-		c.newTopics.add(name)
-	}
-	if failure != nil {
-		return failure.during("create topic " + name)
-	}
-	return nil
-}
-
-// endOf returns a position behind every append that was acknowledged before the call. Its epoch is
-// that of the leader. The id of the topic may be 0.
-func (c *Client) endOf(ctx context.Context, at partitionName, topicID uint64) (Position, *Error) {
+// endOf asks the leader, if it is known. The ids of the topic and of the leader may be 0.
+func (c *Client) endOf(
+	ctx context.Context, at partitionName, topicID uint64, leader int32,
+) (logEnd, *Error) {
 	request := &pb.ListOffsetsRequest{ClusterId: c.clusterID, Linearizable: true,
 		Topics: []*pb.ListOffsetsRequest_Topic{{
 			Topic: at.topic, Partitions: []uint32{at.index}, TopicId: unlessZero(topicID)}}}
 	list := func(ctx context.Context, request *pb.ListOffsetsRequest, _ ...grpc.CallOption) (
-		*Position, error,
+		*logEnd, error,
 	) {
 		answer, err := c.log.ListOffsets(ctx, request)
 		if err != nil {
@@ -313,13 +319,13 @@ func (c *Client) endOf(ctx context.Context, at partitionName, topicID uint64) (P
 				return nil, status.ErrorProto(topic.Error)
 			}
 			for _, p := range topic.Partitions {
-				end := &Position{topic.GetTopicId(), p.GetLatestOffset(), p.GetLeaderEpoch()}
-				return end, status.ErrorProto(p.Error)
+				end := Position{topic.GetTopicId(), p.GetLatestOffset(), p.GetLeaderEpoch()}
+				return &logEnd{end, p.GetLeaderId()}, status.ErrorProto(p.Error)
 			}
 		}
 		return nil, status.Error(codes.Unknown, "the node's answer lacks the partition")
 	}
-	end, failure := ask(ctx, c, list, request)
+	end, failure := askAt(ctx, c, leader, list, request)
 	return orZero(end), failure
 }
 

@@ -11,8 +11,10 @@ type reader interface {
 	entry(Entry) error
 	reset(Reset) error
 	snapshotData([]byte) error
+	// batchEnd follows the last entry of each batch. It is not called inside a snapshot.
+	batchEnd() error
 	// reached says that the reader has everything below the position. It is not called inside a
-	// snapshot.
+	// snapshot or a batch.
 	reached(Position) error
 }
 
@@ -31,6 +33,17 @@ type cursor struct {
 	resumeToken []byte
 	// The offset before which the reader stops; nil if it never does.
 	end *int64
+	// The header of the last batch, while the next message may bring more of its records.
+	open *batchHeader
+	// Whether any stream has brought a message.
+	worked bool
+}
+
+// batchHeader is equal in all parts of a batch.
+type batchHeader struct{ epoch, time, producer int64 }
+
+func headerOf(batch *pb.RecordBatch) batchHeader {
+	return batchHeader{batch.GetLeaderEpoch(), batch.BaseTimestampMs, batch.GetProducerId()}
 }
 
 func newCursor(start Start) *cursor {
@@ -68,7 +81,7 @@ func (c *cursor) survives(client *Client, failure *Error, heard bool) bool {
 	if failure.Reason == "RECORDS_LOST" {
 		return c.stepBack()
 	}
-	return client.passing(failure) || heard && isUnauthenticated(failure)
+	return client.passing(failure) || renewable(failure, heard, c.worked)
 }
 
 // stepBack answers RECORDS_LOST. The lost records may all be the system's own, such as those of
@@ -86,16 +99,21 @@ func (c *cursor) accept(message *pb.TailResponse, to reader) error {
 	if message.GetReset_() != nil || len(message.ResumeToken) > 0 {
 		c.resumeToken = message.ResumeToken
 	}
+	c.worked = true
 	epoch := message.GetLastEpoch()
+	var watermark *int64
 	switch content := message.Message.(type) {
 	case *pb.TailResponse_Records_:
 		if err := c.acceptRecords(content.Records, to); err != nil {
 			return err
 		}
 		c.advance(content.Records.NextOffset, epoch)
+		// Without a watermark, nothing could tell that the batch is complete.
+		watermark = cmp.Or(content.Records.HighWatermark, &c.next.Offset)
 	case *pb.TailResponse_Progress_:
 		c.next.TopicID = cmp.Or(c.next.TopicID, content.Progress.GetTopicId())
 		c.advance(content.Progress.NextOffset, epoch)
+		watermark = content.Progress.HighWatermark
 	case *pb.TailResponse_Reset_:
 		if err := c.acceptReset(content.Reset_, epoch, to); err != nil {
 			return err
@@ -108,37 +126,83 @@ func (c *cursor) accept(message *pb.TailResponse, to reader) error {
 		c.advance(end, c.next.LastEpoch)
 		c.delivered = c.next
 	}
-	if !c.placed || c.snapshotEnd != nil {
+	// A high watermark lies between two batches. That of a node that lags may lie below the position.
+	if c.next.Offset > c.delivered.Offset || watermark != nil && *watermark == c.next.Offset {
+		if err := c.closeBatch(to); err != nil {
+			return err
+		}
+	}
+	if !c.placed || c.snapshotEnd != nil || c.open != nil {
 		return nil
 	}
 	return to.reached(c.next)
 }
 
+func (c *cursor) closeBatch(to reader) error {
+	if c.open == nil {
+		return nil
+	}
+	c.open = nil
+	return to.batchEnd()
+}
+
+// acceptOwn takes a batch that this process has committed, without waiting for the stream. The
+// stream's copy is dropped later, like any repeat. The batch must follow the position directly, and
+// in the same epoch: only that proves that no recovery has replaced the records before it.
+func (c *cursor) acceptOwn(records []*pb.Record, offset, epoch int64, to reader) error {
+	if !c.placed || c.snapshotEnd != nil || c.open != nil ||
+		c.next.Offset != offset || c.next.LastEpoch != epoch || epoch == 0 {
+		return nil
+	}
+	batch := &pb.RecordBatch{BaseOffset: &offset, LeaderEpoch: &epoch, Records: records}
+	if err := c.acceptBatch(batch, true, to); err != nil {
+		return err
+	}
+	return to.reached(c.next)
+}
+
+// acceptRecords leaves the last batch open if it has no checksum, because it may have been cut.
 func (c *cursor) acceptRecords(records *pb.TailResponse_Records, to reader) error {
-	for _, batch := range records.Batches {
-		for i, record := range batch.Records {
-			offset := batch.GetBaseOffset() + int64(*cmp.Or(record.OffsetDelta, new(uint32(i))))
-			entry := Entry{Record: recordOf(record, batch), Offset: offset,
-				Next: Position{TopicID: c.next.TopicID}}
-			if c.snapshotEnd == nil {
-				if c.placed && offset < c.next.Offset || c.end != nil && offset >= *c.end {
-					continue
-				}
-				c.advance(new(offset+1), batch.GetLeaderEpoch())
-				c.delivered, entry.Next = c.next, c.next
-			}
-			if err := to.entry(entry); err != nil {
-				return err
-			}
+	for i, batch := range records.Batches {
+		if err := c.acceptBatch(batch, batch.Crc != nil || i+1 < len(records.Batches), to); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
+func (c *cursor) acceptBatch(batch *pb.RecordBatch, ends bool, to reader) error {
+	header := headerOf(batch)
+	if c.open != nil && *c.open != header {
+		if err := c.closeBatch(to); err != nil {
+			return err
+		}
+	}
+	for i, record := range batch.Records {
+		offset := batch.GetBaseOffset() + int64(*cmp.Or(record.OffsetDelta, new(uint32(i))))
+		entry := Entry{Record: recordOf(record, batch), Offset: offset,
+			Next: Position{TopicID: c.next.TopicID}}
+		if c.snapshotEnd == nil {
+			if c.placed && offset < c.next.Offset || c.end != nil && offset >= *c.end {
+				continue
+			}
+			c.advance(new(offset+1), header.epoch)
+			c.delivered, entry.Next, c.open = c.next, c.next, &header
+		}
+		if err := to.entry(entry); err != nil {
+			return err
+		}
+	}
+	if !ends {
+		return nil
+	}
+	return c.closeBatch(to)
+}
+
 func (c *cursor) acceptReset(message *pb.TailResponse_Reset, epoch int64, to reader) error {
 	reset := Reset{Offset: message.GetStartOffset()}
 	c.next.Offset, c.next.LastEpoch, c.placed, c.snapshotEnd = reset.Offset, epoch, true, nil
-	c.delivered = c.next
+	c.delivered, c.open = c.next, nil
 	if snapshot := message.GetSnapshot(); snapshot != nil {
 		reset = Reset{Offset: snapshot.GetEndOffset(), Snapshot: true}
 		c.snapshotEnd = &reset.Offset

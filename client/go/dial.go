@@ -27,14 +27,16 @@ var ServiceConfig string
 // stands for all addresses of the name, which is looked up every second after a connection has
 // failed.
 //
-// The options are [WithTLS], [WithTLSDir], [WithTLSServerName], [WithTokenFile], [WithDirect] and
-// those of gRPC, which replace those of Dial. Dial fails if it cannot use one of the files.
+// The options are [WithTLS], [WithTLSDir], [WithTLSConfig], [WithTLSServerName], [WithToken],
+// [WithTokenFile], [WithTokenFunc], [WithDirect] and those of gRPC, which replace those of Dial.
+// Dial fails if it cannot use one of the files.
 func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	list, err := parseNodes(nodes)
 	if err != nil {
 		return nil, err
 	}
-	return dial(list, options)
+	connection, _, err := dial(list, options)
+	return connection, err
 }
 
 func parseNodes(nodes string) (nodeList, error) {
@@ -54,11 +56,16 @@ func parseNodes(nodes string) (nodeList, error) {
 	return list, nil
 }
 
-func dial(list nodeList, options []grpc.DialOption) (*grpc.ClientConn, error) {
+// dial also returns the source of the token, or nil.
+func dial(list nodeList, options []grpc.DialOption) (*grpc.ClientConn, *tokenSource, error) {
 	s := settingsOf(options)
-	own, err := securityOptions(s)
+	own, token, err := securityOptions(s)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	config := ServiceConfig
+	if list.pool != nil {
+		config = balancedConfig()
 	}
 	if s.direct {
 		own = append(own, grpc.WithDisableHealthCheck())
@@ -71,37 +78,39 @@ func dial(list nodeList, options []grpc.DialOption) (*grpc.ClientConn, error) {
 	own = append(own,
 		grpc.WithResolvers(list),
 		grpc.WithConnectParams(reconnect),
-		grpc.WithDefaultServiceConfig(ServiceConfig),
+		grpc.WithDefaultServiceConfig(config),
 		// If a node hangs, calls to it fail after 15 seconds, so that they can go to another node.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
 			Time: 10 * time.Second, Timeout: 5 * time.Second,
 		}),
 	)
-	return grpc.NewClient("quorum:///nodes", append(own, options...)...)
+	connection, err := grpc.NewClient("quorum:///nodes", append(own, options...)...)
+	return connection, token, err
 }
 
-func securityOptions(s settings) ([]grpc.DialOption, error) {
+func securityOptions(s settings) ([]grpc.DialOption, *tokenSource, error) {
 	if !s.usesTLS() {
-		if s.tokenFile != "" || s.serverName != "" {
-			return nil, errors.New("quorum: a token or a server name needs WithTLS or WithTLSDir")
+		if s.token != nil || s.serverName != "" {
+			return nil, nil, errors.New(
+				"quorum: a token or a server name needs WithTLS, WithTLSDir or WithTLSConfig")
 		}
-		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, nil
+		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, nil, nil
 	}
 	transport, err := newReloadingTLS(s)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	options := []grpc.DialOption{grpc.WithTransportCredentials(transport)}
-	if s.tokenFile == "" {
-		return options, nil
+	if s.token == nil {
+		return options, nil, nil
 	}
-	token, err := newTokenFile(s.tokenFile)
+	token, err := newTokenSource(s.token)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	return append(options,
 		grpc.WithPerRPCCredentials(token),
 		grpc.WithChainUnaryInterceptor(token.interceptCall),
 		grpc.WithChainStreamInterceptor(token.interceptStream),
-	), nil
+	), token, nil
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"io"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 )
 
@@ -43,9 +41,10 @@ func (m *mailbox[T]) take() []T {
 
 // switchboard opens streams in both directions for one goroutine, which must never wait for a node.
 type switchboard[Request, Answer any] struct {
-	call func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[Request, Answer], error)
-	// A stream fails if it brings nothing for so long. 0 means no limit.
-	silenceMax time.Duration
+	call  func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[Request, Answer], error)
+	nodes *pool
+	// The time between the node's heartbeats; 0 if it sends none.
+	heartbeat  time.Duration
 	arrivals   chan arrival[Request, Answer]
 	goroutines sync.WaitGroup
 }
@@ -53,9 +52,7 @@ type switchboard[Request, Answer any] struct {
 // duplex is one stream of a switchboard.
 type duplex[Request, Answer any] struct {
 	requests *mailbox[*Request]
-	close    context.CancelFunc
-	// The node's address; nil until the stream is open.
-	node atomic.Pointer[string]
+	*route
 }
 
 // arrival has an answer, or the end of its stream. The cause of a normal end is io.EOF.
@@ -65,51 +62,63 @@ type arrival[Request, Answer any] struct {
 	failure *Error
 }
 
-// open prefers another node than that of the stream to avoid, which may be nil.
+// open prefers another node than that of the stream to avoid, which may be nil. The stream fails
+// when its node is silent, unless onSilent is set.
 func (s *switchboard[Request, Answer]) open(
-	ctx context.Context, avoid *duplex[Request, Answer],
+	ctx context.Context, avoid *duplex[Request, Answer], onSilent func(),
 ) *duplex[Request, Answer] {
-	d := &duplex[Request, Answer]{requests: newMailbox[*Request]()}
-	ctx, d.close = context.WithCancel(ctx)
-	avoided := ""
+	w := wish{onSilent: onSilent}
 	if avoid != nil {
-		avoided = orZero(avoid.node.Load())
+		w.avoid, _ = avoid.taken()
 	}
+	d := &duplex[Request, Answer]{requests: newMailbox[*Request](), route: s.nodes.route(ctx, w)}
+	d.expect(0)
 	s.goroutines.Go(func() {
-		defer d.close()
-		s.deliver(ctx, arrival[Request, Answer]{from: d, failure: s.run(ctx, d, avoided)})
+		failure := s.run(d)
+		closed := d.ctx.Err() != nil && context.Cause(d.ctx) == context.Canceled
+		if d.close(); !closed {
+			s.deliver(ctx, arrival[Request, Answer]{from: d, failure: failure})
+		}
 	})
 	return d
 }
 
-func (s *switchboard[Request, Answer]) deliver(ctx context.Context, a arrival[Request, Answer]) {
+func (s *switchboard[Request, Answer]) deliver(
+	ctx context.Context, a arrival[Request, Answer],
+) bool {
 	select {
 	case s.arrivals <- a:
+		return true
 	case <-ctx.Done():
+		return false
 	}
 }
 
-func (s *switchboard[Request, Answer]) run(
-	ctx context.Context, d *duplex[Request, Answer], avoided string,
-) *Error {
-	// gRPC takes the nodes in turn, but other calls take turns too. It may know only one node.
-	const triesMax = 4
-	for try := 1; ; try++ {
-		own, cancel := context.WithCancel(ctx)
-		defer cancel()
-		stream, err := s.call(own, grpc.WaitForReady(true))
-		if err != nil {
-			return errorOf(status.Convert(err))
+func (s *switchboard[Request, Answer]) run(d *duplex[Request, Answer]) *Error {
+	stream, err := s.call(d.ctx, grpc.WaitForReady(true))
+	if err != nil {
+		return errorOf(d.statusOf(err))
+	}
+	s.goroutines.Go(func() { d.send(d.ctx, stream) })
+	for {
+		inTime := func() bool { return true }
+		if s.heartbeat > 0 {
+			d.expect(s.heartbeat)
+			inTime = time.AfterFunc(s.heartbeat+heartbeatDelayMax, func() { d.cancel(errSilent) }).Stop
 		}
-		if node, known := peer.FromContext(stream.Context()); known {
-			if node.Addr.String() == avoided && try < triesMax {
-				cancel()
-				continue
-			}
-			d.node.Store(new(node.Addr.String()))
+		answer, err := stream.Recv()
+		switch d.heard(); {
+		case !inTime():
+			return &Error{Code: codes.Unavailable, Message: "the node sent nothing, not even a heartbeat"}
+		case err == io.EOF:
+			return &Error{Code: codes.Unavailable, Message: "the node has ended the stream", cause: err}
+		case err != nil:
+			return errorOf(d.statusOf(err))
 		}
-		s.goroutines.Go(func() { d.send(own, stream) })
-		return s.receive(ctx, d, stream, cancel)
+		if !s.deliver(d.ctx, arrival[Request, Answer]{from: d, answer: answer}) {
+			// A later message must not follow the one that is dropped.
+			return errorOf(d.statusOf(status.FromContextError(d.ctx.Err()).Err()))
+		}
 	}
 }
 
@@ -128,27 +137,5 @@ func (d *duplex[Request, Answer]) send(
 				return
 			}
 		}
-	}
-}
-
-func (s *switchboard[Request, Answer]) receive(
-	ctx context.Context, d *duplex[Request, Answer],
-	stream grpc.BidiStreamingClient[Request, Answer], cancel context.CancelFunc,
-) *Error {
-	for {
-		inTime := func() bool { return true }
-		if s.silenceMax > 0 {
-			inTime = time.AfterFunc(s.silenceMax, cancel).Stop
-		}
-		answer, err := stream.Recv()
-		switch {
-		case !inTime():
-			return &Error{Code: codes.Unavailable, Message: "the node sent nothing, not even a heartbeat"}
-		case err == io.EOF:
-			return &Error{Code: codes.Unavailable, Message: "the node has ended the stream", cause: err}
-		case err != nil:
-			return errorOf(status.Convert(err))
-		}
-		s.deliver(ctx, arrival[Request, Answer]{from: d, answer: answer})
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A failed append or CreateTopic matches exactly one of these two with [errors.Is].
+// A failed append or change of a topic matches exactly one of these two with [errors.Is].
 var (
 	// ErrRefused means that nothing was changed, and nothing will be. The caller may try again.
 	ErrRefused = errors.New("refused")
@@ -190,6 +190,19 @@ func (e *Error) number(key string) int64 {
 
 // passing reports whether a call that may arrive twice should be repeated.
 func (e *Error) passing() bool {
+	if e.Reason == otherCluster {
+		// Only a node names its cluster. The pool's own refusal means that no other node is left.
+		return e.Metadata["cluster_id"] != ""
+	}
 	// A proxy or a node that dies may reset a stream, which gRPC reports with these codes.
-	return Passing(e) || e.Code == codes.Canceled || e.Code == codes.Internal
+	return Passing(e) || e.Code == codes.Canceled || e.Code == codes.Internal ||
+		e.Code == codes.Unknown && e.Reason == ""
+}
+
+// renewable reports whether a stream should be opened again although its token was refused. The
+// token may have a successor, which is worth one attempt if the last stream has worked. The nodes
+// may also get the issuer's new key late, which is worth waiting for if any stream has worked.
+func renewable(err error, lastWorked, anyWorked bool) bool {
+	unknownKey := errorInfo(err).GetMetadata()["cause"] == "unknown_signing_key"
+	return isUnauthenticated(err) && (lastWorked || anyWorked && unknownKey)
 }

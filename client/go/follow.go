@@ -34,7 +34,7 @@ func Follow(
 		if Reason(err) == "RECORDS_LOST" && at.visited < at.offset {
 			// The lost records may all be the system's own, such as those of elections.
 			at.offset, at.lastEpoch = at.visited, at.visitedEpoch
-		} else if !(repeatable(err) || at.heard && isUnauthenticated(err)) || ctx.Err() != nil {
+		} else if !(repeatable(err) || renewable(err, at.heard, at.worked)) || ctx.Err() != nil {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -49,8 +49,8 @@ type position struct {
 	// The offset behind the last visited record, and the epoch of that record.
 	visited      int64
 	visitedEpoch *int64
-	// Whether the newest stream has brought a message.
-	heard bool
+	// Whether the newest stream has brought a message, and whether any has.
+	heard, worked bool
 }
 
 // A stream ends so if its token is revoked. The token file may have the successor already.
@@ -76,7 +76,7 @@ func tail(
 		if err != nil {
 			return true, err
 		}
-		at.heard = true
+		at.heard, at.worked = true, true
 		progress := message.GetProgress()
 		if progress != nil && at.topicID == nil {
 			at.topicID = progress.TopicId

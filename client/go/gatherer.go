@@ -3,8 +3,10 @@ package quorum
 import (
 	"context"
 	"io"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -46,11 +48,15 @@ type result struct {
 }
 
 // gatherer sends the batches of all writers of a client, many in one request, on streams that stay
-// open while there is work.
+// open while there is work. A client has one for each leader.
 type gatherer struct {
 	client *Client
+	// The node to send to; 0 means any.
+	node int32
 	// Has a value for each idle goroutine that is told of work.
 	wake chan struct{}
+	// Whether the last request had company. A single writer gains nothing by waiting.
+	crowded atomic.Bool
 
 	mutex   sync.Mutex
 	queue   []*attempt
@@ -60,6 +66,31 @@ type gatherer struct {
 	// The workers that will look at the queue before they send anything.
 	coming     int
 	olderUntil time.Time
+}
+
+func (c *Client) gathererOf(node int32) *gatherer {
+	g, found := c.gatherers.Load(node)
+	if !found {
+		g, _ = c.gatherers.LoadOrStore(node,
+			&gatherer{client: c, node: node, wake: make(chan struct{}, streamsMax)})
+	}
+	return g.(*gatherer)
+}
+
+// fillUp yields for as long as a queue grows. One answer wakes many callers, and each appends again
+// at once. Without this, the next request would leave with only the first of them.
+func fillUp[T any](mutex *sync.Mutex, queue *[]T) {
+	const turnsMax = 8
+	for turn, before := 0, -1; turn < turnsMax; turn++ {
+		runtime.Gosched()
+		mutex.Lock()
+		now := len(*queue)
+		mutex.Unlock()
+		if now == before {
+			return
+		}
+		before = now
+	}
 }
 
 // send returns as soon as the context ends. An attempt that goes alone has a call of its own.
@@ -129,11 +160,18 @@ func (g *gatherer) work() {
 
 // take returns the attempts of the next request. If there are none, the worker counts as idle.
 func (g *gatherer) take(summoned bool) (tries []*attempt) {
+	if !summoned {
+		// The batches that come meanwhile need no other worker.
+		g.mutex.Lock()
+		g.coming++
+		g.mutex.Unlock()
+	}
+	if g.crowded.Load() {
+		fillUp(&g.mutex, &g.queue)
+	}
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	if summoned {
-		g.coming--
-	}
+	g.coming--
 	bytes, named := 0, map[partitionName]bool{}
 	for _, try := range g.queue {
 		bytes += try.bytes
@@ -147,6 +185,8 @@ func (g *gatherer) take(summoned bool) (tries []*attempt) {
 	g.queue = slices.Delete(g.queue, 0, len(tries))
 	if tries == nil {
 		g.idle++
+	} else {
+		g.crowded.Store(len(tries) > 1 || g.workers-g.idle > 1)
 	}
 	g.summon()
 	return tries
@@ -196,7 +236,7 @@ func (g *gatherer) exchange(
 	older := time.Now().Before(g.olderUntil)
 	g.mutex.Unlock()
 	if !older {
-		answer, failure := stream.exchange(g.client, request)
+		answer, failure := stream.exchange(g.client, g.node, request)
 		if failure == nil || failure.Code != codes.Unimplemented {
 			return answer, failure
 		}
@@ -212,8 +252,11 @@ func (g *gatherer) call(
 ) (*pb.AppendBatchResponse, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, request.Timeout.AsDuration()+answerGrace)
 	defer cancel()
+	r := g.client.nodes.route(ctx, wish{prefer: g.node})
+	defer r.close()
+	r.expect(0)
 	var node peer.Peer
-	answer, err := g.client.log.AppendBatch(ctx, request, grpc.Peer(&node))
+	answer, err := g.client.log.AppendBatch(r.ctx, request, grpc.Peer(&node))
 	switch {
 	case err == nil:
 		return answer, nil
@@ -221,31 +264,37 @@ func (g *gatherer) call(
 		// The call never had a connection.
 		return nil, errorOf(status.Convert(err)).with(ErrRefused)
 	}
-	return nil, appendErrorOf(status.Convert(err))
+	return nil, appendErrorOf(r.statusOf(err))
 }
 
 // appendStream opens a stream when it needs one.
 type appendStream struct {
 	stream pb.LogService_AppendStreamClient
-	cancel context.CancelFunc
+	route  *route
+	// Whether it has missed its node, so that it must not be used again.
+	astray bool
 }
 
 func (s *appendStream) close() {
-	if s.cancel != nil {
-		s.cancel()
+	if s.route != nil {
+		s.route.close()
 	}
 	*s = appendStream{}
 }
 
 func (s *appendStream) exchange(
-	c *Client, request *pb.AppendBatchRequest,
+	c *Client, node int32, request *pb.AppendBatchRequest,
 ) (answer *pb.AppendBatchResponse, failure *Error) {
-	var ctx context.Context
-	if s.stream == nil {
-		ctx, s.cancel = context.WithCancel(c.life)
+	// The pool may have cancelled the stream while it was idle.
+	if s.stream == nil || s.astray || s.route.ctx.Err() != nil {
+		s.close()
+		s.route = c.nodes.route(c.life, wish{prefer: node})
 	}
-	watch := time.AfterFunc(request.Timeout.AsDuration()+answerGrace, s.cancel)
+	r := s.route
+	r.expect(0)
+	watch := time.AfterFunc(request.Timeout.AsDuration()+answerGrace, r.close)
 	defer func() {
+		r.heard()
 		late := !watch.Stop()
 		if late && failure != nil && failure.Code == codes.Canceled {
 			failure.Code, failure.Message = codes.DeadlineExceeded, "no answer in time: "+failure.Message
@@ -256,16 +305,18 @@ func (s *appendStream) exchange(
 	}()
 	var err error
 	if s.stream == nil {
-		if s.stream, err = c.log.AppendStream(ctx); err != nil {
-			return nil, errorOf(status.Convert(err)).with(ErrRefused)
+		if s.stream, err = c.log.AppendStream(r.ctx); err != nil {
+			return nil, errorOf(r.statusOf(err)).with(ErrRefused)
 		}
+		_, taken := r.taken()
+		s.astray = node != 0 && taken != node
 	}
 	// After io.EOF, Recv tells why the stream has ended.
 	if err = s.stream.Send(request); err == nil || err == io.EOF {
 		answer, err = s.stream.Recv()
 	}
 	if err != nil {
-		return nil, appendErrorOf(status.Convert(err))
+		return nil, appendErrorOf(r.statusOf(err))
 	}
 	return answer, nil
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
@@ -19,6 +20,12 @@ var (
 	// ErrLost means that the shard may have another owner already.
 	ErrLost = errors.New("the shard is lost")
 )
+
+// ErrHung means that a function still runs one lead.timeout.ms after its shard has ended.
+var ErrHung = errors.New("the function has not returned although its shard has ended")
+
+// The timeout of a shard's appends, unless the program sets one.
+const shardAppendTimeout = 100 * 365 * 24 * time.Hour
 
 // LeadOptions are the options of [Client.LeadWith].
 type LeadOptions struct {
@@ -35,8 +42,20 @@ type LeadOptions struct {
 	// Table returns the options for each new table, and must not block. Saved is ignored. All tables
 	// share a goroutine, so an OnChange that waits holds up the other shards.
 	Table func(partition uint32) TableOptions
-	// Producer has the options of the shards' writers. They share one buffer.
+	// Producer has the options of the shards' writers. They share one buffer. Without a Timeout, an
+	// append waits as long as its shard lives.
 	Producer ProducerOptions
+
+	// RestartOnError lets an error of the function or of a table end only its own shard. The
+	// partition is granted again, and its next call waits 0.1 s, and twice as long after each further
+	// failure, up to 10 s. Errors of the whole topic, such as [ErrAccessDenied], still end Lead.
+	RestartOnError bool
+	// LeaveOnHang leaves the group if a function still runs one lead.timeout.ms after its shard has
+	// ended, so that other copies get all shards. The member joins again when the function returns.
+	LeaveOnHang bool
+	// OnError gets each error that restarts a shard, and [ErrHung] for each function that hangs. Both
+	// are logged too. It runs on any goroutine, and must not block.
+	OnError func(partition uint32, err error)
 }
 
 // Lead joins the topic's group, and calls work in a goroutine for each partition that this copy
@@ -49,9 +68,10 @@ type LeadOptions struct {
 // the earlier call has returned. A shard whose work returns nil early stays with this copy.
 //
 // Lead goes on when nodes fail. When ctx ends, it hands each shard over as soon as the successor
-// has read it, and then returns nil. An error of work or of a table does the same, and is returned.
-// Lead also ends with an error that lasts, such as [ErrMemberReplaced], [ErrNotFound] or
-// [ErrAccessDenied]. It always waits for all calls of work.
+// has read it, and then returns nil. An error of work or of a table does the same, and is returned,
+// unless [LeadOptions.RestartOnError] is set. Lead also ends with an error that lasts, such as
+// [ErrMemberReplaced], [ErrNotFound] or [ErrAccessDenied]. It always waits for all calls of work.
+// A panic in work ends the process.
 func (c *Client) Lead(
 	ctx context.Context, topic string, work func(context.Context, *Shard) error,
 ) error {
@@ -64,6 +84,7 @@ func (c *Client) LeadWith(
 ) error {
 	o := orZero(options)
 	var failure *Error
+	o.Producer.Timeout = cmp.Or(o.Producer.Timeout, shardAppendTimeout)
 	o.Producer, failure = o.Producer.complete()
 	// gRPC would fail such a message with a code that counts as passing.
 	if !utf8.ValidString(topic + "/" + o.Group + "/" + o.Member + "/" + o.Address) {
@@ -76,7 +97,13 @@ func (c *Client) LeadWith(
 		host, _ := os.Hostname()
 		o.Member = cmp.Or(host, "member") + "-" + strings.ToLower(rand.Text()[:8])
 	}
-	return newMember(ctx, c, topic, o, work).run(ctx)
+	m := newMember(ctx, c, topic, o, work)
+	for {
+		if err := m.run(ctx); err != nil || !m.hung || ctx.Err() != nil {
+			return err
+		}
+		m = m.successor()
+	}
 }
 
 // Token names one grant of a partition. It rises with each grant, so another system can refuse a

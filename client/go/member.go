@@ -6,6 +6,7 @@ package quorum
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -26,6 +27,8 @@ const (
 )
 
 var errLeaseOver = fmt.Errorf("%w, because no coordinator has answered in time", ErrLost)
+
+var errGoexit = errors.New("a function of the program has ended without returning")
 
 type leadStream = duplex[pb.LeadRequest, pb.LeadResponse]
 
@@ -54,6 +57,8 @@ type member struct {
 	former   []*leadStream
 	failures int
 	joinAt   time.Time
+	// Whether a coordinator has ever accepted the member.
+	worked bool
 
 	topicID           uint64
 	timeout, interval time.Duration
@@ -66,13 +71,17 @@ type member struct {
 	hasLease  bool
 	leaving   bool
 	stopCause error
+	// Whether it leaves because a function hangs.
+	hung bool
 	// The result of Lead.
 	err error
 
-	slots  map[uint32]*slot
-	tables *multiplexer
-	room   *semaphore.Weighted
-	shards sync.WaitGroup
+	slots map[uint32]*slot
+	// The partitions that have failed.
+	setbacks map[uint32]setback
+	tables   *multiplexer
+	room     *semaphore.Weighted
+	shards   sync.WaitGroup
 	// The partitions for the next `ready`, and the shards for the next `release`.
 	ready    []uint32
 	finished []*Shard
@@ -85,12 +94,20 @@ func newMember(
 	m := &member{client: c, topic: topic, options: options, work: work, instance: rand.Uint64() | 1,
 		values: context.WithoutCancel(ctx), events: newMailbox[func()](),
 		topicID: options.Producer.TopicID, timeout: leadTimeoutDefault, leased: make(chan struct{}),
-		slots: map[uint32]*slot{}, tables: newMultiplexer(c),
+		slots: map[uint32]*slot{}, setbacks: map[uint32]setback{}, tables: newMultiplexer(c),
 		room: semaphore.NewWeighted(int64(options.Producer.BufferBytes))}
-	m.board.call = c.lead.Lead
+	m.board.call, m.board.nodes = c.lead.Lead, c.nodes
 	m.board.arrivals = make(chan arrival[pb.LeadRequest, pb.LeadResponse])
 	m.leaseEnd.Store(&time.Time{})
 	return m
+}
+
+// successor joins again as the same instance, which the coordinator may still remember.
+func (m *member) successor() *member {
+	next := newMember(m.values, m.client, m.topic, m.options, m.work)
+	next.instance, next.topicID, next.timeout = m.instance, m.topicID, m.timeout
+	next.worked, next.setbacks = m.worked, m.setbacks
+	return next
 }
 
 func (m *member) run(ctx context.Context) error {
@@ -98,8 +115,18 @@ func (m *member) run(ctx context.Context) error {
 		return nil
 	}
 	life, end := m.client.bind(m.values)
+	// A panic of the option Table passes through here, and the caller may recover from it.
+	defer end()
+	defer m.loseAll(ErrLost)
 	var reading sync.WaitGroup
-	reading.Go(func() { m.tables.run(life) })
+	reading.Go(func() {
+		defer m.events.post(func() {
+			if life.Err() == nil {
+				m.stop(&Error{Code: codes.Aborted, cause: errGoexit})
+			}
+		})
+		m.tables.run(life)
+	})
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for cancelled := ctx.Done(); m.stopCause == nil; {
@@ -157,13 +184,22 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 
 func (m *member) join(life context.Context, now time.Time) {
 	if m.stream != nil && m.broken == nil {
-		m.client.tell(m.describe(&Error{Code: codes.Unavailable, Message: "no coordinator answers"}))
+		late := &Error{Code: codes.Unavailable, Message: "no coordinator answers"}
+		m.client.tell(m.describe(late), max(m.failures, failuresBeforeWarning-1))
 		if m.former = append(m.former, m.stream); len(m.former) > formerStreamsMax {
 			m.former[0].close()
 			m.former = m.former[1:]
 		}
 	}
-	m.stream, m.broken = m.board.open(life, m.stream), nil
+	var stream *leadStream
+	stream = m.board.open(life, m.stream, func() {
+		m.events.post(func() {
+			if m.stream == stream {
+				m.joinAt = time.Now()
+			}
+		})
+	})
+	m.stream, m.broken = stream, nil
 	// A coordinator may need long for many claims, so each silent stream gets more time.
 	m.joined, m.joinAt = false, now.Add(m.timeout/3*time.Duration(max(1, len(m.former)-1)))
 	m.send(&pb.LeadRequest{Kind: &pb.LeadRequest_Join_{Join: &pb.LeadRequest_Join{
@@ -176,6 +212,7 @@ func (m *member) send(request *pb.LeadRequest) { m.stream.requests.post(request)
 
 func (m *member) beat(now time.Time) {
 	m.lastBeat++
+	m.stream.expect(0)
 	m.unanswered, m.beatAt = append(m.unanswered, heartbeat{m.lastBeat, now}), now.Add(m.interval)
 	m.send(&pb.LeadRequest{Kind: &pb.LeadRequest_Heartbeat_{
 		Heartbeat: &pb.LeadRequest_Heartbeat{Number: m.lastBeat}}})
@@ -240,13 +277,11 @@ func (m *member) arrive(a arrival[pb.LeadRequest, pb.LeadResponse]) {
 }
 
 func (m *member) fail(failure *Error) {
-	// The token file may have a successor, which the next stream reads.
-	renewable := isUnauthenticated(failure) && m.failures == 0
 	switch {
 	case failure.cause == io.EOF && m.joined && m.leaving:
 		m.stopCause = ErrRevoked
-	case m.client.passing(failure) || renewable:
-		m.client.tell(m.describe(failure))
+	case m.client.passing(failure) || renewable(failure, m.failures == 0, m.worked):
+		m.client.tell(m.describe(failure), m.failures)
 		if m.joined && failure.Reason == "MEMBER_EXPIRED" {
 			// The join of a former stream may have come last. That stream is closed, so the grace runs.
 			m.failures = 0
@@ -270,7 +305,7 @@ func (m *member) onJoined(joined *pb.LeadResponse_Joined) {
 	}
 	now := time.Now()
 	m.joined, m.former, m.unanswered, m.topicID = true, nil, nil, joined.GetTopicId()
-	m.beatAt, m.joinAt = now, now.Add(m.timeout/3)
+	m.worked, m.beatAt, m.joinAt = true, now, now.Add(m.timeout/3)
 	m.keepOnly(joined.Claims)
 	if m.leaving {
 		m.sendLeave()

@@ -60,7 +60,7 @@ func (m *member) openTable(s *slot) {
 	}
 	t.hurry = func(offset int64) { m.tables.hurry(f, offset) }
 	s.table, s.feed = t, f
-	m.tables.add(f)
+	m.tables.add(f, max(0, time.Until(m.setbacks[s.index].until)))
 }
 
 func (m *member) onTableEnd(s *slot, err error) {
@@ -71,9 +71,15 @@ func (m *member) onTableEnd(s *slot, err error) {
 	if s.shard != nil {
 		s.shard.lose(err)
 	}
-	if !errors.Is(err, ErrRecordsLost) {
+	switch {
+	case errors.Is(err, ErrRecordsLost):
+	case errors.Is(err, ErrTableFull), errors.Is(err, errUploaded), Reason(err) == "RECORD_UNREADABLE":
+		m.onFailure(s.index, err)
+	default:
 		m.leave(err)
-	} else if s.standby {
+		return
+	}
+	if s.standby && !m.leaving {
 		m.openTable(s)
 	}
 }
@@ -114,7 +120,8 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 	if s.shard != nil && s.shard.token == token {
 		return
 	}
-	needs := start{previous: s.shard, leased: m.leased, goal: Position{Offset: grant.GetDataEnd()}}
+	needs := start{previous: s.shard, leased: m.leased, goal: Position{Offset: grant.GetDataEnd()},
+		notBefore: m.setbacks[s.index].until}
 	if s.shard != nil {
 		s.shard.lose(ErrLost)
 	}
@@ -132,19 +139,17 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 		table: s.table, token: token, lease: &m.leaseEnd, done: make(chan struct{})}
 	shard.life, shard.end = context.WithCancelCause(m.values)
 	shard.writer.onEnd = shard.end
+	if f := s.feed; s.table != nil {
+		shard.writer.onCommit = func(records []*pb.Record, at *pb.AppendBatchResponse_Committed) {
+			m.tables.offer(f, records, at)
+		}
+	}
 	if m.leaving {
 		shard.end(ErrRevoked)
 	}
 	s.shard, s.claimed, s.standby = shard, true, false
-	m.shards.Go(func() {
-		if err := shard.run(needs, m.work); err != nil {
-			shard.end(err)
-			m.events.post(func() { m.leave(err) })
-		}
-		<-shard.life.Done()
-		close(shard.done)
-		m.events.post(func() { m.finished = append(m.finished, shard) })
-	})
+	timeout := m.timeout
+	m.shards.Go(func() { m.supervise(shard, needs, timeout) })
 }
 
 // claimOf returns nil unless the member claims this very grant.

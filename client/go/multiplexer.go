@@ -50,12 +50,14 @@ type lane struct {
 	avoid   *manyStream
 	open    map[uint64]*feed
 	removed []uint64
+	// The streams in a row that have brought nothing.
+	failures int
 }
 
 // multiplexer reads any number of partitions on one stream. Partitions that stall at its node move
 // to a second stream, so that their search for a better node does not disturb the others.
 //
-// The readers run on the goroutine of run. Any goroutine may call add, remove and hurry.
+// The readers run on the goroutine of run. Any goroutine may call add, offer, remove and hurry.
 type multiplexer struct {
 	client *Client
 	orders *mailbox[func()]
@@ -71,15 +73,28 @@ type multiplexer struct {
 func newMultiplexer(c *Client) *multiplexer {
 	m := &multiplexer{client: c, orders: newMailbox[func()](), waiting: map[*feed]time.Time{}}
 	m.first.open, m.spare.open = map[uint64]*feed{}, map[uint64]*feed{}
-	m.board.call, m.board.silenceMax = c.log.TailMany, manyHeartbeat+heartbeatDelayMax
+	m.board.call, m.board.nodes, m.board.heartbeat = c.log.TailMany, c.nodes, manyHeartbeat
 	m.board.arrivals = make(chan arrival[pb.TailManyRequest, pb.TailManyResponse])
 	return m
 }
 
-func (m *multiplexer) add(f *feed) {
+// add opens the feed's tail after the pause.
+func (m *multiplexer) add(f *feed, pause time.Duration) {
 	m.orders.post(func() {
 		f.lane = &m.first
-		m.schedule(f, 0)
+		m.schedule(f, pause)
+	})
+}
+
+// offer gives the reader a batch that this process has committed. The cursor may ignore it.
+func (m *multiplexer) offer(f *feed, records []*pb.Record, at *pb.AppendBatchResponse_Committed) {
+	m.orders.post(func() {
+		if f.lane == nil {
+			return
+		}
+		if err := f.cursor.acceptOwn(records, at.GetBaseOffset(), at.GetLeaderEpoch(), f.to); err != nil {
+			m.end(f, &Error{Code: codes.Aborted, cause: err})
+		}
 	})
 }
 
@@ -101,6 +116,9 @@ func (m *multiplexer) hurry(f *feed, offset int64) {
 // run ends all feeds when the context ends.
 func (m *multiplexer) run(ctx context.Context) {
 	defer m.board.goroutines.Wait()
+	// A reader may panic. The streams must end before that wait, or the panic would never surface.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	timer := time.NewTimer(never)
 	defer timer.Stop()
 	for ctx.Err() == nil {
@@ -177,7 +195,7 @@ func (m *multiplexer) openDue(ctx context.Context, now time.Time) {
 	}
 	for l, all := range adds {
 		if l.stream == nil {
-			l.stream, l.removed = m.board.open(ctx, l.avoid), nil
+			l.stream, l.removed = m.board.open(ctx, l.avoid, nil), nil
 		}
 		for some := range slices.Chunk(all, requestAddsMax) {
 			l.stream.requests.post(&pb.TailManyRequest{
@@ -228,9 +246,12 @@ func (m *multiplexer) arrive(a arrival[pb.TailManyRequest, pb.TailManyResponse])
 		return
 	}
 	if a.failure != nil {
-		m.client.tell(a.failure.during("tail many"))
+		m.client.tell(a.failure.during("tail many"), l.failures)
+		l.failures++
 		m.abandon(l, a.failure)
+		return
 	}
+	l.failures = 0
 	for _, entry := range a.answer.GetEntries() {
 		switch f := l.open[entry.Id]; {
 		case f == nil:
@@ -268,7 +289,7 @@ func (m *multiplexer) fail(f *feed, failure *Error) {
 	if !m.retry(f, failure) {
 		return
 	}
-	m.client.tell(failure.during("tail " + f.at.String()))
+	m.client.tell(failure.during("tail "+f.at.String()), f.failures-1)
 	switch {
 	case failure.Metadata["stalled"] == "":
 	case from == &m.first:

@@ -24,6 +24,12 @@ func (n *newTopics) add(topic string) {
 	n.until[topic] = now.Add(newTopicTime)
 }
 
+func (n *newTopics) remove(topic string) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	delete(n.until, topic)
+}
+
 func (n *newTopics) has(topic string) bool {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()

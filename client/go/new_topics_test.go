@@ -2,6 +2,8 @@ package quorum
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -22,6 +24,35 @@ func (scriptedAdmin) CreateTopic(
 		return nil, nodeError(codes.AlreadyExists, "TOPIC_ALREADY_EXISTS")
 	}
 	return &pb.CreateTopicResponse{}, nil
+}
+
+// ListTopics has one topic on each page.
+func (scriptedAdmin) ListTopics(
+	_ context.Context, request *pb.ListTopicsRequest,
+) (*pb.ListTopicsResponse, error) {
+	name := request.PageToken + "t"
+	return &pb.ListTopicsResponse{Topics: []*pb.TopicDescription{{Name: name}},
+		NextPageToken: strings.TrimPrefix(name, "ttt")}, nil
+}
+
+// DeleteTopic loses its answer.
+func (scriptedAdmin) DeleteTopic(
+	context.Context, *pb.DeleteTopicRequest,
+) (*pb.DeleteTopicResponse, error) {
+	return nil, broken.error
+}
+
+func TestListTopicsReadsAllPagesAndALostAnswerIsUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := scripted(t, &scriptedLog{})
+		if topics := must(client.ListTopics(t.Context())); len(topics) != 3 || topics[2].Name != "ttt" {
+			t.Errorf("got %v", topics)
+		}
+		err := client.DeleteTopic(t.Context(), "t")
+		if expectError(t, err, ErrUnknown); errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the call was repeated: %v", err)
+		}
+	})
 }
 
 func TestACallIsRepeatedWhileANodeLacksANewTopic(t *testing.T) {

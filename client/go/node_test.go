@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"maps"
+	"os"
 	"reflect"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +26,9 @@ import (
 var shared *quorumtest.Node
 
 func TestMain(m *testing.M) {
+	// Many tests make calls fail. Those that check the log have their own logger.
+	slog.SetDefault(slog.New(slog.DiscardHandler))
+	log.SetOutput(os.Stderr)
 	m.Run()
 	if shared != nil {
 		check(shared.Stop())
@@ -220,6 +226,47 @@ func TestNothingOutlivesItsTopic(t *testing.T) {
 	expect(t, err, quorum.ErrTopicReplaced)
 	_, err = client.NamedProducer(ctx, "t", 0, "name", &quorum.ProducerOptions{TopicID: old.TopicID})
 	expect(t, err, quorum.ErrTopicReplaced)
+}
+
+func TestTopicsAreListedDescribedAlteredAndDeleted(t *testing.T) {
+	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
+	check(client.CreateTopic(ctx, "b", nil))
+	config := map[string]string{"cleanup.policy": "delete", "retention.bytes": "9000000"}
+	check(client.CreateTopic(ctx, "a", &quorum.TopicOptions{Partitions: 2, Config: config}))
+	all := must(client.ListTopics(ctx))
+	if len(all) != 2 || all[0].Partitions != 2 || all[1].Name != "b" {
+		t.Errorf("got %v", all)
+	}
+	altered := must(client.AlterTopic(
+		ctx, "a", map[string]string{"retention.ms": "60000"}, "retention.bytes"))
+	a := must(client.DescribeTopic(ctx, "a"))
+	if a.ID != altered.ID || a.Replicas != 1 || a.Placement[1].Replicas[0] != 1 ||
+		a.Config["retention.ms"] != "60000" || a.Config["retention.bytes"] == "9000000" {
+		t.Errorf("got %v", a)
+	}
+	_, err := client.AlterTopic(ctx, "a", map[string]string{"retention.ms": "soon"})
+	expect(t, err, quorum.ErrRefused)
+	check(client.DeleteTopic(ctx, "a"))
+	expect(t, client.DeleteTopic(ctx, "a"), quorum.ErrNotFound, quorum.ErrRefused)
+	_, err = client.DescribeTopic(ctx, "a")
+	expect(t, err, quorum.ErrNotFound)
+}
+
+func TestABatchThatExceedsAMessageAppearsWhole(t *testing.T) {
+	client, ctx := quorumtest.Start(t, "--batch-bytes-max=8MiB").Connect(t), t.Context()
+	check(client.CreateTopic(ctx, "t", nil))
+	var table atomic.Pointer[quorum.Table]
+	table.Store(must(client.Table(ctx, "t", 0, &quorum.TableOptions{OnChange: func(string, []byte) {
+		if rows := table.Load().Len(); rows != 7 {
+			t.Errorf("the table shows %d of 7 records", rows)
+		}
+	}})))
+	var records []quorum.Record
+	for key := range byte(7) {
+		records = append(records, quorum.Record{Key: []byte{key}, Value: make([]byte, 1000_000)})
+	}
+	committed := must(must(client.Producer(ctx, "t", nil)).Partition(0).Append(ctx, records...))
+	check(table.Load().WaitFor(ctx, committed))
 }
 
 func TestCloseAndContextsEndReaders(t *testing.T) {

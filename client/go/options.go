@@ -1,18 +1,26 @@
 package quorum
 
-import "google.golang.org/grpc"
+import (
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+
+	"google.golang.org/grpc"
+)
 
 // settings holds the options that this package adds to those of gRPC.
 type settings struct {
 	systemCAs  bool
 	tlsDir     string
 	serverName string
-	tokenFile  string
+	tlsConfig  *tls.Config
+	token      func() (string, error)
 	direct     bool
 	onRetry    func(error)
+	logger     *slog.Logger
 }
 
-func (s settings) usesTLS() bool { return s.systemCAs || s.tlsDir != "" }
+func (s settings) usesTLS() bool { return s.systemCAs || s.tlsDir != "" || s.tlsConfig != nil }
 
 // option is a grpc.DialOption that gRPC ignores.
 type option struct {
@@ -44,6 +52,14 @@ func WithTLSDir(dir string) grpc.DialOption {
 	return option{set: func(s *settings) { s.tlsDir = dir }}
 }
 
+// WithTLSConfig connects with TLS, and takes the CAs and the caller's certificate from memory. For
+// a certificate that is renewed, set GetClientCertificate. It cannot be combined with [WithTLSDir].
+// Nil changes nothing.
+func WithTLSConfig(config *tls.Config) grpc.DialOption {
+	config = config.Clone()
+	return option{set: func(s *settings) { s.tlsConfig = config }}
+}
+
 // WithTLSServerName names the DNS name, IP address or URI that the certificate of each node must
 // have. By default, or if the name is empty, that is the host in the node's address.
 func WithTLSServerName(name string) grpc.DialOption {
@@ -55,7 +71,33 @@ func WithTLSServerName(name string) grpc.DialOption {
 // because it expired. A call that fails with UNAUTHENTICATED is sent once more, except for streams
 // of requests, which only their caller can repeat. An empty path changes nothing.
 func WithTokenFile(path string) grpc.DialOption {
-	return option{set: func(s *settings) { s.tokenFile = path }}
+	if path == "" {
+		return grpc.EmptyDialOption{}
+	}
+	read := func() (string, error) { return readTokenFile(path) }
+	return option{set: func(s *settings) { s.token = read }}
+}
+
+// WithToken is like [WithTokenFile] for a token that never changes. An empty one changes nothing.
+func WithToken(token string) grpc.DialOption {
+	if token == "" {
+		return grpc.EmptyDialOption{}
+	}
+	return WithTokenFunc(func() (string, error) { return token, nil })
+}
+
+// WithTokenFunc is like [WithTokenFile], and calls the function instead of reading a file. All
+// calls wait for it, so it should return a token that it already has. If it fails after its first
+// call, the last token stays in use.
+func WithTokenFunc(get func() (string, error)) grpc.DialOption {
+	read := func() (string, error) {
+		text, err := get()
+		if err != nil {
+			return "", fmt.Errorf("cannot get a token: %w", err)
+		}
+		return parseToken("the token", text)
+	}
+	return option{set: func(s *settings) { s.token = read }}
 }
 
 // WithDirect sends all calls to the given addresses, also while these nodes report that they are
@@ -64,8 +106,14 @@ func WithDirect() grpc.DialOption {
 	return option{set: func(s *settings) { s.direct = true }}
 }
 
+// WithLogger replaces [slog.Default] for a [Client]. Each retry is logged at the level Debug, an
+// outage at Warn, and a shard that fails or hangs at Error. [Dial] ignores it.
+func WithLogger(logger *slog.Logger) grpc.DialOption {
+	return option{set: func(s *settings) { s.logger = logger }}
+}
+
 // WithRetryHook lets a [Client] call the function with each failed attempt that it will repeat,
-// for logs and metrics. The function runs on any goroutine and must not block. [Dial] ignores it.
+// for metrics. The function runs on any goroutine and must not block. [Dial] ignores it.
 func WithRetryHook(hook func(error)) grpc.DialOption {
 	return option{set: func(s *settings) { s.onRetry = hook }}
 }

@@ -4,11 +4,14 @@ import (
 	"context"
 	"io"
 	"iter"
+	"slices"
+	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 )
 
 // Owners is a group as its coordinator knows it. It is a hint for finding an owner, and no proof.
@@ -68,39 +71,106 @@ func (c *Client) Owners(ctx context.Context, topic, group string) (Owners, error
 	return ownersOf(answer.Owners), nil
 }
 
+// How long a watch waits for the members to join a new coordinator.
+const rejoinTime = 5 * time.Second
+
 // WatchOwners returns the [Client.Owners] at once, and again after changes. A slow loop skips
 // states. It goes on when nodes fail, until the context ends. An error is the loop's last value.
+//
+// A new coordinator knows only the members that have joined it. So for five seconds after a
+// reconnect, the loop also skips states in which a partition has lost its owner.
 func (c *Client) WatchOwners(ctx context.Context, topic, group string) iter.Seq2[Owners, error] {
 	return func(yield func(Owners, error) bool) {
 		ctx, release := c.bind(ctx)
-		defer release()
-		var topicID uint64
-		for failures := 0; ; failures++ {
-			heard := false
-			stream, err := c.lead.WatchOwners(ctx, &pb.WatchOwnersRequest{Topic: topic, Name: group,
-				TopicId: unlessZero(topicID), ClusterId: c.clusterID}, grpc.WaitForReady(true))
-			for err == nil {
-				var answer *pb.WatchOwnersResponse
-				if answer, err = stream.Recv(); err == nil {
-					heard, failures, topicID = true, 0, answer.Owners.GetTopicId()
-					if !yield(ownersOf(answer.Owners), nil) {
-						return
-					}
+		w := &ownersWatch{client: c, states: make(chan ownersState), request: &pb.WatchOwnersRequest{
+			Topic: topic, Name: group, ClusterId: c.clusterID}}
+		go w.follow(ctx)
+		defer func() {
+			release()
+			for range w.states {
+			}
+		}()
+		var shown, newest *Owners
+		// Not nil while states are held back.
+		var rejoined <-chan time.Time
+		for {
+			select {
+			case state, open := <-w.states:
+				if !open {
+					yield(Owners{}, w.failure)
+					return
 				}
+				if newest = &state.Owners; state.first && shown != nil && rejoined == nil {
+					rejoined = time.After(rejoinTime)
+				}
+				if rejoined != nil && newest.lacksOwnerOf(shown) {
+					continue
+				}
+			case <-rejoined:
 			}
-			if err == io.EOF {
-				err = status.Error(codes.Unavailable, "the node has ended the stream")
-			}
-			failure := errorOf(status.Convert(err)).during("owners of " + topic)
-			again := c.passing(failure) || heard && isUnauthenticated(failure)
-			if !again && ctx.Err() == nil {
-				yield(Owners{}, failure)
-				return
-			}
-			if !c.pause(ctx, failures, failure) {
-				yield(Owners{}, interrupted(ctx, failure))
+			shown, rejoined = &Owners{Unowned: slices.Clone(newest.Unowned)}, nil
+			if !yield(*newest, nil) {
 				return
 			}
 		}
 	}
+}
+
+func (o Owners) lacksOwnerOf(earlier *Owners) bool {
+	return slices.ContainsFunc(o.Unowned, func(partition uint32) bool {
+		_, unownedBefore := slices.BinarySearch(earlier.Unowned, partition)
+		return !unownedBefore
+	})
+}
+
+type ownersState struct {
+	Owners
+	// Whether it is the first of its stream.
+	first bool
+}
+
+// ownersWatch reads one WatchOwners stream after the other.
+type ownersWatch struct {
+	client  *Client
+	request *pb.WatchOwnersRequest
+	// Closed when the failure is set.
+	states  chan ownersState
+	failure *Error
+}
+
+func (w *ownersWatch) follow(ctx context.Context) {
+	defer close(w.states)
+	for failures, worked := 0, false; ; failures++ {
+		heard, failure := w.read(ctx)
+		if heard {
+			failures, worked = 0, true
+		}
+		w.failure = failure.during("owners of " + w.request.Topic)
+		if !w.client.passing(failure) && !renewable(failure, heard, worked) && ctx.Err() == nil {
+			return
+		}
+		if !w.client.pause(ctx, failures, w.failure) {
+			w.failure = interrupted(ctx, w.failure)
+			return
+		}
+	}
+}
+
+func (w *ownersWatch) read(ctx context.Context) (heard bool, _ *Error) {
+	r := w.client.nodes.route(ctx, wish{})
+	defer r.close()
+	r.expect(0)
+	stream, err := w.client.lead.WatchOwners(r.ctx, proto.CloneOf(w.request), grpc.WaitForReady(true))
+	for err == nil {
+		var answer *pb.WatchOwnersResponse
+		if answer, err = stream.Recv(); err == nil {
+			r.heard()
+			w.states <- ownersState{ownersOf(answer.Owners), !heard}
+			heard, w.request.TopicId = true, unlessZero(answer.Owners.GetTopicId())
+		}
+	}
+	if err == io.EOF {
+		err = status.Error(codes.Unavailable, "the node has ended the stream")
+	}
+	return heard, errorOf(r.statusOf(err))
 }

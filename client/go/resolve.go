@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/resolver"
 )
 
@@ -29,8 +30,9 @@ type nodeList struct {
 	// Whether each address carries the name that its node's certificate must have. Credentials of
 	// the caller have their own name, which that would replace.
 	nameHosts bool
-	// Nil if the connection learns no addresses.
+	// Both are nil for a connection of Dial.
 	learnt *learntNodes
+	pool   *pool
 }
 
 // learntNodes holds the addresses that the cluster names for its nodes.
@@ -66,8 +68,12 @@ func (l *learntNodes) get() []string {
 func (nodeList) Scheme() string { return "quorum" }
 
 func (list nodeList) Build(
-	_ resolver.Target, connection resolver.ClientConn, _ resolver.BuildOptions,
+	_ resolver.Target, connection resolver.ClientConn, options resolver.BuildOptions,
 ) (resolver.Resolver, error) {
+	// Without TLS the name is only the authority, by which a proxy may route.
+	if options.DialCreds != nil && options.DialCreds.Info().SecurityProtocol == "insecure" {
+		list.nameHosts = true
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	watch := nodeWatch{failed: make(chan struct{}, 1), cancel: cancel}
 	go list.follow(ctx, watch.failed, connection)
@@ -81,8 +87,13 @@ func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to reso
 		learnt = list.learnt.changed
 	}
 	for left := 0; ctx.Err() == nil; left-- {
+		state := list.resolve(ctx, known)
+		if list.pool != nil {
+			state.Attributes = attributes.New(poolKey{}, list.pool)
+			state.ServiceConfig = to.ParseServiceConfig(balancedConfig())
+		}
 		// gRPC asks again if it cannot use the addresses.
-		_ = to.UpdateState(list.resolve(ctx, known))
+		_ = to.UpdateState(state)
 		select {
 		case <-time.After(lookUpPause):
 		case <-learnt:
@@ -132,6 +143,7 @@ func (list nodeList) resolve(ctx context.Context, known map[string][]string) res
 		same := func(address resolver.Address) bool { return address.Addr == node }
 		if !slices.ContainsFunc(state.Addresses, same) {
 			add(node, node)
+			state.Addresses[len(state.Addresses)-1].BalancerAttributes = attributes.New(learntKey{}, true)
 		}
 	}
 	return state

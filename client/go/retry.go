@@ -23,13 +23,15 @@ func Passing(err error) bool {
 	return false
 }
 
-// repeatable is Passing for a caller whose context has not ended. gRPC cancels a call that reaches
-// a node in the last moment of its stop. The calls of a closed connection have that code too.
+// repeatable is for a caller whose context has not ended. gRPC cancels a call that reaches a node
+// in the last moment of its stop. The calls of a closed connection have that code too.
 func repeatable(err error) bool {
-	if failure := status.Convert(err); failure.Code() == codes.Canceled {
-		return failure.Message() != "grpc: the client connection is closing"
+	failure, fromGRPC := status.FromError(err)
+	if !fromGRPC || failure.Message() == "grpc: the client connection is closing" {
+		return false
 	}
-	return Passing(err)
+	// A connection of Dial does not leave a node of another cluster.
+	return Reason(err) != otherCluster && errorOf(failure).passing()
 }
 
 // Reason returns the reason why a node refused a call, such as "PRODUCER_FENCED". docs/api.md has a

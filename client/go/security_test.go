@@ -131,7 +131,8 @@ func TestHandshakesSucceedOrNameTheirFault(t *testing.T) {
 		list.lookUp = func(context.Context, string) ([]string, error) {
 			return []string{"127.0.0.1"}, nil
 		}
-		connection := must(dial(list, []grpc.DialOption{c.trust, WithTLSServerName(c.serverName)}))
+		connection, _, err := dial(list, []grpc.DialOption{c.trust, WithTLSServerName(c.serverName)})
+		must(0, err)
 		answer, err := pb.NewLogServiceClient(connection).Append(
 			patience(t), &pb.AppendRequest{}, grpc.WaitForReady(false))
 		if got := fmt.Sprint(answer.GetWarning(), err); !strings.Contains(got, c.want) {
@@ -182,7 +183,7 @@ func TestDialRefusesFilesThatItCannotUse(t *testing.T) {
 		"needs WithTLS":       {token("secret")},
 		"must hold":           {WithTLS(), token("\n")},
 		"one word":            {WithTLS(), token("secret\nsecret")},
-		"8 KiB":               {WithTLS(), token(strings.Repeat("secret", 2000))},
+		"16 KiB":              {WithTLS(), token(strings.Repeat("secret", 3000))},
 		"use the token file:": {WithTLS(), WithTokenFile(t.TempDir())},
 	} {
 		_, err := Dial("127.0.0.1:1", options...)
@@ -195,7 +196,8 @@ func TestDialRefusesFilesThatItCannotUse(t *testing.T) {
 func TestTokenIsReadAgainEachMinute(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		file := must(newTokenFile(write(dir, "token", "a\n")))
+		option := WithTokenFile(write(dir, "token", "a\n"))
+		file := must(newTokenSource(settingsOf([]grpc.DialOption{option}).token))
 		expect := func(after time.Duration, text, want string) {
 			t.Helper()
 			write(dir, "token", text)

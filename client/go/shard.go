@@ -3,6 +3,7 @@ package quorum
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -12,9 +13,10 @@ import (
 // appends are those of a [Writer]. Once the partition has a new owner, they fail: with [ErrLost] if
 // the member knows of the loss, and otherwise with [ErrFenced].
 //
-// Append, AppendIf, Put and Delete also wait until the table shows their records, so a decision is
-// not made twice. A revoke does not end that wait. If their context ends for another reason, they
-// report the commit, and the shard is lost.
+// Append, AppendIf, Put and Delete return when the table shows their records, so a decision is not
+// made twice. Without a deadline they wait for a leader as long as the shard lives. A revoke does
+// not interrupt an append that was sent. If its context ends for another reason, the shard is lost,
+// because the table may lack a record that is in the log.
 type Shard struct {
 	writer *Writer
 	table  *Table
@@ -54,44 +56,64 @@ func (s *Shard) Flush(ctx context.Context) error { return s.writer.buffer.flush(
 
 // Append is [Writer.Append].
 func (s *Shard) Append(ctx context.Context, records ...Record) (Committed, error) {
-	committed, err := s.writer.Append(ctx, records...)
-	return s.shown(ctx, committed, err)
+	return s.append(ctx, &Pending{}, records...)
 }
 
 // AppendIf is [Writer.AppendIf].
 func (s *Shard) AppendIf(ctx context.Context, offset int64, records ...Record) (Committed, error) {
-	committed, err := s.writer.AppendIf(ctx, offset, records...)
-	return s.shown(ctx, committed, err)
+	return s.append(ctx, &Pending{expected: &offset, apart: true}, records...)
 }
 
 // Put is [Writer.Put].
 func (s *Shard) Put(ctx context.Context, key string, value []byte) (Committed, error) {
-	committed, err := s.writer.Put(ctx, key, value)
-	return s.shown(ctx, committed, err)
+	return s.Append(ctx, rowRecord(key, value))
 }
 
 // Delete is [Writer.Delete].
 func (s *Shard) Delete(ctx context.Context, key string) (Committed, error) {
-	committed, err := s.writer.Delete(ctx, key)
-	return s.shown(ctx, committed, err)
+	return s.Append(ctx, Record{Key: []byte(key)})
 }
 
-func (s *Shard) shown(ctx context.Context, committed Committed, err error) (Committed, error) {
-	if err != nil || s.table == nil {
-		return committed, err
+func (s *Shard) append(ctx context.Context, p *Pending, records ...Record) (Committed, error) {
+	s.writer.enqueue(ctx, p, records)
+	if !p.await(ctx) && s.writer.withdraw(ctx, p) != nil && context.Cause(ctx) == ErrRevoked {
+		var cancel context.CancelFunc
+		ctx, cancel = pastRevoke(ctx)
+		defer cancel()
 	}
-	writing := s.writer.buffer.life
-	wait, cancel := context.WithCancel(writing)
-	defer cancel()
-	defer context.AfterFunc(ctx, func() {
-		if context.Cause(ctx) != ErrRevoked {
-			cancel()
+	committed, err := s.writer.finish(ctx, p)
+	if errors.Is(err, ErrUnknown) {
+		// A writer that gives a batch up ends the shard itself, under this mutex, and names the cause.
+		s.writer.buffer.mutex.Lock()
+		if s.writer.ended == nil {
+			s.lose(fmt.Errorf("%w, because an append has no outcome: %v", ErrLost, err))
 		}
-	})()
-	if err := s.table.await(wait, committed.Next); err != nil && writing.Err() == nil {
+		s.writer.buffer.mutex.Unlock()
+	} else if err == nil && s.table != nil {
+		s.awaitTable(ctx, committed.Next)
+	}
+	return committed, err
+}
+
+// pastRevoke replaces a context that a revoke has ended. Its deadline still holds.
+func pastRevoke(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, limited := ctx.Deadline(); limited {
+		return context.WithDeadline(context.Background(), deadline)
+	}
+	return context.WithCancel(context.Background())
+}
+
+func (s *Shard) awaitTable(ctx context.Context, goal Position) {
+	writing := s.writer.buffer.life
+	err := s.table.await(ctx, goal, writing.Done())
+	if err != nil && context.Cause(ctx) == ErrRevoked {
+		ctx, cancel := pastRevoke(ctx)
+		defer cancel()
+		err = s.table.await(ctx, goal, writing.Done())
+	}
+	if err != nil && writing.Err() == nil {
 		s.lose(fmt.Errorf("%w, because its table lacks an append: %w", ErrLost, err))
 	}
-	return committed, nil
 }
 
 // lose also refuses the appends that are not sent yet.
@@ -108,6 +130,8 @@ type start struct {
 	leased <-chan struct{}
 	// The table must reach it.
 	goal Position
+	// The end of the pause after a failure.
+	notBefore time.Time
 }
 
 // run returns an error of the function only if the shard had not ended by then.
@@ -116,18 +140,28 @@ func (s *Shard) run(needs start, work func(context.Context, *Shard) error) error
 	if needs.previous != nil {
 		<-needs.previous.done
 	}
+	if pause := time.Until(needs.notBefore); pause > 0 {
+		sleep(s.life, pause)
+	}
 	select {
 	case <-needs.leased:
 	case <-s.life.Done():
 	}
-	if s.table != nil && s.table.await(s.life, needs.goal) != nil || !s.Held() {
+	if s.table != nil && s.table.await(s.life, needs.goal, nil) != nil || !s.Held() {
 		s.end(ErrLost)
 		return nil
 	}
 	err := work(s.life, s)
 	ended := s.ended()
+	flushing := context.Background()
+	if err != nil && !ended {
+		// A partition without a leader must not keep the error from being reported.
+		var cancel context.CancelFunc
+		flushing, cancel = context.WithTimeout(flushing, defaultTimeout)
+		defer cancel()
+	}
 	// After a loss this returns at once.
-	flushed := s.writer.buffer.close(context.Background())
+	flushed := s.writer.buffer.close(flushing)
 	if ended || err == nil && (flushed == nil || s.ended()) {
 		return nil
 	}

@@ -98,7 +98,9 @@ type stage struct {
 	batches seen
 	// The outcome of all appends.
 	verdict func() error
-	watch   func(*pb.WatchOwnersRequest, pb.LeadService_WatchOwnersServer) error
+	// The leader epoch of all commits.
+	epoch int64
+	watch func(*pb.WatchOwnersRequest, pb.LeadService_WatchOwnersServer) error
 }
 
 type stageNode struct {
@@ -118,21 +120,21 @@ func (n stageNode) WatchOwners(
 	return n.watch(request, stream)
 }
 
-// namedConnection tells the nodes in memory apart.
-type namedConnection struct {
-	net.Conn
-	name string
-}
-
-func (c namedConnection) RemoteAddr() net.Addr { return &net.UnixAddr{Name: c.name} }
-
 func newStage(t *testing.T) *stage {
 	s := &stage{leads: make(chan *leadPuppet, 100), manys: make(chan *manyPuppet, 100),
 		verdict: func() error { return nil }}
 	nodes := network{}
 	for _, name := range []string{"first:1", "second:1"} {
 		log := judging(&s.batches, func(context.Context, *batchEntry) error { return s.verdict() })
+		judge := log.batch
 		log.end = 20
+		log.batch = func(ctx context.Context, r *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error) {
+			answer, err := judge(ctx, r)
+			if committed := answer.Topics[0].Partitions[0].GetCommitted(); committed != nil {
+				committed.LeaderEpoch = &s.epoch
+			}
+			return answer, err
+		}
 		log.many = func(stream pb.LogService_TailManyServer) error {
 			return (&manyPuppet{t: t, node: name, stream: stream}).serve(s.manys)
 		}
@@ -142,8 +144,7 @@ func newStage(t *testing.T) *stage {
 	}
 	s.client = must(Connect(patience(t), "first:1,second:1",
 		grpc.WithContextDialer(func(ctx context.Context, name string) (net.Conn, error) {
-			connection, err := nodes[name].DialContext(ctx)
-			return namedConnection{connection, name}, err
+			return nodes[name].DialContext(ctx)
 		})))
 	t.Cleanup(func() { s.client.Close() })
 	synctest.Wait()

@@ -21,8 +21,9 @@ var ErrTableFull = errors.New("the table is full")
 // TableOptions are the options of [Client.Table].
 type TableOptions struct {
 	// OnChange is called after a key has got a value, and with nil after it was deleted. It tells
-	// every difference, from the first record on, also the keys that a snapshot no longer has. It
-	// runs on the table's goroutine, so it must not call Sync, WaitFor or a Close.
+	// every difference, from the first record on, also the keys that a snapshot no longer has. The
+	// table shows the record's whole batch by then. OnChange runs on the table's goroutine, so it
+	// must not call Sync, WaitFor or a Close. A panic in it ends the process.
 	OnChange func(key string, value []byte)
 	// Keep chooses the keys of the table. By default it has all.
 	Keep func(key string) bool
@@ -42,8 +43,9 @@ type TableState struct {
 // Table holds the last value of each key of a partition, and follows the log in a goroutine. It is
 // made for topics with cleanup.policy=compact. Do not change the values that it returns.
 //
-// The rows are always the result of all records below some offset. A snapshot is loaded aside, and
-// replaces them in one step. Records without a key are ignored. If retention deletes records that
+// The rows are always the result of all records below some offset between two batches, so the
+// records of one append appear together. A snapshot is loaded aside, and replaces the rows in one
+// step. Records without a key are ignored. If retention deletes records that
 // the table has not read, it drops all rows, because it may have missed tombstones.
 //
 // A table that has failed keeps its last rows, which then grow stale. Watch [Table.Done].
@@ -53,8 +55,9 @@ type Table struct {
 	options TableOptions
 	done    chan struct{}
 	// The table of a shard has only the second one, and every other table only the first.
-	end   context.CancelCauseFunc
-	hurry func(offset int64)
+	end     context.CancelCauseFunc
+	hurry   func(offset int64)
+	barrier barrier
 
 	// The table's goroutine is the only one that writes these, so it reads them without the mutex.
 	mutex sync.RWMutex
@@ -67,11 +70,32 @@ type Table struct {
 
 	// The rows after a reset, until they are as new as the shown ones.
 	aside *rows
+	// The records of the batch that is being read, and the position behind them.
+	batch    []rowChange
+	batchTop Position
+}
+
+// rowChange sets a key. A value is nil if the key has none.
+type rowChange struct {
+	key        string
+	value, old []byte
 }
 
 type rows struct {
 	TableState
 	bytes int64
+}
+
+// set returns the old value.
+func (r *rows) set(key string, value []byte) []byte {
+	old := r.Rows[key]
+	r.bytes += bytesOfRow(key, value) - bytesOfRow(key, old)
+	if value == nil {
+		delete(r.Rows, key)
+	} else {
+		r.Rows[key] = value
+	}
+	return old
 }
 
 // The memory that a row takes in addition to its key and value.
@@ -114,14 +138,14 @@ func newTable(c *Client, at partitionName, options TableOptions) *Table {
 	options.Saved, options.BytesMax = TableState{}, cmp.Or(options.BytesMax, 4<<30)
 	t := &Table{client: c, at: at, options: options, told: saved.Position,
 		done: make(chan struct{}), moved: make(chan struct{})}
+	t.barrier.turn = make(chan struct{}, 1)
 	t.shown.TableState = TableState{saved.Position, make(map[string][]byte, len(saved.Rows))}
 	for key, value := range saved.Rows {
 		// Some encodings, such as gob, turn an empty value into nil.
 		if value == nil {
 			value = []byte{}
 		}
-		t.shown.Rows[key] = value
-		t.shown.bytes += bytesOfRow(key, value)
+		t.shown.set(key, value)
 	}
 	return t
 }
@@ -162,7 +186,7 @@ func (t *Table) State() TableState {
 }
 
 // Sync waits until the table has every append that was acknowledged before the call. It needs a
-// leader.
+// leader. Concurrent calls share their requests to it.
 func (t *Table) Sync(ctx context.Context) error {
 	t.mutex.RLock()
 	topicID, err := t.told.TopicID, t.err
@@ -170,14 +194,19 @@ func (t *Table) Sync(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	end, failure := t.client.endOf(ctx, t.at, topicID)
+	asking, release := t.client.limit(ctx)
+	defer release()
+	end, failure := t.barrier.pass(asking, func(leader int32) (logEnd, *Error) {
+		end, failure := t.client.endOf(asking, t.at, topicID, leader)
+		if failure == nil && t.hurry != nil && t.position().Offset < end.Offset {
+			t.hurry(end.Offset)
+		}
+		return end, failure
+	})
 	if failure != nil {
 		return t.describe(failure)
 	}
-	if t.hurry != nil && t.position().Offset < end.Offset {
-		t.hurry(end.Offset)
-	}
-	return t.await(ctx, end)
+	return t.await(ctx, end, nil)
 }
 
 func (t *Table) position() Position {
@@ -199,12 +228,13 @@ func (t *Table) WaitFor(ctx context.Context, own Committed) error {
 	if at := (partitionName{own.Topic, own.Partition}); at != t.at {
 		return t.describe(invalid("the append went to " + at.String()))
 	}
-	return t.await(ctx, own.Next)
+	return t.await(ctx, own.Next, nil)
 }
 
 // await needs the epoch too. After a recovery, the table may be beyond the offset with records that
-// are lost. It then reads on until it is told so.
-func (t *Table) await(ctx context.Context, goal Position) error {
+// are lost. It then reads on until it is told so. The wait also ends with abort, which may be nil.
+func (t *Table) await(ctx context.Context, goal Position, abort <-chan struct{}) error {
+	var late *time.Ticker
 	for {
 		t.mutex.RLock()
 		at, moved, err := t.told, t.moved, t.err
@@ -218,9 +248,17 @@ func (t *Table) await(ctx context.Context, goal Position) error {
 		case at.Offset >= goal.Offset && (at.LastEpoch == 0 || at.LastEpoch >= goal.LastEpoch):
 			return nil
 		}
+		if late == nil {
+			late = time.NewTicker(probeDelay)
+			defer late.Stop()
+		}
 		select {
 		case <-moved:
+		case <-late.C:
+			t.client.nodes.suspectBusy()
 		case <-t.done:
+		case <-abort:
+			return ErrLost
 		case <-ctx.Done():
 			failure := interrupted(ctx, nil)
 			failure.Message = fmt.Sprintf("it is at offset %d, and needs %d", at.Offset, goal.Offset)
@@ -256,7 +294,7 @@ func (t *Table) describe(failure *Error) error {
 func (t *Table) fail(failure *Error) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
-	t.err, t.aside = t.describe(failure), nil
+	t.err, t.aside, t.batch = t.describe(failure), nil, nil
 	close(t.done)
 }
 
@@ -265,31 +303,60 @@ func (t *Table) entry(entry Entry) error {
 	if entry.Key == nil || t.options.Keep != nil && !t.options.Keep(key) {
 		return nil
 	}
-	into := cmp.Or(t.aside, &t.shown)
-	old := into.Rows[key]
-	if old == nil && entry.Value == nil {
+	if t.aside == nil {
+		t.batch, t.batchTop = append(t.batch, rowChange{key: key, value: entry.Value}), entry.Next
 		return nil
 	}
-	size := into.bytes - bytesOfRow(key, old) + bytesOfRow(key, entry.Value)
-	if size > t.options.BytesMax {
-		return fmt.Errorf("%w with %d bytes; keep fewer keys, or raise BytesMax",
-			ErrTableFull, into.bytes)
-	}
-	t.mutex.Lock()
-	into.bytes, into.Position = size, entry.Next
-	if entry.Value == nil {
-		delete(into.Rows, key)
-	} else {
-		into.Rows[key] = entry.Value
-	}
-	t.mutex.Unlock()
-	if t.aside == nil && t.options.OnChange != nil {
-		t.options.OnChange(key, entry.Value)
+	before := t.aside.bytes
+	if t.aside.set(key, entry.Value); t.aside.bytes > t.options.BytesMax {
+		return tableFull(before)
 	}
 	return nil
 }
 
+func tableFull(bytes int64) error {
+	return fmt.Errorf("%w with %d bytes; keep fewer keys, or raise BytesMax", ErrTableFull, bytes)
+}
+
+func (t *Table) batchEnd() error {
+	if len(t.batch) == 0 {
+		return nil
+	}
+	if err := t.showBatch(); err != nil {
+		return err
+	}
+	for _, c := range t.batch {
+		if t.options.OnChange != nil && (c.value != nil || c.old != nil) {
+			t.options.OnChange(c.key, c.value)
+		}
+	}
+	// A small slice serves the next batch too.
+	if clear(t.batch); cap(t.batch) > 16 {
+		t.batch = nil
+	}
+	t.batch = t.batch[:0]
+	return nil
+}
+
+// showBatch changes all rows of the batch, or none.
+func (t *Table) showBatch() error {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	for i, c := range t.batch {
+		t.batch[i].old = t.shown.set(c.key, c.value)
+	}
+	if t.shown.bytes <= t.options.BytesMax {
+		t.shown.Position = t.batchTop
+		return nil
+	}
+	for _, c := range slices.Backward(t.batch) {
+		t.shown.set(c.key, c.old)
+	}
+	return tableFull(t.shown.bytes)
+}
+
 func (t *Table) reset(Reset) error {
+	t.batch = nil
 	t.aside = &rows{TableState: TableState{Rows: map[string][]byte{}}}
 	return nil
 }

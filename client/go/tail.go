@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
@@ -138,6 +137,8 @@ func (l *loop) snapshotData(data []byte) error {
 	return l.options.OnSnapshotData(data)
 }
 
+func (*loop) batchEnd() error { return nil }
+
 func (*loop) reached(Position) error { return nil }
 
 // streams feeds a cursor from one Tail after the other.
@@ -150,6 +151,8 @@ type streams struct {
 	heartbeat         time.Duration
 	// Whether the newest stream has brought a message of a node that is current.
 	heard bool
+	// The link of the last stream.
+	last *link
 }
 
 // A stream counts as dead if its heartbeat is so late. A large message may take seconds.
@@ -160,7 +163,7 @@ func (s *streams) follow(ctx context.Context) *Error {
 	var last *Error
 	for failures := 0; ; failures++ {
 		if s.untilEnd && s.cursor.end == nil {
-			end, failure := s.client.endOf(ctx, s.at, s.cursor.next.TopicID)
+			end, failure := s.client.endOf(ctx, s.at, s.cursor.next.TopicID, 0)
 			if failure != nil {
 				return failure
 			}
@@ -192,16 +195,21 @@ func (s *streams) read(ctx context.Context) *Error {
 	request := s.cursor.request()
 	request.Topic, request.Partition, request.ClusterId = s.at.topic, &s.at.index, s.client.clusterID
 	request.StaleOk, request.ProgressInterval = s.staleOK, durationpb.New(s.heartbeat)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	silence := time.AfterFunc(s.heartbeat+heartbeatDelayMax, cancel)
+	r := s.client.nodes.route(ctx, wish{avoid: s.last})
+	defer func() {
+		r.close()
+		s.last, _ = r.taken()
+	}()
+	r.expect(0)
+	silence := time.AfterFunc(s.heartbeat+heartbeatDelayMax, r.close)
 	defer silence.Stop()
-	stream, err := s.client.log.Tail(ctx, request)
+	stream, err := s.client.log.Tail(r.ctx, request)
 	if err != nil {
-		return errorOf(status.Convert(err))
+		return errorOf(r.statusOf(err))
 	}
 	for {
 		message, err := stream.Recv()
+		r.heard()
 		// The reader may take any time.
 		silent := !silence.Stop()
 		switch {
@@ -212,7 +220,7 @@ func (s *streams) read(ctx context.Context) *Error {
 		case err != nil && silent:
 			return &Error{Code: codes.Unavailable, Message: "the node sent nothing, not even a heartbeat"}
 		case err != nil:
-			return errorOf(status.Convert(err))
+			return errorOf(r.statusOf(err))
 		}
 		s.heard = s.heard || message.GetProgress().GetStalled() == nil
 		if err := s.cursor.accept(message, s.to); err != nil {
@@ -221,6 +229,7 @@ func (s *streams) read(ctx context.Context) *Error {
 		if s.cursor.done() {
 			return nil
 		}
+		r.expect(s.heartbeat)
 		silence.Reset(s.heartbeat + heartbeatDelayMax)
 	}
 }

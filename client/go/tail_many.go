@@ -48,7 +48,7 @@ func (t *Tails) Add(topic string, partition uint32, options *TailOptions) {
 	t.remove(f.at)
 	t.feeds[f.at] = f
 	if utf8.ValidString(topic) {
-		t.multiplexer.add(f)
+		t.multiplexer.add(f, 0)
 	} else {
 		// gRPC could not send the request, which has other partitions too.
 		t.multiplexer.orders.post(func() { t.ended(f, invalid("the topic's name is not UTF-8")) })

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -68,6 +69,9 @@ type reloadingTLS struct {
 }
 
 func newReloadingTLS(s settings) (*reloadingTLS, error) {
+	if s.tlsConfig != nil && s.tlsDir != "" {
+		return nil, errors.New("quorum: WithTLSConfig and WithTLSDir exclude each other")
+	}
 	files, err := readTLSFiles(s)
 	if err != nil {
 		return nil, fmt.Errorf("quorum: cannot use the TLS directory: %w", err)
@@ -88,27 +92,41 @@ func (r *reloadingTLS) files() tlsFiles {
 	return r.good
 }
 
+// config returns a new value each time.
+func (r *reloadingTLS) config() *tls.Config {
+	config := r.settings.tlsConfig.Clone()
+	if config == nil {
+		files := r.files()
+		config = &tls.Config{RootCAs: files.cas, Certificates: []tls.Certificate{files.own}}
+	}
+	// By default, Go withholds a certificate of a CA that the node does not name. The caller would
+	// then be anonymous without knowing why.
+	if own := config.Certificates; len(own) == 1 && config.GetClientCertificate == nil {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &own[0], nil
+		}
+	}
+	return config
+}
+
 // ClientHandshake gets the host of the node as its authority, because the resolver names it.
 func (r *reloadingTLS) ClientHandshake(
 	ctx context.Context, authority string, raw net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
-	files := r.files()
-	config := &tls.Config{
-		RootCAs: files.cas,
-		// By default, Go withholds a certificate of a CA that the node does not name. The caller
-		// would then be anonymous without knowing why.
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return &files.own, nil
-		},
-	}
+	config := r.config()
 	if name := r.settings.serverName; isURI(name) {
 		// Go's own check knows no URIs, so verifyURI replaces it.
 		config.InsecureSkipVerify = true
+		further := config.VerifyConnection
 		config.VerifyConnection = func(state tls.ConnectionState) error {
-			return verifyURI(state.PeerCertificates, files.cas, name)
+			err := verifyURI(state.PeerCertificates, config.RootCAs, name)
+			if err == nil && further != nil {
+				err = further(state)
+			}
+			return err
 		}
-	} else if name != "" {
-		authority = name
+	} else {
+		authority = cmp.Or(name, config.ServerName, authority)
 	}
 	secured, info, err := credentials.NewTLS(config).ClientHandshake(ctx, authority, raw)
 	if err != nil {
@@ -139,7 +157,7 @@ func verifyURI(chain []*x509.Certificate, cas *x509.CertPool, name string) error
 func explainHandshake(err error) error {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("%w; put the cluster's CA into ca.crt of WithTLSDir", err)
+		return fmt.Errorf("%w; put the cluster's CA into ca.crt of WithTLSDir, or into RootCAs", err)
 	case errors.As(err, new(x509.HostnameError)), errors.Is(err, errOtherURI):
 		return fmt.Errorf("%w; give one of its names to WithTLSServerName", err)
 	case errors.As(err, new(tls.RecordHeaderError)):

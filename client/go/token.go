@@ -16,30 +16,34 @@ import (
 
 const (
 	tokenLife = time.Minute
-	// A node takes no larger token.
-	tokenBytesMax = 8 << 10
+	// The limit of a node for all headers of a call.
+	tokenBytesMax = 16 << 10
 )
 
-// tokenFile gives the token to every call of a connection, health checks included.
-type tokenFile struct {
-	path string
+// tokenSource gives the token to every call of a connection, health checks included.
+type tokenSource struct {
+	read func() (string, error)
 
 	mutex sync.Mutex
 	token string
-	// The file is read again from this time on.
+	// The token is read again from this time on.
 	stale time.Time
 }
 
-func newTokenFile(path string) (*tokenFile, error) {
-	token, err := readToken(path)
+func newTokenSource(read func() (string, error)) (*tokenSource, error) {
+	token, err := read()
 	if err != nil {
-		return nil, fmt.Errorf("quorum: cannot use the token file: %w", err)
+		return nil, fmt.Errorf("quorum: %w", err)
 	}
-	return &tokenFile{path: path, token: token, stale: time.Now().Add(tokenLife)}, nil
+	return &tokenSource{read: read, token: token, stale: time.Now().Add(tokenLife)}, nil
 }
 
-// readToken never puts the content of the file into an error.
-func readToken(path string) (string, error) {
+func readTokenFile(path string) (token string, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("cannot use the token file: %w", err)
+		}
+	}()
 	file, err := os.Open(path)
 	if err != nil {
 		return "", err
@@ -49,31 +53,36 @@ func readToken(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	token := strings.TrimSpace(string(text))
+	return parseToken(path, string(text))
+}
+
+// parseToken never puts the text into an error.
+func parseToken(origin, text string) (string, error) {
+	token := strings.TrimSpace(text)
 	if token == "" || len(token) > tokenBytesMax ||
 		strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", fmt.Errorf("%s must hold one word of at most 8 KiB of printable ASCII", path)
+		return "", fmt.Errorf("%s must hold one word of at most 16 KiB of printable ASCII", origin)
 	}
 	return token, nil
 }
 
-func (*tokenFile) RequireTransportSecurity() bool { return true }
+func (*tokenSource) RequireTransportSecurity() bool { return true }
 
-func (t *tokenFile) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+func (t *tokenSource) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	if now := time.Now(); !now.Before(t.stale) {
-		// While the file is being replaced, the old token counts, and each call looks again.
-		if token, err := readToken(t.path); err == nil {
+		// While a file is being replaced, the old token counts, and each call looks again.
+		if token, err := t.read(); err == nil {
 			t.token, t.stale = token, now.Add(tokenLife)
 		}
 	}
 	return map[string]string{"authorization": "Bearer " + t.token}, nil
 }
 
-// note lets the next call read the file if the error is about the token. It reports whether the
-// call may be sent again, which needs the node's promise that nothing was executed.
-func (t *tokenFile) note(err error) (again bool) {
+// note lets the next call read the token again if the error is about the token. It reports whether
+// the call may be sent again, which needs the node's promise that nothing was executed.
+func (t *tokenSource) note(err error) (again bool) {
 	if err == nil {
 		return false
 	}
@@ -86,7 +95,7 @@ func (t *tokenFile) note(err error) (again bool) {
 	return unauthenticated && errorInfo(err).GetMetadata()["outcome"] == "refused"
 }
 
-func (t *tokenFile) interceptCall(
+func (t *tokenSource) interceptCall(
 	ctx context.Context, method string, request, answer any, connection *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
@@ -98,7 +107,7 @@ func (t *tokenFile) interceptCall(
 	return err
 }
 
-func (t *tokenFile) interceptStream(
+func (t *tokenSource) interceptStream(
 	ctx context.Context, kind *grpc.StreamDesc, connection *grpc.ClientConn, method string,
 	start grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
@@ -120,7 +129,7 @@ func (t *tokenFile) interceptStream(
 // refused before its first answer. Stubs send that request before they return the stream.
 type tokenStream struct {
 	grpc.ClientStream
-	token *tokenFile
+	token *tokenSource
 	// Nil if the stream cannot be repeated any more.
 	reopen  func() (grpc.ClientStream, error)
 	request any

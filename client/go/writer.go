@@ -6,6 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 )
@@ -27,14 +28,16 @@ const (
 //   - The writer ends with [ErrTopicReplaced] if the topic is restored or created again.
 //
 // Batches form without a timer: appends gather while the batch before them is on its way. The
-// batches of several partitions share a request, so a partition that loses its majority delays the
-// others once, by six seconds at most.
+// batches for one leader share a request, so a partition that loses its majority delays the others
+// once, by six seconds at most.
 type Writer struct {
 	buffer  *buffer
 	at      partitionName
 	topicID uint64
 	// Called with the buffer's mutex when the writer ends. May be nil.
 	onEnd func(error)
+	// Called with each committed batch, before its appends return. May be nil.
+	onCommit func([]*pb.Record, *pb.AppendBatchResponse_Committed)
 
 	// The buffer's mutex guards these.
 	queue []*Pending
@@ -45,8 +48,12 @@ type Writer struct {
 	// The newest failed attempt since the last commit. It explains why appends wait.
 	trouble *Error
 
-	// Only the goroutine that works on the queue uses it.
+	// Only the goroutine that works on the queue uses these.
 	stamp stamp
+	// The node that the last answer has named; 0 after a failure.
+	leader int32
+	// Whether several appends were open at the last commit.
+	crowded bool
 }
 
 // newWriter needs no call, so the identity may come from any source.
@@ -76,10 +83,14 @@ func (w *Writer) AppendIf(ctx context.Context, offset int64, records ...Record) 
 
 // Put appends a record that sets the value of a key. Nil counts as an empty value.
 func (w *Writer) Put(ctx context.Context, key string, value []byte) (Committed, error) {
+	return w.Append(ctx, rowRecord(key, value))
+}
+
+func rowRecord(key string, value []byte) Record {
 	if value == nil {
 		value = []byte{}
 	}
-	return w.Append(ctx, Record{Key: []byte(key), Value: value})
+	return Record{Key: []byte(key), Value: value}
 }
 
 // Delete appends a tombstone for a key.
@@ -138,6 +149,15 @@ func (w *Writer) finish(ctx context.Context, p *Pending) (Committed, error) {
 	if p.await(ctx) {
 		return p.committed, p.err
 	}
+	if failure := w.withdraw(ctx, p); failure != nil {
+		return Committed{}, failure
+	}
+	return p.committed, p.err
+}
+
+// withdraw refuses an append that is still in the queue, because the context has ended. It returns
+// nil if the append has its outcome now, and otherwise the error for the unknown one.
+func (w *Writer) withdraw(ctx context.Context, p *Pending) *Error {
 	w.buffer.mutex.Lock()
 	defer w.buffer.mutex.Unlock()
 	failure := interrupted(ctx, w.trouble)
@@ -145,9 +165,9 @@ func (w *Writer) finish(ctx context.Context, p *Pending) (Committed, error) {
 		w.queue = slices.Delete(w.queue, i, i+1)
 		w.fail([]*Pending{p}, failure.with(ErrRefused))
 	} else if _, open := w.buffer.open[p]; open {
-		return Committed{}, w.describe(failure.with(ErrUnknown))
+		return w.describe(failure.with(ErrUnknown))
 	}
-	return p.committed, p.err
+	return nil
 }
 
 func (w *Writer) describe(failure *Error) *Error {

@@ -1,0 +1,255 @@
+package quorum
+
+// The choice of a node (docs/client-contract.md). A link carries calls once its node has shown that
+// it belongs to the client's cluster, and until the node turns out to be silent (silence.go).
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/status"
+)
+
+// link is one address, with one connection after the other. The pool's mutex guards it.
+type link struct {
+	address resolver.Address
+	// False if the address was learnt.
+	given bool
+	// The node that the address has last led to, and whether it ever led into the client's cluster.
+	node     int32
+	familiar bool
+	// The calls and streams on it, also those on an earlier connection that is draining.
+	routes map[*route]struct{}
+	// The time that a probe gets, and the end of a raised one.
+	patience     time.Duration
+	patientUntil time.Time
+
+	linkState
+}
+
+// linkState belongs to one connection.
+type linkState struct {
+	subConn                     balancer.SubConn
+	connected, healthy, checked bool
+	// Why the link cannot be used. Nil while the first attempt to connect and check is running.
+	problem error
+
+	// Nil until the node is healthy.
+	stopWatch context.CancelFunc
+	// Has a value if a probe is wanted.
+	wanted          chan struct{}
+	probing, silent bool
+	// Zero unless the running probe has used up its patience.
+	overdueSince time.Time
+	answeredAt   time.Time
+}
+
+func newLink(address resolver.Address) *link {
+	l := &link{address: address, routes: map[*route]struct{}{}}
+	l.disconnect()
+	return l
+}
+
+func (l *link) disconnect() {
+	if l.stopWatch != nil {
+		l.stopWatch()
+	}
+	if l.subConn != nil {
+		l.subConn.Shutdown()
+	}
+	l.linkState = linkState{wanted: make(chan struct{}, 1)}
+}
+
+func (l *link) usable() bool { return l.healthy && l.checked && !l.silent }
+
+// pool holds the links of a client, and is the picker of its channel.
+type pool struct {
+	client *Client
+
+	mutex sync.Mutex
+	// Nil while the channel has no nodeBalancer.
+	channel  balancer.ClientConn
+	links    []*link
+	identity clusterIdentity
+	turn     int
+	// Whether a link was usable, and not all have failed since.
+	reachable bool
+	// Until then, the other nodes may forward calls to a silent leader.
+	electionUntil time.Time
+}
+
+// Chance spreads the streams of many clients over the nodes.
+func newPool(c *Client) *pool { return &pool{client: c, turn: rand.N(1 << 16)} }
+
+// publish wakes the calls that wait for a link. The caller holds the mutex.
+func (p *pool) publish() {
+	state := connectivity.Ready
+	if p.find(func(*link) bool { return true }) != nil {
+		p.reachable = true
+	} else if err := p.outage(); err == balancer.ErrNoSubConnAvailable {
+		state = connectivity.Connecting
+	} else {
+		state = connectivity.TransientFailure
+		if p.reachable {
+			p.client.note(func() { p.client.warn("quorum: no node can be reached", err) })
+		}
+		p.reachable = false
+	}
+	p.channel.UpdateState(balancer.State{ConnectivityState: state, Picker: p})
+}
+
+// find returns the next usable link that fits, or nil. The caller holds the mutex.
+func (p *pool) find(fits func(*link) bool) *link {
+	for i := range p.links {
+		if l := p.links[(p.turn+i)%len(p.links)]; l.usable() && fits(l) {
+			return l
+		}
+	}
+	return nil
+}
+
+// Pick takes the node that the call's route prefers, and otherwise the nodes in turn.
+func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
+	r, _ := info.Ctx.Value(routeKey{}).(*route)
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	p.turn++
+	var l *link
+	if r != nil && r.prefer != 0 {
+		l = p.find(func(l *link) bool { return l.node == r.prefer })
+	}
+	if r != nil && l == nil && r.avoid != nil {
+		l = p.find(func(l *link) bool { return l != r.avoid && (l.node == 0 || l.node != r.avoid.node) })
+	}
+	if l == nil {
+		l = p.find(func(*link) bool { return true })
+	}
+	if l == nil {
+		return balancer.PickResult{}, p.outage()
+	}
+	if r == nil {
+		return balancer.PickResult{SubConn: l.subConn}, nil
+	}
+	r.link, l.routes[r] = l, struct{}{}
+	return balancer.PickResult{SubConn: l.subConn, Done: func(balancer.DoneInfo) {
+		p.mutex.Lock()
+		defer p.mutex.Unlock()
+		delete(l.routes, r)
+	}}, nil
+}
+
+// outage says why no link is usable. A status ends a call, and any other error lets it wait. The
+// caller holds the mutex.
+func (p *pool) outage() error {
+	var problems []string
+	pending, astray := false, true
+	for _, l := range p.links {
+		// A cluster that merely has a learnt address must not refuse calls in the name of ours.
+		if isDenial(l.problem) && (l.given || l.familiar) {
+			return l.problem
+		}
+		if l.problem == nil {
+			pending = true
+		} else {
+			text := strings.ReplaceAll(l.problem.Error(), "\n", ": ")
+			problems = append(problems, l.address.Addr+": "+text)
+		}
+		if l.checked || l.given && !errors.Is(l.problem, errOtherCluster) {
+			astray = false
+		}
+	}
+	text := strings.Join(problems, "; ")
+	switch {
+	case astray && len(problems) > 0:
+		// gRPC allows a picker no FailedPrecondition. restoreCode puts it back.
+		return (&Error{Code: codes.Unavailable, Reason: otherCluster, Message: text,
+			Metadata: map[string]string{"outcome": "refused"}}).GRPCStatus().Err()
+	case pending || len(problems) == 0:
+		return balancer.ErrNoSubConnAvailable
+	}
+	return errors.New(text)
+}
+
+const otherCluster = "INCONSISTENT_CLUSTER_ID"
+
+func isDenial(err error) bool {
+	return isUnauthenticated(err) || status.Code(err) == codes.PermissionDenied
+}
+
+// restoreCode gives the pool's refusal the code that a node of the other cluster would give.
+func restoreCode(err error) error {
+	if status.Code(err) != codes.Unavailable || Reason(err) != otherCluster {
+		return err
+	}
+	refusal := status.Convert(err).Proto()
+	refusal.Code = int32(codes.FailedPrecondition)
+	return status.ErrorProto(refusal)
+}
+
+func restoreCodeOfCall(
+	ctx context.Context, method string, request, answer any, connection *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	return restoreCode(invoke(ctx, method, request, answer, connection, options...))
+}
+
+func restoreCodeOfStream(
+	ctx context.Context, kind *grpc.StreamDesc, connection *grpc.ClientConn, method string,
+	start grpc.Streamer, options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	stream, err := start(ctx, kind, connection, method, options...)
+	return stream, restoreCode(err)
+}
+
+// check takes the result of a DescribeCluster on the link. The caller holds the mutex.
+func (p *pool) check(l *link, answer *pb.DescribeClusterResponse, err error) {
+	if err != nil {
+		if !l.checked {
+			l.problem = err
+		}
+		return
+	}
+	err = p.identity.admit(answer)
+	if errors.Is(err, errOtherCluster) && !errors.Is(l.problem, errOtherCluster) {
+		cause := fmt.Errorf("%s: %w", l.address.Addr, err)
+		p.client.note(func() { p.client.logger().Warn("quorum: ignoring an address", "error", cause) })
+	}
+	if l.checked = err == nil; l.checked {
+		l.node, l.familiar = answer.NodeId, true
+	}
+	if l.healthy {
+		l.problem = err
+	}
+}
+
+// admits reports whether the addresses of an answer may be used. Only a nodeBalancer checks them.
+func (p *pool) admits(answer *pb.DescribeClusterResponse) bool {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return p.channel != nil && p.identity.admit(answer) == nil
+}
+
+// plan returns the node for an attempt, which is 0 if the leader is not connected, and the time
+// that the attempt gets.
+func (p *pool) plan(leader int32) (node int32, limit time.Duration) {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	switch {
+	case leader != 0 && p.find(func(l *link) bool { return l.node == leader }) != nil:
+		return leader, attemptTimeout
+	case time.Now().Before(p.electionUntil):
+		return 0, electionAttemptTimeout
+	}
+	return 0, attemptTimeout
+}

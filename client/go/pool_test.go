@@ -1,0 +1,527 @@
+package quorum
+
+// The choice of a node, with a cluster in memory on the clock of synctest.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
+	"google.golang.org/protobuf/proto"
+)
+
+// fakeCluster has the nodes 1 to 3 at "nodeN:1". Node 1 leads.
+type fakeCluster struct {
+	t      *testing.T
+	leader atomic.Int32
+	nodes  sync.Map
+	leads  chan *leadPuppet
+	manys  chan *manyPuppet
+	// Each call except the probes, as "NODE METHOD".
+	calls  seen
+	probes atomic.Int32
+	logs   seen
+}
+
+type fakeNode struct {
+	scriptedAdmin
+	pb.UnimplementedLeadServiceServer
+	cluster  *fakeCluster
+	id       int32
+	answer   atomic.Pointer[pb.DescribeClusterResponse]
+	refusal  atomic.Pointer[error]
+	server   *grpc.Server
+	listener *bufconn.Listener
+	// Closed unless the node is frozen.
+	awake atomic.Pointer[chan struct{}]
+}
+
+func describing(id string, number uint32, directories ...string) *pb.DescribeClusterResponse {
+	answer := &pb.DescribeClusterResponse{ClusterId: id, FoundingNumber: unlessZero(number)}
+	for i, directory := range directories {
+		answer.Nodes = append(answer.Nodes, &pb.DescribeClusterResponse_Node{NodeId: int32(i + 1),
+			DirectoryId: directory, Endpoints: []*pb.Endpoint{{Address: fmt.Sprintf("node%d:1", i+1)}}})
+	}
+	return answer
+}
+
+const silenceWarning = "WARN quorum: a node does not answer; using the others"
+
+var ours = describing("c", 5, "a", "b", "c")
+
+func clusterTest(t *testing.T, test func(*testing.T, *fakeCluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &fakeCluster{t: t, leads: make(chan *leadPuppet, 99), manys: make(chan *manyPuppet, 99)}
+		c.leader.Store(1)
+		for id := range int32(3) {
+			c.start(id+1, ours)
+		}
+		test(t, c)
+	})
+}
+
+func (c *fakeCluster) node(id int32) *fakeNode {
+	node, _ := c.nodes.Load(fmt.Sprintf("node%d:1", id))
+	return node.(*fakeNode)
+}
+
+// start replaces the node at its address.
+func (c *fakeCluster) start(id int32, answer *pb.DescribeClusterResponse) *fakeNode {
+	n := &fakeNode{cluster: c, id: id, listener: bufconn.Listen(1 << 20), server: grpc.NewServer()}
+	n.answer.Store(answer)
+	n.freeze()
+	n.thaw()
+	name := fmt.Sprint(id)
+	if answer.GetFoundingNumber() != 5 {
+		name = "foreign"
+	}
+	pb.RegisterLogServiceServer(n.server, n.log(name))
+	pb.RegisterAdminServiceServer(n.server, n)
+	pb.RegisterLeadServiceServer(n.server, n)
+	healthpb.RegisterHealthServer(n.server, healthOf(healthpb.HealthCheckResponse_SERVING))
+	go func() { _ = n.server.Serve(freezingListener{n.listener, n}) }()
+	if old, found := c.nodes.Swap(fmt.Sprintf("node%d:1", id), n); found {
+		old.(*fakeNode).server.Stop()
+	}
+	c.t.Cleanup(func() { n.thaw(); n.server.Stop() })
+	return n
+}
+
+func (n *fakeNode) log(name string) *scriptedLog {
+	c := n.cluster
+	log := playing(&seen{}, []any{progressAt(0, 1)})
+	tail, judge := log.tail, judging(&seen{}, func(context.Context, *batchEntry) error { return nil })
+	log.tail = func(r *pb.TailRequest, stream pb.LogService_TailServer) error {
+		c.calls.add(name, "tail")
+		return tail(r, stream)
+	}
+	log.many = func(stream pb.LogService_TailManyServer) error {
+		return (&manyPuppet{t: c.t, node: name, stream: stream}).serve(c.manys)
+	}
+	log.batch = func(ctx context.Context, r *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error) {
+		c.calls.add(name, "append")
+		leader := c.leader.Load()
+		select {
+		case <-*c.node(leader).awake.Load():
+		case <-time.After(r.Timeout.AsDuration()):
+			return nil, nodeError(codes.DeadlineExceeded, "COMMIT_UNKNOWN")
+		case <-ctx.Done():
+		}
+		answer, err := judge.batch(ctx, r)
+		answer.Topics[0].Partitions[0].GetCommitted().LeaderId = &leader
+		return answer, err
+	}
+	return log
+}
+
+func (n *fakeNode) DescribeCluster(
+	_ context.Context, request *pb.DescribeClusterRequest,
+) (*pb.DescribeClusterResponse, error) {
+	if request.NoForward {
+		n.cluster.probes.Add(1)
+	}
+	answer := proto.CloneOf(n.answer.Load())
+	answer.NodeId = n.id
+	return answer, orZero(n.refusal.Load())
+}
+
+func (n *fakeNode) Lead(stream pb.LeadService_LeadServer) error {
+	p := &leadPuppet{t: n.cluster.t, node: fmt.Sprint(n.id), stream: stream}
+	return p.serve(n.cluster.leads)
+}
+
+func (n *fakeNode) freeze() { n.awake.Store(new(make(chan struct{}))) }
+
+func (n *fakeNode) thaw() {
+	select {
+	case <-*n.awake.Load():
+	default:
+		close(*n.awake.Load())
+	}
+}
+
+// freezingListener's connections stay open while the node is frozen, but carry nothing.
+type freezingListener struct {
+	net.Listener
+	node *fakeNode
+}
+
+type freezingConnection struct {
+	net.Conn
+	node *fakeNode
+}
+
+func (l freezingListener) Accept() (net.Conn, error) {
+	connection, err := l.Listener.Accept()
+	return freezingConnection{connection, l.node}, err
+}
+
+func (c freezingConnection) Read(into []byte) (int, error) {
+	n, err := c.Conn.Read(into)
+	<-*c.node.awake.Load()
+	return n, err
+}
+
+func (c freezingConnection) Write(bytes []byte) (int, error) {
+	<-*c.node.awake.Load()
+	return c.Conn.Write(bytes)
+}
+
+// logTo notes "LEVEL MESSAGE" for each record of the level or above.
+func logTo(logs *seen, level slog.Level) grpc.DialOption {
+	return WithLogger(slog.New(notingHandler{slog.DiscardHandler, logs, level}))
+}
+
+type notingHandler struct {
+	slog.Handler
+	logs  *seen
+	level slog.Level
+}
+
+func (h notingHandler) Enabled(_ context.Context, level slog.Level) bool { return level >= h.level }
+
+func (h notingHandler) Handle(_ context.Context, record slog.Record) error {
+	h.logs.add(record.Level, record.Message)
+	return nil
+}
+
+func (c *fakeCluster) connect(nodes string, options ...grpc.DialOption) *Client {
+	client := must(Connect(patience(c.t), nodes, append([]grpc.DialOption{
+		logTo(&c.logs, slog.LevelWarn),
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			node, _ := c.nodes.Load(address)
+			return node.(*fakeNode).listener.DialContext(ctx)
+		})}, options...)...))
+	c.t.Cleanup(func() { client.Close() })
+	synctest.Wait()
+	return client
+}
+
+// take returns the texts so far, and forgets them.
+func (s *seen) take() []string {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	defer func() { s.texts = nil }()
+	return s.texts
+}
+
+// put returns the time of one append.
+func put(t *testing.T, w *Writer) time.Duration {
+	began := time.Now()
+	must(w.Append(patience(t), value("v")))
+	return time.Since(began)
+}
+
+func TestOnlyAnswersOfTheFirstClusterAreAdmitted(t *testing.T) {
+	type answer = *pb.DescribeClusterResponse
+	for i, c := range []struct {
+		first, second answer
+		want          error
+	}{
+		{ours, describing("c", 5, "x"), nil},
+		{ours, describing("d", 5, "a"), errOtherCluster},
+		{ours, describing("c", 6, "a"), errOtherCluster},
+		{ours, describing("c", 0, "a"), errOtherCluster},
+		{ours, describing("c", 0), errNoMetadata},
+		{describing("c", 0, "a", "b"), describing("c", 0, "x", "b"), nil},
+		{describing("c", 0, "a", "b"), describing("c", 0, "b", "a"), errOtherCluster},
+		{describing("c", 0, "a"), describing("c", 6, "x"), errOtherCluster},
+		{describing("c", 0, "a"), describing("c", 0), errNoMetadata},
+		{describing("c", 0), ours, nil},
+	} {
+		var identity clusterIdentity
+		must(0, identity.admit(c.first))
+		if err := identity.admit(c.second); !errors.Is(err, c.want) {
+			t.Errorf("case %d: got %v, want %v", i, err, c.want)
+		}
+		if c.want != nil && identity.admit(c.first) != nil {
+			t.Errorf("case %d: a refused answer has changed the identity", i)
+		}
+	}
+}
+
+// The given address is a tunnel, and the address that the leader advertises leads elsewhere.
+func TestALearntAddressOfAnotherClusterGetsNoCall(t *testing.T) {
+	for _, id := range []string{"c", "other"} {
+		clusterTest(t, func(t *testing.T, c *fakeCluster) {
+			c.start(1, describing(id, 6, "a", "b", "c"))
+			client := c.connect("node2:1", grpc.WithDefaultServiceConfig(ServiceConfig))
+			w, stub := writerFor(t, client, false, nil), pb.NewLogServiceClient(client.Conn())
+			for range 10 {
+				put(t, w)
+				stream := must(stub.Tail(t.Context(), &pb.TailRequest{}))
+				must(stream.Recv())
+			}
+			calls := c.calls.take()
+			if len(calls) != 20 || strings.Contains(fmt.Sprint(calls), "foreign") {
+				t.Errorf("got %q", calls)
+			}
+			c.logs.expect(t, "WARN quorum: ignoring an address")
+		})
+	}
+}
+
+func TestAProgramCanKeepItsOwnServiceConfig(t *testing.T) {
+	const own = `{"methodConfig": [{"name": [{"service": "quorum.v1.LogService"}], "timeout": "7s"}]}`
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		client := c.connect("node2:1",
+			grpc.WithDefaultServiceConfig(own), grpc.WithDisableServiceConfig())
+		w := writerFor(t, client, false, nil)
+		put(t, w)
+		put(t, w)
+		if calls := c.calls.take(); !slices.Equal(calls, []string{"2 append", "2 append"}) {
+			t.Errorf("got %q", calls)
+		}
+		method := client.Conn().GetMethodConfig(pb.LogService_Read_FullMethodName)
+		if timeout := orZero(method.Timeout); timeout != 7*time.Second {
+			t.Errorf("the timeout is %v", timeout)
+		}
+	})
+}
+
+func TestEachNewConnectionIsChecked(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		client := c.connect("node1:1")
+		w := writerFor(t, client, false, nil)
+		c.start(1, describing("c", 6, "a"))
+		time.Sleep(3 * time.Second)
+		put(t, w)
+		put(t, w)
+		if calls := c.calls.take(); slices.Contains(calls, "foreign append") {
+			t.Errorf("got %q", calls)
+		}
+		c.node(2).server.Stop()
+		c.node(3).server.Stop()
+		time.Sleep(time.Second)
+		_, err := w.Append(t.Context(), value("v"))
+		expectError(t, err, ErrRefused, reasonError(otherCluster))
+		_, err = pb.NewLogServiceClient(client.Conn()).Read(t.Context(), &pb.ReadRequest{})
+		if status.Code(err) != codes.FailedPrecondition || Reason(err) != otherCluster {
+			t.Errorf("got %v", err)
+		}
+		c.calls.expect(t)
+	})
+}
+
+func TestANodeThatCannotTellItsClusterIsAskedAgain(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		w := writerFor(t, c.connect("node1:1", WithDirect()), false, nil)
+		node := c.start(1, describing("c", 0))
+		synctest.Wait()
+		pending := w.Send(t.Context(), value("v"))
+		time.Sleep(10 * time.Second)
+		c.calls.expect(t)
+		node.answer.Store(ours)
+		must(pending.Wait(t.Context()))
+	})
+}
+
+func TestARefusedCheckReachesTheCaller(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		w := writerFor(t, c.connect("node1:1", WithDirect()), false, nil)
+		c.start(1, ours).refusal.Store(&denied)
+		time.Sleep(3 * time.Second)
+		_, err := w.Append(t.Context(), value("v"))
+		expectError(t, err, ErrRefused, ErrAccessDenied)
+	})
+}
+
+func TestAppendsGoToTheLeaderIfItIsConnected(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		w := writerFor(t, c.connect("node1:1"), false, nil)
+		for _, leader := range []int32{2, 3, 1} {
+			c.leader.Store(leader)
+			put(t, w)
+			c.calls.take()
+			put(t, w)
+			put(t, w)
+			c.calls.expect(t, slices.Repeat([]string{fmt.Sprint(leader, " append")}, 2)...)
+		}
+		c.node(1).server.Stop()
+		time.Sleep(time.Second)
+		if took := put(t, w) + put(t, w); took != 0 {
+			t.Errorf("a leader that only the other nodes reach has cost %v", took)
+		}
+	})
+}
+
+func TestTheFirstSilentStreamMovesAllStreams(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		// Only node 1 is up when the streams begin.
+		c.node(2).server.Stop()
+		c.node(3).server.Stop()
+		client := c.connect("node1:1")
+		w := writerFor(t, client, false, nil)
+		must(client.Table(t.Context(), "t", 0, nil))
+		go client.Lead(t.Context(), "t", func(context.Context, *Shard) error { return nil })
+		lead := <-c.leads
+		lead.say(`joined {timeout {seconds: 600} heartbeat_interval {seconds: 60}}`)
+		lead.say(`standby {add: 1}`)
+		<-c.manys
+		put(t, w)
+		c.start(2, ours)
+		time.Sleep(3 * time.Second)
+		c.calls.take()
+
+		c.node(1).freeze()
+		c.leader.Store(2)
+		if took := put(t, w); took > probeDelay+probePatience+pauseFirst {
+			t.Errorf("the append took %v", took)
+		}
+		time.Sleep(pauseFirst)
+		synctest.Wait()
+		calls := c.calls.take()
+		if slices.Sort(calls); fmt.Sprint(calls) != "[2 append 2 tail]" {
+			t.Errorf("got %q", calls)
+		}
+		if len(c.manys) != 1 || len(c.leads) != 1 || (<-c.manys).node+(<-c.leads).node != "22" {
+			t.Fatal("the member's streams have not moved")
+		}
+		if logs := c.logs.take(); !slices.Contains(logs, silenceWarning) {
+			t.Errorf("got %q", logs)
+		}
+
+		c.node(1).thaw()
+		if lead.closed() {
+			t.Error("the member has closed its old stream before it has joined")
+		}
+		c.leader.Store(1)
+		put(t, w)
+		c.calls.take()
+		put(t, w)
+		c.calls.expect(t, "1 append")
+	})
+}
+
+func TestAWaitForATableProbesItsNode(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		client := c.connect("node1:1")
+		table := must(client.Table(t.Context(), "t", 0, nil))
+		synctest.Wait()
+		first := c.calls.take()[0]
+		c.node(int32(first[0] - '0')).freeze()
+		// Its heartbeat alone would need a second longer.
+		ctx, cancel := context.WithTimeout(t.Context(), probeDelay+probePatience+2*pauseFirst)
+		defer cancel()
+		_ = table.WaitFor(ctx, Committed{Topic: "t", Next: Position{Offset: 9}})
+		if calls := c.calls.take(); len(calls) != 1 || calls[0] == first {
+			t.Errorf("got %q after %q", calls, first)
+		}
+	})
+}
+
+func TestAttemptsAreShortWhileTheLeaderIsSilent(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		w := writerFor(t, c.connect("node1:1"), false, nil)
+		put(t, w)
+		c.node(1).freeze()
+		const election = 2200 * time.Millisecond
+		time.AfterFunc(election, func() { c.leader.Store(2) })
+		if took := put(t, w); took > election+700*time.Millisecond {
+			t.Errorf("the append took %v", took)
+		}
+	})
+}
+
+func TestANodeIsNotLeftIfNoOtherAnswers(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		w := writerFor(t, c.connect("node1:1"), false, nil)
+		put(t, w)
+		c.calls.take()
+		for id := range int32(3) {
+			c.node(id + 1).freeze()
+			time.AfterFunc(time.Duration(3+id)*time.Second, c.node(id+1).thaw)
+		}
+		put(t, w)
+		c.calls.expect(t, "1 append")
+	})
+}
+
+func TestASlowLinkIsLeftOnlyOnce(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		w := writerFor(t, c.connect("node1:1"), false, nil)
+		for range 3 {
+			put(t, w)
+			c.node(1).freeze()
+			time.AfterFunc(2*time.Second, c.node(1).thaw)
+			put(t, w)
+			time.Sleep(time.Second)
+		}
+		c.logs.expect(t, silenceWarning)
+	})
+}
+
+func TestAnIdleClientSendsNoProbes(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		put(t, writerFor(t, c.connect("node1:1"), false, nil))
+		time.Sleep(time.Minute)
+		if probes := c.probes.Load(); probes != 3 {
+			t.Errorf("three connections took %d probes", probes)
+		}
+	})
+}
+
+// gRPC closes the balancer of a channel without calls, and builds a new one for the next call.
+func TestAClientWakesFromIdleness(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		w := writerFor(t, c.connect("node1:1", WithDirect()), false, nil)
+		time.Sleep(2 * time.Hour)
+		put(t, w)
+		if probes := c.probes.Load(); probes != 2 {
+			t.Errorf("got %d checks", probes)
+		}
+	})
+}
+
+func TestAnOutageIsLogged(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		c.connect("node1:1", WithDirect())
+		c.node(1).server.Stop()
+		time.Sleep(time.Minute)
+		c.logs.expect(t, "WARN quorum: no node can be reached")
+	})
+	synctest.Test(t, func(t *testing.T) {
+		var logs seen
+		var attempts atomic.Int32
+		server := plainServer(judging(&seen{}, func(context.Context, *batchEntry) error {
+			if attempts.Add(1) <= 7 {
+				return throttled
+			}
+			return nil
+		}))
+		client := network{}.serve(t, "first:1", server).connect(t, logTo(&logs, slog.LevelDebug))
+		put(t, writerFor(t, client, false, nil))
+		retries := slices.Repeat([]string{"DEBUG quorum: retrying"}, 7)
+		logs.expect(t, slices.Insert(retries, 5, "WARN quorum: still retrying")...)
+	})
+}
+
+func TestTheAuthorityNamesTheNode(t *testing.T) {
+	var authorities seen
+	address := serve(t, plainServer(&scriptedLog{
+		append: func(ctx context.Context, _ *pb.AppendRequest) (*pb.AppendResponse, error) {
+			authorities.add(metadata.ValueFromIncomingContext(ctx, ":authority")[0])
+			return &pb.AppendResponse{}, nil
+		}}))
+	client := must(Connect(patience(t), address))
+	defer client.Close()
+	must(pb.NewLogServiceClient(client.Conn()).Append(patience(t), &pb.AppendRequest{}))
+	must(dialStub(t, address).Append(patience(t), &pb.AppendRequest{}))
+	authorities.expect(t, address, address)
+}

@@ -1,0 +1,284 @@
+package quorum
+
+// A machine that loses its power or its network closes no connection, and a late answer proves
+// nothing, because a healthy node may be waiting for a leader. So a caller that waits makes the
+// pool probe its node, with a call that a node answers at once. A missing answer still does not say
+// whose fault it is: the client itself may have been paused, or be cut off. So the node counts as
+// silent only when another node answers a probe that was sent later. All its calls then move.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	// A caller waits so long before each probe.
+	probeDelay    = 250 * time.Millisecond
+	probePatience = 750 * time.Millisecond
+	// How long a slow link keeps its raised patience.
+	slowLinkMemory = time.Minute
+	// The other nodes that are probed when a probe is overdue.
+	comparedNodesMax = 2
+
+	// For this time after a node has become silent, a forwarded attempt gets the shorter timeout.
+	electionTime           = 10 * time.Second
+	electionAttemptTimeout = 500 * time.Millisecond
+)
+
+var errSilent = errors.New("the node does not answer")
+
+// watch checks a new connection, and then probes it on demand until the connection ends.
+func (p *pool) watch(ctx context.Context, l *link, stub pb.AdminServiceClient) {
+	for failures := 0; ctx.Err() == nil; {
+		wanted, problem := p.probe(ctx, l, stub)
+		switch {
+		case errors.Is(problem, errOtherCluster):
+			// Behind a proxy, the node can change while the connection stays.
+			sleep(ctx, learnInterval)
+		case problem != nil:
+			sleep(ctx, pauseAfter(failures, errorOf(status.Convert(problem))))
+			failures++
+		default:
+			failures = 0
+			select {
+			case <-wanted:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// probe returns a problem if the link needs another probe before it can be used.
+func (p *pool) probe(
+	ctx context.Context, l *link, stub pb.AdminServiceClient,
+) (wanted <-chan struct{}, problem error) {
+	// The context ends under the mutex, when the link's state passes to another connection.
+	update := func(apply func()) {
+		p.mutex.Lock()
+		defer p.mutex.Unlock()
+		if ctx.Err() == nil {
+			apply()
+		}
+	}
+	began, patience, open := time.Now(), probePatience, true
+	update(func() {
+		if l.probing = true; began.Before(l.patientUntil) {
+			patience = l.patience
+		}
+	})
+	defer time.AfterFunc(patience, func() {
+		update(func() {
+			if open {
+				p.compare(l)
+			}
+		})
+	}).Stop()
+	answer, err := p.describe(ctx, stub)
+	update(func() {
+		wasUsable := l.usable()
+		open, l.probing, l.overdueSince = false, false, time.Time{}
+		if err == nil || Reason(err) != "" {
+			p.revive(l, time.Since(began))
+		}
+		p.check(l, answer, err)
+		if l.usable() && err == nil {
+			p.leaveOverdue(began)
+		}
+		if !wasUsable || !l.usable() {
+			p.publish()
+		}
+		if wanted = l.wanted; !l.checked || l.silent {
+			problem = cmp.Or(l.problem, errSilent)
+		}
+	})
+	return wanted, problem
+}
+
+func (p *pool) describe(
+	ctx context.Context, stub pb.AdminServiceClient,
+) (*pb.DescribeClusterResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	request := &pb.DescribeClusterRequest{NoForward: true}
+	answer, err := stub.DescribeCluster(ctx, request)
+	// The interceptors of the channel do not see this call.
+	if token := p.client.token; token != nil && token.note(err) {
+		answer, err = stub.DescribeCluster(ctx, request)
+	}
+	return answer, err
+}
+
+// The callers of the next four hold the mutex.
+
+// compare probes other nodes, because the probe of this one is overdue.
+func (p *pool) compare(l *link) {
+	l.overdueSince = time.Now()
+	asked := 0
+	for _, other := range p.links {
+		if asked < comparedNodesMax && other.usable() && other.overdueSince.IsZero() &&
+			(l.node == 0 || other.node != l.node) {
+			other.want()
+			asked++
+		}
+	}
+}
+
+func (l *link) want() {
+	select {
+	case l.wanted <- struct{}{}:
+	default:
+	}
+}
+
+// leaveOverdue moves all calls away from the nodes whose probes were overdue when another probe
+// began, which has its answer now.
+func (p *pool) leaveOverdue(began time.Time) {
+	for _, l := range p.links {
+		if l.overdueSince.IsZero() || l.overdueSince.After(began) || !l.checked || l.silent {
+			continue
+		}
+		l.silent, l.problem = true, errSilent
+		p.electionUntil = time.Now().Add(electionTime)
+		address := l.address.Addr
+		p.client.note(func() {
+			p.client.logger().Warn("quorum: a node does not answer; using the others", "address", address)
+		})
+		for r := range l.routes {
+			r.leave()
+		}
+	}
+}
+
+// revive notes an answer. A node that was left although it answers has a slow link, on which
+// moving would only lose the bytes that are in flight.
+func (p *pool) revive(l *link, took time.Duration) {
+	l.answeredAt = time.Now()
+	if l.silent && took >= probePatience {
+		l.patience, l.patientUntil = 2*took, l.answeredAt.Add(slowLinkMemory)
+	}
+	if l.silent && l.healthy {
+		l.problem = nil
+	}
+	l.silent = false
+}
+
+// suspect probes the links that fit, unless they have just answered.
+func (p *pool) suspect(fits func(*link) bool) {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	for _, l := range p.links {
+		if l.checked && !l.probing && time.Since(l.answeredAt) >= probeDelay && fits(l) {
+			l.want()
+		}
+	}
+}
+
+// suspectBusy is for a caller that does not know which stream it waits for.
+func (p *pool) suspectBusy() { p.suspect(func(l *link) bool { return len(l.routes) > 0 }) }
+
+type routeKey struct{}
+
+// wish is what a call or stream asks of the pool.
+type wish struct {
+	// The node to take if it is usable; 0 means any.
+	prefer int32
+	// The link whose node to take last; may be nil.
+	avoid *link
+	// Replaces the cancellation of the call when its node is silent. It runs with the pool's mutex.
+	onSilent func()
+}
+
+// route is the way of one attempt of a call, or of one stream.
+type route struct {
+	wish
+	pool   *pool
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	// The pool's mutex guards it. Nil until gRPC has picked.
+	link *link
+
+	mutex   sync.Mutex
+	timer   *time.Timer
+	waiting bool
+}
+
+// route returns a route whose context the call must get. The caller must close it.
+func (p *pool) route(ctx context.Context, w wish) *route {
+	r := &route{wish: w, pool: p}
+	r.ctx, r.cancel = context.WithCancelCause(context.WithValue(ctx, routeKey{}, r))
+	return r
+}
+
+func (r *route) close() {
+	r.cancel(nil)
+	r.heard()
+}
+
+func (r *route) leave() {
+	if r.onSilent != nil {
+		r.onSilent()
+	} else {
+		r.cancel(errSilent)
+	}
+}
+
+// expect says that the node should send something within this time. Probes begin when that is
+// late, and go on until heard is called.
+func (r *route) expect(within time.Duration) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	switch {
+	case r.waiting:
+	case r.timer == nil:
+		r.timer = time.AfterFunc(within+probeDelay, r.late)
+	default:
+		r.timer.Reset(within + probeDelay)
+	}
+	r.waiting = true
+}
+
+func (r *route) heard() {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if r.waiting {
+		r.waiting = false
+		r.timer.Stop()
+	}
+}
+
+func (r *route) late() {
+	r.pool.suspect(func(l *link) bool { return l == r.link })
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if r.waiting && r.ctx.Err() == nil {
+		r.timer.Reset(probeDelay)
+	}
+}
+
+// taken returns the link of the route and its node. They are nil and 0 until gRPC has picked.
+func (r *route) taken() (*link, int32) {
+	r.pool.mutex.Lock()
+	defer r.pool.mutex.Unlock()
+	if r.link == nil {
+		return nil, 0
+	}
+	return r.link, r.link.node
+}
+
+// statusOf tells the cause of a call that the pool has cancelled.
+func (r *route) statusOf(err error) *status.Status {
+	s := status.Convert(err)
+	if s.Code() == codes.Canceled && context.Cause(r.ctx) == errSilent {
+		if l, _ := r.taken(); l != nil {
+			return status.Newf(codes.Unavailable, "%s: %v", l.address.Addr, errSilent)
+		}
+	}
+	return s
+}

@@ -1,0 +1,155 @@
+package quorum
+
+import (
+	"context"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+)
+
+// TopicOptions are the options of [Client.CreateTopic].
+type TopicOptions struct {
+	// Partitions is 1 by default.
+	Partitions uint32
+	// Replicas is 3 by default, or the number of nodes if there are fewer.
+	Replicas uint32
+	// Config has settings such as "cleanup.policy": "compact"; docs/api.md lists them.
+	Config map[string]string
+}
+
+// Topic describes a topic as one node knows it, which may be a moment old.
+type Topic struct {
+	Name string
+	// ID changes when the topic is restored or created again.
+	ID         uint64
+	Partitions uint32
+	// Replicas is the replication factor.
+	Replicas uint32
+	// Config has all settings, with their defaults.
+	Config map[string]string
+	// Placement has an entry for each partition, by index. [Client.ListTopics] leaves it out.
+	Placement []Placement
+}
+
+// Placement names the nodes of one partition.
+type Placement struct {
+	// Leader is 0 if no leader is known.
+	Leader int32
+	// Replicas begin with the preferred leader.
+	Replicas []int32
+}
+
+func topicOf(message *pb.TopicDescription) Topic {
+	t := Topic{Name: message.GetName(), ID: message.GetTopicId(), Config: message.GetConfig(),
+		Partitions: message.GetPartitionCount(), Replicas: message.GetReplicaCount()}
+	for _, partition := range message.GetPartitions() {
+		placement := Placement{Leader: partition.GetLeaderId()}
+		for _, replica := range partition.Replicas {
+			placement.Replicas = append(placement.Replicas, replica.GetNodeId())
+		}
+		t.Placement = append(t.Placement, placement)
+	}
+	return t
+}
+
+// CreateTopic creates a topic. It fails with [ErrTopicExists] if the name is taken. In both cases
+// the client can use the topic at once, although some nodes may not know it yet. The options may be
+// nil.
+func (c *Client) CreateTopic(ctx context.Context, name string, options *TopicOptions) error {
+	o := orZero(options)
+	_, failure := change(ctx, c, c.admin.CreateTopic, &pb.CreateTopicRequest{
+		Name: name, ClusterId: c.clusterID, Config: o.Config,
+		Partitions: unlessZero(o.Partitions), Replicas: unlessZero(o.Replicas)})
+	if failure == nil || failure.Is(ErrTopicExists) {
+		c.newTopics.add(name)
+	}
+	if failure != nil {
+		return failure.during("create topic " + name)
+	}
+	return nil
+}
+
+// AlterTopic sets the settings of config, and returns those of reset to their defaults. All others
+// stay. A failure is [ErrRefused] or [ErrUnknown].
+func (c *Client) AlterTopic(
+	ctx context.Context, name string, config map[string]string, reset ...string,
+) (Topic, error) {
+	answer, failure := change(ctx, c, c.admin.AlterTopic, &pb.AlterTopicRequest{
+		Name: name, ClusterId: c.clusterID, Config: config, RemoveConfig: reset})
+	if failure != nil {
+		return Topic{}, failure.during("alter topic " + name)
+	}
+	return topicOf(answer.Topic), nil
+}
+
+// DeleteTopic deletes a topic with all its records. It fails with [ErrNotFound] if there is none. A
+// failure is [ErrRefused] or [ErrUnknown].
+func (c *Client) DeleteTopic(ctx context.Context, name string) error {
+	_, failure := change(ctx, c, c.admin.DeleteTopic,
+		&pb.DeleteTopicRequest{Name: name, ClusterId: c.clusterID})
+	if failure != nil {
+		return failure.during("delete topic " + name)
+	}
+	c.newTopics.remove(name)
+	return nil
+}
+
+// DescribeTopic returns a topic with its settings and the nodes of its partitions. It asks the node
+// that has taken the client's last change of a topic, if it can, so that it shows that change.
+func (c *Client) DescribeTopic(ctx context.Context, name string) (Topic, error) {
+	answer, failure := askAt(ctx, c, c.changedAt.Load(), c.admin.DescribeTopic,
+		&pb.DescribeTopicRequest{Name: name, ClusterId: c.clusterID})
+	if failure != nil {
+		return Topic{}, failure.during("describe topic " + name)
+	}
+	return topicOf(answer.Topic), nil
+}
+
+// ListTopics returns the topics by name, without those of the system. It asks the same node as
+// [Client.DescribeTopic].
+func (c *Client) ListTopics(ctx context.Context) ([]Topic, error) {
+	var topics []Topic
+	for token := ""; ; {
+		page, failure := askAt(ctx, c, c.changedAt.Load(), c.admin.ListTopics,
+			&pb.ListTopicsRequest{PageSize: 1000, PageToken: token, ClusterId: c.clusterID})
+		if failure != nil {
+			return nil, failure.during("list topics")
+		}
+		for _, topic := range page.Topics {
+			topics = append(topics, topicOf(topic))
+		}
+		if token = page.NextPageToken; token == "" {
+			return topics, nil
+		}
+	}
+}
+
+// change repeats a call that must not arrive twice, while it has certainly changed nothing.
+func change[Request, Answer any](
+	ctx context.Context, c *Client,
+	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
+) (*Answer, *Error) {
+	return repeat(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
+		// The call stays at a silent node, because only that node can tell its outcome.
+		r := c.nodes.route(ctx, wish{onSilent: func() {}})
+		defer r.close()
+		r.expect(0)
+		var node peer.Peer
+		answer, err := call(r.ctx, request, grpc.Peer(&node))
+		if err == nil {
+			_, id := r.taken()
+			c.changedAt.Store(id)
+			return answer, nil, false
+		}
+		failure := errorOf(status.Convert(err))
+		switch failure.Reason {
+		case "", "REQUEST_TIMED_OUT", "INTERNAL":
+			if node.Addr != nil {
+				return nil, failure.with(ErrUnknown), false
+			}
+		}
+		return nil, failure.with(ErrRefused), failure.passing()
+	})
+}
