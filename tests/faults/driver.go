@@ -1,0 +1,275 @@
+// The driver of the fault suite for the Go library. README.md describes its protocol.
+//
+//	driver ROLE NODES TOPIC NAME [OPTION...]
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	quorum "github.com/quorum-log/quorum/client/go"
+	"google.golang.org/grpc"
+)
+
+var (
+	topic, name = os.Args[3], os.Args[4]
+	options     = map[string]int{"partitions": 1}
+	// The first two are closed by their commands. The third gets a value for each.
+	counting, returning, syncs = make(chan struct{}), make(chan struct{}), make(chan struct{}, 1000)
+)
+
+func has(option string) bool { return options[option] != 0 }
+
+func say(words ...any) {
+	line := strings.TrimSuffix(fmt.Sprintln(words...), "\n")
+	fmt.Println(strings.ReplaceAll(line, "\n", " "))
+}
+
+func happened(event <-chan struct{}) bool {
+	select {
+	case <-event:
+		return true
+	default:
+		return false
+	}
+}
+
+// await returns false if the context has ended.
+func await[T any](ctx context.Context, event <-chan T) bool {
+	select {
+	case <-event:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+func number(shard *quorum.Shard) int {
+	value, _ := shard.Table().Get("n")
+	first, _, _ := strings.Cut(string(value), " ")
+	n, _ := strconv.Atoi(first)
+	return n
+}
+
+var errPoison = errors.New("the table has the key poison")
+
+func step(ctx context.Context, shard *quorum.Shard) error {
+	if _, poisoned := shard.Table().Get("poison"); poisoned {
+		return errPoison
+	}
+	if has("deadline") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(options["deadline"])*time.Millisecond)
+		defer cancel()
+	}
+	token := shard.Token().Offset
+	_, err := shard.Put(ctx, "n", fmt.Append(nil, number(shard)+1, token))
+	if err != nil {
+		say("failed", shard.Partition(), token, err)
+	}
+	return err
+}
+
+func count(ctx context.Context, shard *quorum.Shard) error {
+	if !await(ctx, counting) {
+		return nil
+	}
+	for ctx.Err() == nil {
+		err := step(ctx, shard)
+		if err == errPoison || err != nil && !has("deadline") && ctx.Err() == nil {
+			return err
+		}
+		if !has("last-word") {
+			await(ctx, time.After(50*time.Millisecond))
+		}
+	}
+	if has("last-word") {
+		outcome := "ok"
+		if step(context.WithoutCancel(ctx), shard) != nil {
+			outcome = "failed"
+		}
+		say("last", shard.Partition(), shard.Token().Offset, outcome)
+	}
+	return nil
+}
+
+func showChanges(ctx context.Context, shard *quorum.Shard) {
+	for shown := []byte(nil); ctx.Err() == nil; {
+		changed := shard.Table().Changed()
+		if job, found := shard.Table().Get("job"); found && !bytes.Equal(job, shown) {
+			shown = job
+			say("seen", shard.Partition(), string(job))
+		}
+		await(ctx, changed)
+	}
+}
+
+func work(ctx context.Context, shard *quorum.Shard) error {
+	say("own", shard.Partition(), shard.Token().Offset, shard.Table().Len(), number(shard))
+	defer say("end", shard.Partition(), shard.Token().Offset)
+	if has("hang") {
+		<-returning
+	}
+	if has("changes") {
+		showChanges(ctx, shard)
+		return nil
+	}
+	return count(ctx, shard)
+}
+
+func member(ctx context.Context, client *quorum.Client) error {
+	lead := &quorum.LeadOptions{Member: name, Address: "at-" + name,
+		RestartOnError: has("restart"), LeaveOnHang: has("leave-stuck")}
+	lead.Table = func(uint32) quorum.TableOptions {
+		return quorum.TableOptions{OnChange: func(key string, _ []byte) {
+			if has("panic") && key == "panic" {
+				panic("a bug")
+			}
+		}}
+	}
+	return client.LeadWith(ctx, topic, lead, work)
+}
+
+func produce(ctx context.Context, client *quorum.Client) error {
+	padding := ""
+	if has("pad") {
+		padding = " " + strings.Repeat("x", options["pad"])
+	}
+	await(ctx, counting)
+	producer, err := client.Producer(ctx, topic, nil)
+	if err != nil {
+		return err
+	}
+	for i := 1; ctx.Err() == nil; i++ {
+		record := quorum.Record{Value: fmt.Appendf(nil, "%s %d%s", name, i, padding)}
+		writer := producer.Partition(uint32(i % options["partitions"]))
+		switch committed, err := writer.Append(context.Background(), record); {
+		case err == nil:
+			say("acked", i, committed.Partition, committed.Offset)
+		case errors.Is(err, quorum.ErrRefused):
+			say("refused", i, err)
+		default:
+			say("unknown", i, err)
+		}
+		await(ctx, time.After(10*time.Millisecond))
+	}
+	return nil
+}
+
+func show(partition uint32, entry quorum.Entry) {
+	if has("panic") {
+		panic("a bug")
+	}
+	say("record", partition, entry.Offset, string(entry.Value))
+}
+
+func tail(ctx context.Context, client *quorum.Client) error {
+	for entry, err := range client.Tail(ctx, topic, 0, nil) {
+		if err != nil {
+			return err
+		}
+		show(0, entry)
+	}
+	return nil
+}
+
+func tailMany(ctx context.Context, client *quorum.Client) error {
+	tails := client.TailMany()
+	for partition := range uint32(options["partitions"]) {
+		tails.Add(topic, partition, nil)
+	}
+	for entry, err := range tails.All(ctx) {
+		if err != nil {
+			return err
+		}
+		show(entry.Partition, entry.Entry)
+	}
+	return nil
+}
+
+func table(ctx context.Context, client *quorum.Client) error {
+	table, err := client.Table(ctx, topic, 0, nil)
+	if err != nil {
+		return err
+	}
+	view := func() string {
+		rows := table.State().Rows
+		return cmp.Or(string(rows["a"]), "-") + " " + cmp.Or(string(rows["b"]), "-")
+	}
+	for shown := ""; table.Err() == nil && await(ctx, time.After(time.Millisecond)); {
+		if now := view(); now != shown {
+			shown = now
+			say("rows", now)
+		}
+		if happened(syncs) {
+			if err := table.Sync(ctx); err != nil {
+				return err
+			}
+			say("synced", view())
+		}
+	}
+	return table.Err()
+}
+
+func owners(ctx context.Context, client *quorum.Client) error {
+	for owners, err := range client.WatchOwners(ctx, topic, "") {
+		if err != nil {
+			return err
+		}
+		say("owners", len(owners.Members), len(owners.Unowned))
+	}
+	return nil
+}
+
+func obey(stop context.CancelFunc) {
+	defer stop()
+	events := map[string]chan struct{}{"count": counting, "return": returning}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		if event := events[lines.Text()]; event != nil && !happened(event) {
+			close(event)
+		} else if lines.Text() == "sync" {
+			syncs <- struct{}{}
+		}
+	}
+}
+
+func run(ctx context.Context) error {
+	roles := map[string]func(context.Context, *quorum.Client) error{"member": member,
+		"produce": produce, "tail": tail, "tail-many": tailMany, "table": table, "owners": owners}
+	var dial []grpc.DialOption
+	if has("direct") {
+		dial = append(dial, quorum.WithDirect())
+	}
+	client, err := quorum.Connect(ctx, os.Args[2], dial...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return roles[os.Args[1]](ctx, client)
+}
+
+func main() {
+	slog.SetLogLoggerLevel(slog.LevelDebug)
+	for _, option := range os.Args[5:] {
+		word, value, _ := strings.Cut(option, "=")
+		options[word], _ = strconv.Atoi(cmp.Or(value, "1"))
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	go obey(stop)
+	switch err := run(ctx); {
+	case err == nil || ctx.Err() != nil && errors.Is(err, context.Canceled):
+		say("exit ok")
+	case errors.Is(err, quorum.ErrMemberReplaced):
+		say("exit replaced")
+	default:
+		say("exit error", err)
+	}
+}
