@@ -25,7 +25,8 @@ var workers = []string{"ant", "bee", "cat"}
 
 // run is one copy of the scheduler. It hands its shards over when the context ends.
 func run(ctx context.Context, client *quorum.Client, name string) error {
-	return client.LeadWith(ctx, topic, &quorum.LeadOptions{Member: name}, schedule)
+	options := &quorum.LeadOptions{Member: name, RestartOnError: true, LeaveOnHang: true}
+	return client.LeadWith(ctx, topic, options, schedule)
 }
 
 // schedule runs while this copy owns the shard.
