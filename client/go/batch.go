@@ -147,12 +147,13 @@ func (w *Writer) deliver(
 			return result.committed, nil, false
 		}
 		floating = floating || failure.outcome == ErrUnknown
-		if result.shared && !client.passing(failure) && w.buffer.life.Err() == nil {
+		passing := client.passing(failure) || renewable(failure, false, w.ofShard)
+		if result.shared && !passing && w.buffer.life.Err() == nil {
 			// The stream or another batch may be the cause. A call of its own tells.
 			alone = true
 			continue
 		}
-		if !client.passing(failure) && w.buffer.life.Err() == nil {
+		if !passing && w.buffer.life.Err() == nil {
 			return nil, failure, floating
 		}
 		alone = alone || !result.shared || failure.outcome == ErrUnknown

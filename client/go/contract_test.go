@@ -76,6 +76,28 @@ func TestAnUnknownKeyEndsOnlyAStreamThatNeverWorked(t *testing.T) {
 	})
 }
 
+func TestAShardOutlastsAnUnknownKey(t *testing.T) {
+	leadTest(t, nil, func(t *testing.T, l *leading) {
+		l.say(`alive {number: 1}`)
+		l.say(grantOf(10, 0))
+		for range 3 {
+			(<-l.manys).end(unknownKey)
+		}
+		var attempts atomic.Int32
+		l.verdict = func() error {
+			if attempts.Add(1) <= 3 {
+				return unknownKey
+			}
+			return nil
+		}
+		c := <-l.calls
+		must(c.Send(c.ctx, value("v")).Wait(c.ctx))
+		attempts.Store(0)
+		_, err := writerFor(t, l.client, false, nil).Put(c.ctx, "k", nil)
+		expectError(t, err, ErrRefused, ErrUnauthenticated)
+	})
+}
+
 func TestCredentialsFromMemory(t *testing.T) {
 	ca := issue("ca", nil)
 	trusted := x509.NewCertPool()

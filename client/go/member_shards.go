@@ -46,6 +46,8 @@ func (m *member) openTable(s *slot) {
 	options.Saved = TableState{Position: Position{TopicID: m.topicID}}
 	t := newTable(m.client, partitionName{m.topic, s.index}, options)
 	f := &feed{at: t.at, cursor: newCursor(From(t.told)), to: t}
+	// The member has worked, so its tables wait for a new signing key too.
+	f.cursor.worked = true
 	f.onCurrent = sync.OnceFunc(func() {
 		m.events.post(func() {
 			if s.table == t {
@@ -138,7 +140,7 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 	shard := &Shard{writer: newWriter(b, partitionName{m.topic, s.index}, m.topicID, id),
 		table: s.table, token: token, lease: &m.leaseEnd, done: make(chan struct{})}
 	shard.life, shard.end = context.WithCancelCause(m.values)
-	shard.writer.onEnd = shard.end
+	shard.writer.onEnd, shard.writer.ofShard = shard.end, true
 	if f := s.feed; s.table != nil {
 		shard.writer.onCommit = func(records []*pb.Record, at *pb.AppendBatchResponse_Committed) {
 			m.tables.offer(f, records, at)

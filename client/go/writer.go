@@ -36,6 +36,8 @@ type Writer struct {
 	topicID uint64
 	// Called with the buffer's mutex when the writer ends. May be nil.
 	onEnd func(error)
+	// Whether its token has worked for a member, so that a new signing key is worth waiting for.
+	ofShard bool
 	// Called with each committed batch, before its appends return. May be nil.
 	onCommit func([]*pb.Record, *pb.AppendBatchResponse_Committed)
 
