@@ -39,6 +39,12 @@ class PythonClientTest(unittest.TestCase):
     def test_scripted_coordinator(self) -> None:
         self.run_file("scripted_lead_test.py")
 
+    def test_scripted_shards(self) -> None:
+        self.run_file("scripted_shard_test.py")
+
+    def test_scripted_choice_of_a_node(self) -> None:
+        self.run_file("scripted_nodes_test.py")
+
     def test_cluster(self) -> None:
         self.run_file("cluster_test.py")
 

@@ -11,6 +11,7 @@
 """
 
 from . import aio
+from ._credentials import Pem
 from ._errors import (
     FencedError,
     MemberReplacedError,
@@ -22,7 +23,7 @@ from ._errors import (
 from ._partitioner import partition_of_key
 from ._plain import Client, Producer, Table, Tail, TailMany, connect
 from ._plain_lead import Shard
-from ._table import TableView
+from ._rows import TableView
 from ._values import (
     Committed,
     Event,
@@ -48,6 +49,7 @@ __all__ = [
     "NewRecord",
     "Owner",
     "Owners",
+    "Pem",
     "Position",
     "Producer",
     "QuorumError",

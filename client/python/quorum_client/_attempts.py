@@ -11,6 +11,7 @@ from ._errors import Failure, QuorumError, refused, unknown
 
 # The time for which a call waits for one node before it asks another one.
 ATTEMPT_SECONDS = 5.0
+ENDLESS_SECONDS = 1e9
 # A node waits at most 30 s for anything.
 _ATTEMPT_SECONDS_MAX = 35.0
 _BACKOFF_FIRST = 0.02
@@ -26,28 +27,37 @@ class Kind(enum.Enum):
     IDEMPOTENT = enum.auto()
 
 
-_LOST = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED}
-_WAITING = {"THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED"}
-_ELSEWHERE = {"NOT_LEADER", "LEADER_NOT_AVAILABLE", "SHUTTING_DOWN", "INCONSISTENT_CLUSTER_ID"}
-_UNREADABLE = {"REPLICA_BEHIND", "STORAGE_FAILED"}
-_UNDECIDED = {"REQUEST_TIMED_OUT", "COMMIT_UNKNOWN", "INTERNAL"}
-_PASSING = {
-    Kind.READ: _WAITING | _ELSEWHERE | _UNREADABLE,
-    Kind.CHANGE: _WAITING | _ELSEWHERE,
-    Kind.IDEMPOTENT: _WAITING | _ELSEWHERE | _UNDECIDED,
+# docs/client-contract.md, "Retries", has this table. Proxies end streams with any of these codes.
+_LOST = {
+    grpc.StatusCode.UNAVAILABLE,
+    grpc.StatusCode.DEADLINE_EXCEEDED,
+    grpc.StatusCode.CANCELLED,
+    grpc.StatusCode.INTERNAL,
+    grpc.StatusCode.UNKNOWN,
 }
+_WAITING = {"THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED"}
+_ELSEWHERE = {
+    "NOT_LEADER",
+    "LEADER_NOT_AVAILABLE",
+    "SHUTTING_DOWN",
+    "REPLICA_BEHIND",
+    "STORAGE_FAILED",
+    "WRONG_PORT",
+    "MEMBER_EXPIRED",
+    "INCONSISTENT_CLUSTER_ID",
+}
+_UNDECIDED = {"REQUEST_TIMED_OUT", "COMMIT_UNKNOWN", "INTERNAL"}
+_PASSING = _WAITING | _ELSEWHERE | _UNDECIDED
 
 
-def may_pass(kind: Kind, error: QuorumError) -> bool:
+def may_pass(error: QuorumError) -> bool:
     """Whether the error may disappear later, or at another node."""
-    return error.reason in _PASSING[kind] if error.reason else error.code in _LOST
+    return error.reason in _PASSING if error.reason else error.code in _LOST
 
 
 def blames_node(failure: Failure) -> bool:
     """Whether another node may do better."""
-    if failure.reason:
-        return failure.reason in _ELSEWHERE | _UNREADABLE | _UNDECIDED
-    return failure.code in _LOST
+    return may_pass(failure) and failure.reason not in _WAITING
 
 
 def send_seconds_min(timeout: float) -> float:
@@ -65,6 +75,7 @@ class Attempts:
         timeout: float,
         deadline: float | None = None,
         clock: Callable[[], float] = time.monotonic,
+        worked: bool = False,
     ) -> None:
         self._kind = kind
         self._clock = clock
@@ -75,6 +86,10 @@ class Attempts:
         self._tried_new_token = False
         self._unproven = False
         self._judged: Failure | None = None
+        self._hurry_seconds: float | None = None
+        # True if the stream, or the member, behind the call has worked before.
+        self.worked = worked
+        self.may_repeat = kind is not Kind.CHANGE
         self.failures = 0
         # True while an attempt is on its way.
         self.sending = False
@@ -88,8 +103,16 @@ class Attempts:
     def left_to_send(self) -> float:
         return self.left() - self._margin
 
+    def hurry(self, seconds: float) -> None:
+        """Gives the next attempt less time."""
+        self._hurry_seconds = seconds
+
+    @property
+    def hurried(self) -> bool:
+        return self._hurry_seconds is not None
+
     def attempt_seconds(self) -> float:
-        return max(0.0, min(self._attempt_seconds, self.left()))
+        return max(0.0, min(self._hurry_seconds or self._attempt_seconds, self.left()))
 
     def after(self, failure: Failure, renew_token: Callable[[], bool]) -> float:
         """Returns the wait before the next attempt, or raises the outcome of the call."""
@@ -98,12 +121,16 @@ class Attempts:
         self._unproven |= not self._proves_no_change(failure)
         if failure.reason:
             self._judged = failure
-        if failure.code is grpc.StatusCode.DEADLINE_EXCEEDED:
+        if failure.code is grpc.StatusCode.DEADLINE_EXCEEDED and not self.hurried:
             # A cluster that is merely slow must get the time to answer.
             self._attempt_seconds = min(2 * self._attempt_seconds, _ATTEMPT_SECONDS_MAX)
-        again = may_pass(self._kind, failure) and not (self._kind is Kind.CHANGE and self._unproven)
-        if failure.reason == "CREDENTIAL_EXPIRED":
+        self._hurry_seconds = None
+        again = may_pass(failure) and (self.may_repeat or not self._unproven)
+        if failure.is_other_cluster:
+            again = False
+        elif failure.reason == "CREDENTIAL_EXPIRED" or (failure.has_unknown_key and self.worked):
             renew_token()
+            again = True
         elif failure.reason == "UNAUTHENTICATED" and not self._tried_new_token:
             again = self._tried_new_token = renew_token()
         left = self.left_to_send()
@@ -120,6 +147,6 @@ class Attempts:
         return unknown(cause) if unproven else refused(cause)
 
     def _proves_no_change(self, failure: Failure) -> bool:
-        if self._kind is Kind.CHANGE and failure.reason:
+        if self._kind is Kind.CHANGE and failure.reason and failure.sent:
             return failure.reason not in _UNDECIDED
         return failure.proves_refusal

@@ -1,19 +1,23 @@
 """The client behind both interfaces. It runs in one event loop."""
 
 import asyncio
+import dataclasses
 from collections.abc import AsyncGenerator, Iterable, Mapping
+from typing import Protocol
 
 from ._attempts import Attempts, Kind
 from ._credentials import Credentials
 from ._cursor import Cursor
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
-from ._link import CREATE_TOPIC, DELETE_TOPIC, DESCRIBE_TOPIC
+from ._link import ALTER_TOPIC, CREATE_TOPIC, DELETE_TOPIC, DESCRIBE_TOPIC, LIST_TOPICS
+from ._links import parse_bootstrap
 from ._member import LeadOptions, Member, Work
-from ._nodes import Nodes, parse_bootstrap
+from ._nodes import Nodes
 from ._owners import describe_owners, watch_owners
 from ._producer import ProducerCore
 from ._reader import Reader
-from ._table import Rows, TableCore
+from ._rows import Rows
+from ._table import TableCore
 from ._tail_many import ManyCore, Starts
 from ._v1 import admin_pb2
 from ._values import (
@@ -28,7 +32,8 @@ from ._values import (
     check_timeout,
 )
 
-TIMEOUT_SECONDS = 30.0
+_TIMEOUT_SECONDS = 30.0
+_TOPICS_PER_PAGE = 1000
 _TAIL_HEARTBEAT_SECONDS = 5
 
 
@@ -42,8 +47,20 @@ async def _ended(tasks: list[asyncio.Task[None]]) -> None:
         await asyncio.wait(tasks)
 
 
-def _topic_of(answer: admin_pb2.CreateTopicResponse | admin_pb2.DescribeTopicResponse) -> Topic:
-    topic = answer.topic
+class _HasTopic(Protocol):
+    @property
+    def topic(self) -> admin_pb2.TopicDescription: ...
+
+
+def _topic_of(answer: _HasTopic) -> Topic:
+    return _described(answer.topic)
+
+
+def _check_topic_id(topic_id: int | None) -> int | None:
+    return None if topic_id is None else check_int("topic_id", topic_id, 1, 2**64 - 1)
+
+
+def _described(topic: admin_pb2.TopicDescription) -> Topic:
     config = dict(topic.config)
     return Topic(topic.name, topic.topic_id, topic.partition_count, topic.replica_count, config)
 
@@ -52,9 +69,14 @@ class ClientCore:
     """Any thread may make producers, readers and tables."""
 
     def __init__(
-        self, bootstrap: str | Iterable[str], credentials: Credentials, direct: bool, timeout: float
+        self,
+        bootstrap: str | Iterable[str],
+        credentials: Credentials,
+        direct: bool,
+        timeout: float | None,
     ) -> None:
-        self.timeout = check_timeout(timeout)
+        self._given_timeout = None if timeout is None else check_timeout(timeout)
+        self.timeout = self._given_timeout or _TIMEOUT_SECONDS
         self._nodes = Nodes(parse_bootstrap(bootstrap), credentials, direct)
         self._producers: set[ProducerCore] = set()
         self._readers: set[Reader | TableCore | ManyCore | Member] = set()
@@ -120,8 +142,33 @@ class ClientCore:
         attempts = Attempts(Kind.READ, self.timeout)
         return await self._nodes.call(DESCRIBE_TOPIC, request, attempts, _topic_of)
 
-    async def delete_topic(self, name: str) -> None:
-        request = admin_pb2.DeleteTopicRequest(name=check_text("name", name))
+    async def list_topics(self) -> list[Topic]:
+        request = admin_pb2.ListTopicsRequest(page_size=_TOPICS_PER_PAGE)
+        topics: list[Topic] = []
+        while True:
+            attempts = Attempts(Kind.READ, self.timeout)
+            page = await self._nodes.call(LIST_TOPICS, request, attempts, lambda answer: answer)
+            topics += map(_described, page.topics)
+            if not page.next_page_token:
+                return topics
+            request.page_token = page.next_page_token
+
+    async def alter_topic(
+        self, name: str, config: Mapping[str, str | int | None], topic_id: int | None
+    ) -> Topic:
+        request = admin_pb2.AlterTopicRequest(
+            name=check_text("name", name),
+            topic_id=_check_topic_id(topic_id),
+            config={key: str(value) for key, value in config.items() if value is not None},
+            remove_config=[key for key, value in config.items() if value is None],
+        )
+        attempts = Attempts(Kind.CHANGE, self.timeout)
+        return await self._nodes.call(ALTER_TOPIC, request, attempts, _topic_of)
+
+    async def delete_topic(self, name: str, topic_id: int | None) -> None:
+        request = admin_pb2.DeleteTopicRequest(
+            name=check_text("name", name), topic_id=_check_topic_id(topic_id)
+        )
         attempts = Attempts(Kind.CHANGE, self.timeout)
         await self._nodes.call(DELETE_TOPIC, request, attempts, lambda answer: None)
 
@@ -152,10 +199,15 @@ class ClientCore:
         return reader, cursor.position
 
     def table(
-        self, topic: str, partition: int, saved: TableState | None, on_change: OnChange | None
+        self,
+        topic: str,
+        partition: int,
+        saved: TableState | None,
+        on_change: OnChange | None,
+        bytes_max: int,
     ) -> TableCore:
         self._check_open()
-        table = TableCore(self._nodes, topic, partition, Rows(saved, on_change))
+        table = TableCore(self._nodes, topic, partition, Rows(saved, on_change, bytes_max))
         self._readers.add(table)
         return table
 
@@ -175,6 +227,8 @@ class ClientCore:
             raise
 
     def member(self, options: LeadOptions, work: Work) -> Member:
+        if options.append_timeout is None:
+            options = dataclasses.replace(options, append_timeout=self._given_timeout)
         return Member(self._nodes, options, work, self.timeout)
 
     async def run_member(self, member: Member) -> BaseException | None:

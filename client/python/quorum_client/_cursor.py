@@ -1,7 +1,10 @@
 """Turns the messages of Tail into events, and knows where the next stream must begin."""
 
+import math
 from collections.abc import Iterator
 from datetime import datetime
+
+import grpc
 
 from ._errors import Failure
 from ._v1 import log_pb2, record_pb2
@@ -33,9 +36,13 @@ def _record_of(batch: record_pb2.RecordBatch, record: record_pb2.Record) -> Reco
 
 
 class Cursor:
-    """Has no stream and no clock. A Position follows the events that lead up to it."""
+    """Has no stream and no clock. A Position follows the events that lead up to it.
 
-    def __init__(self, topic: str, partition: int, start: Start, follow: bool) -> None:
+    With `by_batch`, a Position follows each batch, and none lies inside one."""
+
+    def __init__(
+        self, topic: str, partition: int, start: Start, follow: bool, by_batch: bool = False
+    ) -> None:
         self._start = log_pb2.TailRequest(
             topic=check_text("topic", topic), partition=check_partition(partition)
         )
@@ -48,6 +55,9 @@ class Cursor:
         self._snapshot: Position | None = None
         self._resume_token = b""
         self._end: int | None = None
+        self._by_batch = by_batch
+        # The base offset of a batch whose last part may still come.
+        self._open_batch: int | None = None
         if isinstance(start, datetime):
             self._start.timestamp_ms = max(0, round(start.timestamp() * 1000))
         elif isinstance(start, str):
@@ -110,13 +120,16 @@ class Cursor:
             events += self._records(message.records)
             if message.records.HasField("next_offset") and not self.done:
                 self._advance(message.records.next_offset, epoch)
+            self._close_batch(message.records.high_watermark <= message.records.next_offset)
         elif kind == "progress":
             self._topic_id = self._topic_id or message.progress.topic_id or None
             # A node that names no position may still be catching up.
             if message.progress.HasField("next_offset"):
                 self._note_end(message.progress)
                 self._advance(message.progress.next_offset, epoch)
+                self._close_batch(message.progress.high_watermark == message.progress.next_offset)
         elif kind == "reset":
+            self._open_batch = None
             events.append(self._reset(message.reset, epoch))
         elif kind == "snapshot_piece":
             events.append(SnapshotPiece(message.snapshot_piece.data))
@@ -126,36 +139,51 @@ class Cursor:
             events.append(SnapshotEnd(self.position.offset))
         if self.position is not None and self._snapshot is None:
             self.position = Position(self.position.offset, self.position.last_epoch, self._topic_id)
-            events.append(self.position)
+            if self._open_batch is None:
+                events.append(self.position)
         return events
 
-    def _records(self, message: log_pb2.TailResponse.Records) -> Iterator[Record]:
-        records = (_record_of(batch, one) for batch in message.batches for one in batch.records)
+    def _records(self, message: log_pb2.TailResponse.Records) -> Iterator[Record | Position]:
         if self._snapshot is not None:
             # A snapshot comes whole, because a part of it is the state at no offset.
-            yield from records
+            for batch in message.batches:
+                yield from (_record_of(batch, record) for record in batch.records)
             return
         first = 0 if self.position is None else self.position.offset
-        last = None
-        for record in records:
-            if self._end is not None and record.offset >= self._end:
-                break
-            if record.offset >= first:
-                last = record
-                yield record
-        if last is not None:
-            self.position = Position(last.offset + 1, last.leader_epoch, self._topic_id)
-            self._delivered = self.position
+        end = math.inf if self._end is None else self._end
+        for batch in message.batches:
+            records = [_record_of(batch, record) for record in batch.records]
+            records = [record for record in records if first <= record.offset < end]
+            if not records:
+                continue
+            if self._open_batch not in (None, batch.base_offset) and self._delivered is not None:
+                yield self._delivered
+            yield from records
+            first = records[-1].offset + 1
+            self.position = self._delivered = Position(first, batch.leader_epoch, self._topic_id)
+            if self._by_batch:
+                # The parts of a batch have its base offset, and no CRC.
+                self._open_batch = None if batch.HasField("crc") else batch.base_offset
+                if self._open_batch is None:
+                    yield self.position
         if self._end is not None and message.next_offset > self._end:
             # The node's position lies behind records that were dropped here, so it must not count.
-            self._end = min(self._end, first if last is None else last.offset + 1)
+            self._end = min(self._end, first)
+
+    def _close_batch(self, at_high_watermark: bool) -> None:
+        """No batch reaches beyond the high watermark, or across a record of the system."""
+        if self._open_batch is None or self.position is None or self._delivered is None:
+            return
+        if at_high_watermark or self.position.offset > self._delivered.offset:
+            self._open_batch = None
 
     def _reset(self, reset: log_pb2.TailResponse.Reset, epoch: int | None) -> Reset:
         if reset.HasField("snapshot"):
             self._snapshot = Position(reset.snapshot.end_offset, epoch, self._topic_id)
             return Reset(self._snapshot.offset, snapshot=True)
         if not reset.HasField("start_offset"):
-            raise Failure("the node has sent a reset of an unknown kind; update this client")
+            text = "the node has sent a reset of an unknown kind; update this client"
+            raise Failure(text, grpc.StatusCode.UNIMPLEMENTED)
         self._snapshot = None
         self.position = self._delivered = Position(reset.start_offset, epoch, self._topic_id)
         return Reset(reset.start_offset, snapshot=False)

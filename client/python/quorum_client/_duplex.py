@@ -1,4 +1,4 @@
-"""A stream in both directions that lives long."""
+"""A stream that lives long."""
 
 import asyncio
 import contextlib
@@ -10,39 +10,52 @@ from google.protobuf.message import Message
 from ._errors import Failure
 from ._link import Answer, Link, Method, failures
 
-# These codes, without a reason, come from gRPC or from a proxy when a connection breaks.
-_BROKEN = (grpc.StatusCode.INTERNAL, grpc.StatusCode.UNKNOWN)
 _LAST_LOOK_SECONDS = 0.1
 
 
 class Duplex(Generic[Answer]):
-    """Sending never waits, and a wait for a message may end without ending the stream."""
+    """Sending never waits, and a wait for a message may end without ending the stream. With a
+    `request`, the method takes only that one."""
 
-    def __init__(self, link: Link, method: Method[Answer]) -> None:
+    def __init__(self, link: Link, method: Method[Answer], request: Message | None = None) -> None:
         self.link = link
         self._answer = method.answer
-        with failures():
-            self._call: grpc.aio.StreamStreamCall[Message, Answer] | None
-            self._call = link.exchange_stream(method)
         self._outbox: asyncio.Queue[Message] = asyncio.Queue()
-        self._writer = asyncio.create_task(self._write())
+        self._writer: asyncio.Task[None] | None = None
         self._reader: asyncio.Task[Answer | Failure | None] | None = None
+        self._call: (
+            grpc.aio.StreamStreamCall[Message, Answer]
+            | grpc.aio.UnaryStreamCall[Message, Answer]
+            | None
+        )
+        with failures():
+            if request is None:
+                self._call = link.exchange_stream(method)
+                self._writer = asyncio.create_task(self._write())
+            else:
+                self._call = link.read_stream(method, request)
         link.hold()
 
     def send(self, message: Message) -> None:
         self._outbox.put_nowait(message)
 
-    async def receive(self, seconds: float) -> Answer | None:
-        """Returns None if the stream has ended with OK."""
+    async def has_news(self, seconds: float, due_seconds: float = 0) -> bool:
+        """Waits until `receive` needs no wait. The next message is expected in `due_seconds`."""
         if self._reader is None:
             self._reader = asyncio.create_task(self._read())
         reader = self._reader
-        await asyncio.wait([reader], timeout=seconds)
         if not reader.done():
-            # After a pause of this process, the timer runs before gRPC has read the socket.
-            await asyncio.wait([reader], timeout=_LAST_LOOK_SECONDS)
-        if not reader.done():
-            raise Failure("no answer came in time", grpc.StatusCode.DEADLINE_EXCEEDED)
+            async with self.link.waiting(None, due_seconds):
+                await asyncio.wait([reader], timeout=seconds)
+        return reader.done()
+
+    async def receive(self, seconds: float, due_seconds: float = 0) -> Answer | None:
+        """Returns None if the stream has ended with OK."""
+        # After a pause of this process, the timer runs before gRPC has read the socket.
+        for limit in (seconds, _LAST_LOOK_SECONDS):
+            await self.has_news(limit, due_seconds)
+        if (reader := self._reader) is None or not reader.done():
+            raise Failure.late()
         self._reader = None
         result = Failure.lost("the stream was closed") if reader.cancelled() else reader.result()
         if isinstance(result, Failure):
@@ -56,7 +69,8 @@ class Duplex(Generic[Answer]):
         if self._call is not None:
             self._call.cancel()
             self._call = None
-            self._writer.cancel()
+            if self._writer is not None:
+                self._writer.cancel()
             self.link.release()
 
     async def _read(self) -> Answer | Failure | None:
@@ -64,8 +78,7 @@ class Duplex(Generic[Answer]):
             with failures():
                 message = None if self._call is None else await self._call.read()
         except Failure as failure:
-            broken = failure.code in _BROKEN and not failure.reason
-            return Failure.lost(failure.message) if broken else failure
+            return failure
         return message if isinstance(message, self._answer) else None
 
     async def _write(self) -> None:
@@ -73,5 +86,5 @@ class Duplex(Generic[Answer]):
         with contextlib.suppress(Failure), failures():
             while True:
                 message = await self._outbox.get()
-                if self._call is not None:
+                if isinstance(self._call, grpc.aio.StreamStreamCall):
                     await self._call.write(message)

@@ -8,6 +8,7 @@ from google.protobuf.message import DecodeError
 from google.rpc import error_details_pb2, status_pb2
 
 _DOMAIN = "quorum.v1"
+_OTHER_CLUSTER = "INCONSISTENT_CLUSTER_ID"
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
 
@@ -95,6 +96,17 @@ class Failure(QuorumError):
         return cls(message, grpc.StatusCode.UNAVAILABLE)
 
     @classmethod
+    def late(cls) -> Self:
+        return cls("no answer came in time", grpc.StatusCode.DEADLINE_EXCEEDED)
+
+    @classmethod
+    def other_cluster(cls, message: str) -> Self:
+        """The client itself has found that an address leads to another cluster."""
+        failure = cls(message, grpc.StatusCode.FAILED_PRECONDITION, _OTHER_CLUSTER)
+        failure.sent = False
+        return failure
+
+    @classmethod
     def of_status(cls, status: status_pb2.Status) -> Self:
         failure = cls(status.message, _CODES.get(status.code, grpc.StatusCode.UNKNOWN))
         for detail in status.details:
@@ -117,6 +129,27 @@ class Failure(QuorumError):
             status = status_pb2.Status()
         status.code, status.message = error.code().value[0], error.details() or ""
         return cls.of_status(status)
+
+    def unsent_copy(self) -> "Failure":
+        """The failure of a connection's check, as that of a call which has waited for it."""
+        failure = Failure(self.message, self.code, self.reason, self.metadata)
+        failure.sent, failure.retry_delay = False, self.retry_delay
+        return failure
+
+    @property
+    def is_other_cluster(self) -> bool:
+        return self.reason == _OTHER_CLUSTER and not self.sent
+
+    @property
+    def has_unknown_key(self) -> bool:
+        """The issuer may sign tokens with a new key before the nodes have it."""
+        cause = self.metadata.get("cause")
+        return self.reason == "UNAUTHENTICATED" and cause == "unknown_signing_key"
+
+    @property
+    def prolongs_stream(self) -> bool:
+        """Whether a tail or a watch outlasts this failure for any time."""
+        return "stalled" in self.metadata or self.has_unknown_key
 
     @property
     def proves_refusal(self) -> bool:

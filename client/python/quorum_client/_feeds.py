@@ -39,6 +39,11 @@ class Feed:
     place: "tuple[_Stream, int] | None" = None
     attempts: Attempts | None = None
 
+    def suspect(self) -> None:
+        """Probes the node, because a caller waits for records that are committed."""
+        if self.place is not None:
+            self.place[0].duplex.link.suspect()
+
 
 @dataclass(eq=False, slots=True)
 class _Stream:
@@ -55,8 +60,9 @@ def _is_at_end(message: TailResponse) -> bool:
 
 
 class Feeds:
-    def __init__(self, nodes: Nodes, timeout: float) -> None:
+    def __init__(self, nodes: Nodes, timeout: float, worked: bool = False) -> None:
         self._nodes = nodes
+        self._worked = worked
         self._timeout = timeout
         self._feeds: set[Feed] = set()
         self._due: list[Feed] = []
@@ -121,10 +127,12 @@ class Feeds:
         return stream
 
     async def _read(self, stream: _Stream) -> None:
+        due = 0
         try:
             while stream.feeds:
                 await self.wanted.wait()
-                message = await stream.duplex.receive(_HEARTBEATS_MISSED * HEARTBEAT_SECONDS)
+                message = await stream.duplex.receive(_HEARTBEATS_MISSED * HEARTBEAT_SECONDS, due)
+                due = HEARTBEAT_SECONDS
                 if message is None:
                     raise Failure.lost("the stream ended too early")
                 for entry in message.entries:
@@ -157,6 +165,7 @@ class Feeds:
 
     def _deliver(self, feed: Feed, message: TailResponse) -> None:
         events = feed.cursor.accept(message)
+        self._worked = True
         if not message.progress.HasField("stalled"):
             feed.live, feed.attempts = True, None
             feed.caught_up |= _is_at_end(message)
@@ -173,7 +182,8 @@ class Feeds:
         for feed in feeds:
             self._unplace(feed)
             feed.attempts = feed.attempts or Attempts(Kind.READ, self._timeout)
-            if "stalled" in failure.metadata:
+            feed.attempts.worked = self._worked
+            if failure.prolongs_stream:
                 feed.attempts.restart(self._timeout)
             try:
                 delays[feed] = self._nodes.delay(feed.attempts, failure)

@@ -1,6 +1,7 @@
 """Sends the batches of several partitions in one request, over AppendStream.
 
-There is no timer. While all streams wait for an answer, batches gather for the next request.
+Each node has its own queue, so that a batch goes to its leader. There is no timer. While all
+streams to a node wait for an answer, batches gather for the next request.
 """
 
 import asyncio
@@ -17,7 +18,7 @@ from google.protobuf.message import Message
 from ._attempts import Attempts
 from ._errors import Failure
 from ._link import APPEND_BATCH, APPEND_STREAM, Link, failures
-from ._nodes import Nodes
+from ._nodes import Nodes, Place
 from ._v1.log_pb2 import AppendBatchRequest, AppendBatchResponse
 
 Commit: TypeAlias = AppendBatchResponse.Committed
@@ -38,6 +39,10 @@ class Batch:
     entry: AppendBatchRequest.Partition
     size: int
     attempts: Attempts
+
+    @property
+    def place(self) -> Place:
+        return self.topic, self.entry.partition
 
 
 _Waiting: TypeAlias = tuple[Batch, asyncio.Future[Commit]]
@@ -63,7 +68,7 @@ class _Outcomes:
         }
 
     def commit_of(self, batch: Batch) -> Commit:
-        entry = self._entries.get((batch.topic, batch.entry.partition))
+        entry = self._entries.get(batch.place)
         if entry is not None and entry.committed.HasField("base_offset"):
             return entry.committed
         if entry is not None and entry.HasField("refused"):
@@ -98,9 +103,6 @@ class _Stream:
                 self.close()
                 if failure.code is grpc.StatusCode.UNIMPLEMENTED:
                     self._link.has_append_stream = False
-                elif failure.code is grpc.StatusCode.INTERNAL and not failure.reason:
-                    # gRPC replaces the status with this code if a stream ends during a write.
-                    raise Failure.lost(failure.message) from None
                 elif not (used and failure.reason == "THROTTLED" and failure.proves_refusal):
                     raise
         return await self._link.unary(APPEND_BATCH, request, seconds)
@@ -109,7 +111,7 @@ class _Stream:
         with failures():
             if self._call is None or self._call.done():
                 self._call = self._link.exchange_stream(APPEND_STREAM)
-            async with asyncio.timeout(seconds):
+            async with self._link.waiting(seconds):
                 await self._call.write(request)
                 answer = await self._call.read()
         if not isinstance(answer, AppendBatchResponse):
@@ -120,59 +122,76 @@ class _Stream:
 class Gatherer:
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
-        # At most one batch of each partition waits here.
-        self._queue: collections.deque[_Waiting] = collections.deque()
-        self._added = asyncio.Event()
-        self._idle = 0
-        self._workers: set[asyncio.Task[None]] = set()
+        self._queues: dict[Link, _Queue] = {}
 
-    async def send_alone(self, batch: Batch) -> Commit:
-        """Makes one attempt, for which no other batch waits."""
+    async def send(self, batch: Batch, alone: bool) -> Commit:
+        """Makes one attempt. If it is `alone` in its request, no other batch waits for it."""
+        commit = await (self._send_alone(batch) if alone else self._send_shared(batch))
+        self._nodes.leaders[batch.place] = commit.leader_id
+        return commit
+
+    def close(self) -> list[asyncio.Task[None]]:
+        """Cancels the workers, and returns them."""
+        workers = [worker for queue in self._queues.values() for worker in queue.workers]
+        for worker in workers:
+            worker.cancel()
+        return workers
+
+    async def _send_alone(self, batch: Batch) -> Commit:
         return await self._nodes.attempt(
             APPEND_BATCH,
             _request_of([batch]),
             batch.attempts,
             lambda answer: _Outcomes(answer).commit_of(batch),
+            batch.place,
         )
 
-    async def send(self, batch: Batch) -> Commit:
-        """Makes one attempt, in a request with other batches."""
-        future: asyncio.Future[Commit] = asyncio.get_running_loop().create_future()
-        self._queue.append((batch, future))
-        self._added.set()
-        if not self._idle and len(self._workers) < _STREAMS_MAX:
-            self._workers.add(asyncio.create_task(self._work()))
+    async def _send_shared(self, batch: Batch) -> Commit:
+        link = await self._nodes.route(batch.place, batch.attempts)
+        if link not in self._queues:
+            self._queues = {other: queue for other, queue in self._queues.items() if queue.workers}
+            self._queues[link] = _Queue(self._nodes, link)
+        future = self._queues[link].add(batch)
         try:
             with failures():
                 async with asyncio.timeout(batch.attempts.left()):
                     return await future
         except Failure:
+            self._nodes.leaders.pop(batch.place, None)
             if future.cancelled() and not batch.attempts.sending:
                 raise Failure.not_sent("the append could not be sent in time") from None
             raise
 
-    def close(self) -> list[asyncio.Task[None]]:
-        """Cancels the workers, and returns them."""
-        for worker in self._workers:
-            worker.cancel()
-        return list(self._workers)
+
+class _Queue:
+    """The batches for one node, and the workers that send them."""
+
+    def __init__(self, nodes: Nodes, link: Link) -> None:
+        self._nodes = nodes
+        self._link = link
+        # At most one batch of each partition waits here.
+        self._queue: collections.deque[_Waiting] = collections.deque()
+        self._added = asyncio.Event()
+        self._idle = 0
+        self.workers: set[asyncio.Task[None]] = set()
+
+    def add(self, batch: Batch) -> asyncio.Future[Commit]:
+        future: asyncio.Future[Commit] = asyncio.get_running_loop().create_future()
+        self._queue.append((batch, future))
+        self._added.set()
+        if not self._idle and len(self.workers) < _STREAMS_MAX:
+            self._link.hold()
+            self.workers.add(worker := asyncio.create_task(self._work()))
+            worker.add_done_callback(lambda _: self._link.release())
+        return future
 
     async def _work(self) -> None:
         try:
-            while self._queue:
-                try:
-                    link = await self._nodes.acquire(self._queue[0][0].attempts.left_to_send())
-                except Failure as failure:
-                    while self._queue:
-                        _fail(self._queue.popleft()[1], failure)
-                    return
-                with self._nodes.using(link), contextlib.closing(_Stream(link)) as stream:
-                    while await self._await_batches() and link is self._nodes.current:
-                        if not link.is_ready():
-                            break
-                        await self._serve(link, stream, self._take())
+            with contextlib.closing(_Stream(self._link)) as stream:
+                while await self._await_batches():
+                    await self._serve(stream, self._take())
         finally:
-            self._workers.discard(asyncio.current_task())
+            self.workers.discard(asyncio.current_task())
 
     async def _await_batches(self) -> bool:
         deadline = time.monotonic() + _IDLE_SECONDS
@@ -190,12 +209,15 @@ class Gatherer:
     def _take(self) -> list[_Waiting]:
         taken: list[_Waiting] = []
         size = 0
+        usable = self._link.is_usable()
         while self._queue and len(taken) < _REQUEST_BATCHES_MAX:
             batch, future = self._queue[0]
             if taken and size + batch.size > _REQUEST_BYTES_MAX:
                 break
             self._queue.popleft()
-            if batch.attempts.left_to_send() <= 0:
+            if not usable:
+                _fail(future, Failure.not_sent(f"the node at {self._link.address} is lost"))
+            elif batch.attempts.left_to_send() <= 0:
                 _fail(future, Failure.not_sent("the append could not be sent in time"))
             elif not future.done():
                 batch.attempts.sending = True
@@ -203,7 +225,7 @@ class Gatherer:
                 size += batch.size
         return taken
 
-    async def _serve(self, link: Link, stream: _Stream, taken: list[_Waiting]) -> None:
+    async def _serve(self, stream: _Stream, taken: list[_Waiting]) -> None:
         if not taken:
             return
         request = _request_of(batch for batch, _ in taken)
@@ -212,7 +234,7 @@ class Gatherer:
         try:
             outcomes = _Outcomes(await stream.exchange(request, seconds))
         except Failure as failure:
-            self._nodes.blame(link, failure)
+            self._nodes.blame(self._link, failure)
             for _, future in taken:
                 _fail(future, failure)
             return
@@ -221,7 +243,7 @@ class Gatherer:
                 if not future.done():
                     future.set_result(outcomes.commit_of(batch))
             except Failure as failure:
-                self._nodes.blame(link, failure)
+                self._nodes.blame(self._link, failure)
                 _fail(future, failure)
 
 

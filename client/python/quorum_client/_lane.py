@@ -17,14 +17,14 @@ import collections
 import concurrent.futures
 import copy
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import grpc
 
 from ._attempts import Attempts, Kind, may_pass, send_seconds_min
-from ._errors import Failure, QuorumError, RefusedError, closed, refused, unknown
+from ._errors import Failure, QuorumError, RefusedError, refused, unknown
 from ._gatherer import Batch, Commit, Gatherer
 from ._link import INIT_PRODUCER
 from ._nodes import Nodes
@@ -154,14 +154,9 @@ class Lane:
         elif self._task is None:
             self._task = asyncio.create_task(self._run())
 
-    def refuse(self, cause: RefusedError) -> None:
-        """Refuses all appends except those on their way."""
-        self._end = self._end or cause
-        self._refuse_queue(self._end)
-
-    def close(self) -> list[asyncio.Task[None]]:
+    def close(self, cause: RefusedError) -> list[asyncio.Task[None]]:
         """Decides all appends at once. Cancels the lane's task, and returns it."""
-        self._abandon(closed("producer"))
+        self._abandon(cause)
         return [self._task] if self._task is not None and self._task.cancel() else []
 
     def _abandon(self, cause: RefusedError) -> None:
@@ -209,7 +204,7 @@ class Lane:
             await self._shared.nodes.call(INIT_PRODUCER, request, attempts, self._adopt)
         except QuorumError as error:
             self._init_error = error
-            if may_pass(Kind.IDEMPOTENT, error) and not self._shared.nodes.closed:
+            if may_pass(error) and not self._shared.nodes.closed:
                 # The appends behind the first one have more time.
                 self._refuse(self._queue.popleft(), error)
                 await asyncio.sleep(_PAUSE_SECONDS)
@@ -257,14 +252,14 @@ class Lane:
             producer=stamp,
         )
         shared = self._shared
-        attempts = Attempts(Kind.IDEMPOTENT, shared.timeout, appends[0].deadline)
+        # A member outlasts an unknown signing key, so the appends of its shards do too.
+        worked = shared.granted is not None
+        attempts = Attempts(Kind.IDEMPOTENT, shared.timeout, appends[0].deadline, worked=worked)
         size = sum(append.size for append in appends)
         batch = Batch(self._topic, shared.topic_ids.get(self._topic), entry, size, attempts)
 
-        async def attempt() -> Commit:
-            if self._commits and not attempts.failures:
-                return await shared.gatherer.send(batch)
-            return await shared.gatherer.send_alone(batch)
+        def attempt() -> Awaitable[Commit]:
+            return shared.gatherer.send(batch, alone=attempts.failures > 0 or not self._commits)
 
         self._flying = appends, attempts
         try:

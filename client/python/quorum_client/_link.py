@@ -1,12 +1,17 @@
-"""The channel to one address, and the calls that the client makes on it."""
+"""The channel to one address, and the calls that the client makes on it.
+
+gRPC would connect a channel again without notice, perhaps to another cluster. So a link takes calls
+only between the check of a connection and its end.
+"""
 
 import asyncio
 import contextlib
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from types import TracebackType
+from typing import Any, Generic, TypeVar
 
 import grpc
 from google.protobuf.message import Message
@@ -18,7 +23,10 @@ from ._version import __version__
 
 Answer = TypeVar("Answer", bound=Message)
 
-_CONNECT_SECONDS = 1.0
+# A caller that has waited this much longer than it expects causes a probe of its node.
+LATE_SECONDS = 0.25
+# A node that leaves a probe unanswered for this long may be silent.
+SILENCE_SECONDS = 0.75
 # A channel that has failed is replaced at this age, which bounds the rate of handshakes.
 _FAILED_LIFE_SECONDS = 0.5
 _OPTIONS: list[tuple[str, int | str]] = [
@@ -45,10 +53,12 @@ class Method(Generic[Answer]):
 
 
 _ADMIN, _LOG = "/quorum.v1.AdminService/", "/quorum.v1.LogService/"
+ALTER_TOPIC = Method(_ADMIN + "AlterTopic", admin_pb2.AlterTopicResponse)
 CREATE_TOPIC = Method(_ADMIN + "CreateTopic", admin_pb2.CreateTopicResponse)
 DELETE_TOPIC = Method(_ADMIN + "DeleteTopic", admin_pb2.DeleteTopicResponse)
 DESCRIBE_CLUSTER = Method(_ADMIN + "DescribeCluster", admin_pb2.DescribeClusterResponse)
 DESCRIBE_TOPIC = Method(_ADMIN + "DescribeTopic", admin_pb2.DescribeTopicResponse)
+LIST_TOPICS = Method(_ADMIN + "ListTopics", admin_pb2.ListTopicsResponse)
 APPEND_BATCH = Method(_LOG + "AppendBatch", log_pb2.AppendBatchResponse)
 APPEND_STREAM = Method(_LOG + "AppendStream", log_pb2.AppendBatchResponse)
 INIT_PRODUCER = Method(_LOG + "InitProducer", log_pb2.InitProducerResponse)
@@ -81,7 +91,7 @@ def failures() -> Iterator[None]:
     except grpc.aio.AioRpcError as error:
         raise Failure.of_call(error) from None
     except TimeoutError:
-        raise Failure("no answer came in time", grpc.StatusCode.DEADLINE_EXCEEDED) from None
+        raise Failure.late() from None
     except (asyncio.InvalidStateError, grpc.aio.UsageError):
         raise Failure.lost("the connection has ended") from None
     except asyncio.CancelledError:
@@ -103,21 +113,90 @@ def _serialize(message: Message) -> bytes:
     return message.SerializeToString()
 
 
+class Overdue:
+    """Calls a function again and again, while a `with` block takes longer than it should."""
+
+    def __init__(self, function: Callable[[], None], due_seconds: float = 0) -> None:
+        self._function = function
+        self._due_seconds = due_seconds
+
+    def __enter__(self) -> None:
+        self._arm(self._due_seconds + LATE_SECONDS)
+
+    def __exit__(self, *unused: object) -> None:
+        self._timer.cancel()
+
+    def _arm(self, seconds: float) -> None:
+        self._timer = asyncio.get_running_loop().call_later(seconds, self._fire)
+
+    def _fire(self) -> None:
+        self._arm(LATE_SECONDS)
+        self._function()
+
+
+class _Wait:
+    """See `Link.waiting`."""
+
+    def __init__(self, link: "Link", seconds: float | None, due_seconds: float) -> None:
+        self._link = link
+        self._timeout = asyncio.timeout(seconds)
+        self._overdue = Overdue(link.suspect, due_seconds)
+        self._aborted = False
+
+    def abort(self) -> None:
+        if not self._timeout.expired():
+            self._aborted = True
+            self._timeout.reschedule(0)
+
+    async def __aenter__(self) -> None:
+        await self._timeout.__aenter__()
+        self._overdue.__enter__()
+        self._link.waits.add(self)
+        if self._link.silent:
+            self.abort()
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        self._link.waits.remove(self)
+        self._overdue.__exit__()
+        try:
+            await self._timeout.__aexit__(kind, error, trace)
+        except TimeoutError as late:
+            _forget_call(late)
+            silent = Failure.lost(f"the node at {self._link.address} is silent")
+            raise silent if self._aborted else Failure.late() from None
+
+
 class Link:
     """Calls hold the link while they run, so that a link that is replaced stays open for them."""
 
     def __init__(
-        self, address: str, credentials: Credentials, on_unused: Callable[["Link"], None]
+        self,
+        address: str,
+        credentials: Credentials,
+        on_unused: Callable[["Link"], None],
+        on_late: Callable[["Link"], None],
     ) -> None:
         self.address = address
+        self.node_id = 0
         self.blamed = False
+        self.silent = False
+        self.silence_seconds = SILENCE_SECONDS
+        self.waits: set[_Wait] = set()
         # False after the node has answered that it is too old for AppendStream.
         self.has_append_stream = True
         self._credentials = credentials
         self._channel = credentials.dial(address, _OPTIONS)
         self._made_at = time.monotonic()
         self._on_unused = on_unused
+        self._on_late = on_late
         self._holders = 1
+        # Stands for the present connection, from its check on.
+        self._trusted: object | None = None
 
     def hold(self) -> None:
         self._holders += 1
@@ -125,51 +204,107 @@ class Link:
     def release(self) -> None:
         self._holders -= 1
         if self._holders == 0:
+            self._trusted = None
             self._on_unused(self)
 
     async def close(self) -> None:
+        self._trusted = None
         await self._channel.close(None)
 
-    def is_ready(self) -> bool:
-        return self._channel.get_state() is grpc.ChannelConnectivity.READY
+    def is_usable(self) -> bool:
+        return self._trusted is not None and not self.silent and self._is_connected()
 
-    def is_spent(self) -> bool:
+    def is_spent(self, if_blamed: bool) -> bool:
         """Whether a new channel should take its place. That one looks up the name and reads the TLS
         files again, and does not wait for the back-off of gRPC."""
-        if time.monotonic() - self._made_at < _FAILED_LIFE_SECONDS:
-            return False
-        connecting = self._channel.get_state() is grpc.ChannelConnectivity.CONNECTING
-        return not connecting and (self.blamed or not self.is_ready())
+        is_old = time.monotonic() - self._made_at >= _FAILED_LIFE_SECONDS
+        return self.silent or (is_old and (not self.is_usable() or (if_blamed and self.blamed)))
 
-    async def connect(self) -> None:
+    async def open(self, seconds: float) -> admin_pb2.DescribeClusterResponse:
+        """Connects, and returns what the node says of its cluster."""
+        self._trusted = None
         try:
-            with failures():
-                async with asyncio.timeout(_CONNECT_SECONDS):
-                    while (state := self._channel.get_state(True)).name in ("IDLE", "CONNECTING"):
-                        await self._channel.wait_for_state_change(state)
-                    if state is not grpc.ChannelConnectivity.READY:
-                        # Only the error of a call tells the cause, such as a wrong certificate.
-                        await self.unary(DESCRIBE_CLUSTER, admin_pb2.DescribeClusterRequest(), 1)
+            return await self.describe(seconds)
         except Failure as failure:
-            cause = failure.message.rpartition("last error: ")[2]
-            raise Failure.not_sent(f"{self.address} ({cause})") from None
+            if failure.reason:
+                raise
+            # The error of the call tells the cause, such as a wrong certificate.
+            raise Failure.not_sent(failure.message.rpartition("last error: ")[2]) from None
 
-    async def unary(self, method: Method[Answer], request: Message, seconds: float) -> Answer:
-        with failures():
-            call = self._channel.unary_unary(method.path, _serialize, method.answer.FromString)
-            answer = await call(request, timeout=seconds, metadata=self._credentials.headers())
-        if not isinstance(answer, method.answer):
-            raise Failure("the answer is malformed", grpc.StatusCode.INTERNAL)
-        return answer
+    def trust(self, node_id: int) -> Coroutine[Any, Any, None]:
+        """Lets calls use the present connection. The result must run, and watches for its end."""
+        self.node_id = node_id
+        self._trusted = connection = object()
+
+        async def watch() -> None:
+            with contextlib.suppress(Failure), failures():
+                await self._channel.wait_for_state_change(grpc.ChannelConnectivity.READY)
+            if self._trusted is connection:
+                self._trusted = None
+
+        return watch()
+
+    def suspect(self) -> None:
+        self._on_late(self)
+
+    def fall_silent(self) -> None:
+        self.silent = True
+        for wait in self.waits:
+            wait.abort()
+
+    def waiting(self, seconds: float | None, due_seconds: float = 0) -> _Wait:
+        """For `async with` around a wait for the node. It ends with a Failure after `seconds`, or
+        when the node is found silent. The node is probed if it takes more than `due_seconds`."""
+        return _Wait(self, seconds, due_seconds)
+
+    async def describe(self, seconds: float) -> admin_pb2.DescribeClusterResponse:
+        request = admin_pb2.DescribeClusterRequest(no_forward=True)
+        return await self._call(DESCRIBE_CLUSTER, request, seconds)
+
+    async def replies(self, seconds: float) -> bool:
+        """A refusal too shows that the node is alive."""
+        try:
+            await self.describe(seconds)
+        except Failure as failure:
+            return bool(failure.reason)
+        return True
+
+    async def unary(
+        self, method: Method[Answer], request: Message, seconds: float, may_repeat: bool = True
+    ) -> Answer:
+        """A call that cannot be repeated keeps waiting for a silent node."""
+        self._check_usable()
+        if not may_repeat:
+            with Overdue(self.suspect):
+                return await self._call(method, request, seconds)
+        async with self.waiting(None):
+            return await self._call(method, request, seconds)
 
     def read_stream(
         self, method: Method[Answer], request: Message
     ) -> "grpc.aio.UnaryStreamCall[Message, Answer]":
+        self._check_usable()
         call = self._channel.unary_stream(method.path, _serialize, method.answer.FromString)
         return call(request, metadata=self._credentials.headers())
 
     def exchange_stream(
         self, method: Method[Answer]
     ) -> "grpc.aio.StreamStreamCall[Message, Answer]":
+        self._check_usable()
         call = self._channel.stream_stream(method.path, _serialize, method.answer.FromString)
         return call(metadata=self._credentials.headers())
+
+    def _is_connected(self) -> bool:
+        return self._channel.get_state() is grpc.ChannelConnectivity.READY
+
+    def _check_usable(self) -> None:
+        if not self.is_usable():
+            raise Failure.not_sent(f"the connection to {self.address} has ended")
+
+    async def _call(self, method: Method[Answer], request: Message, seconds: float) -> Answer:
+        with failures():
+            call = self._channel.unary_unary(method.path, _serialize, method.answer.FromString)
+            answer = await call(request, timeout=seconds, metadata=self._credentials.headers())
+        if not isinstance(answer, method.answer):
+            raise Failure("the answer is malformed", grpc.StatusCode.INTERNAL)
+        return answer

@@ -6,6 +6,7 @@ coordinator would wait a whole timeout for the partition's owner.
 
 import asyncio
 import contextlib
+import inspect
 import logging
 import os
 import secrets
@@ -15,17 +16,20 @@ from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
+from ._attempts import ENDLESS_SECONDS
 from ._errors import QuorumError
 from ._feeds import Feeds
 from ._gatherer import Gatherer
 from ._lane import Granted
 from ._nodes import Nodes
+from ._pauses import Pauses
 from ._producer import BATCH_BYTES, ProducerCore
+from ._replica import Replica
+from ._rows import Rows, check_bytes_max
 from ._session import Session
-from ._shard import Lease, Replica, ShardCore
-from ._table import ENDLESS_SECONDS
+from ._shard import Lease, ShardCore
 from ._v1.lead_pb2 import Holding, LeadRequest, LeadResponse
-from ._values import check_text
+from ._values import OnError, Position, TableState, check_text, check_timeout
 
 # Runs the user's function, and returns what it has raised.
 Work: TypeAlias = Callable[[ShardCore], Coroutine[Any, Any, BaseException | None]]
@@ -35,6 +39,14 @@ _SHARD_BUFFER_BYTES = 4 << 20
 # Rows outlive their use by this time, because a grant or a standby of the partition often follows.
 _LINGER_SECONDS = 5.0
 _ADDRESS_BYTES_MAX = 1024
+# A table that fails for one of these reasons cannot be read again, and neither can the others.
+_OF_WHOLE_TOPIC = {
+    "ACCESS_DENIED",
+    "INCONSISTENT_CLUSTER_ID",
+    "TOPIC_REPLACED",
+    "UNAUTHENTICATED",
+    "UNKNOWN_TOPIC_OR_PARTITION",
+}
 
 
 @dataclass(frozen=True)
@@ -44,6 +56,19 @@ class LeadOptions:
     member: str | None
     address: str
     table: bool
+    table_bytes_max: int
+    append_timeout: float | None
+    restart_on_error: bool
+    leave_on_hang: bool
+    on_error: OnError | None
+
+    def __post_init__(self) -> None:
+        check_bytes_max("table_bytes_max", self.table_bytes_max)
+        if self.append_timeout is not None:
+            check_timeout(self.append_timeout)
+        if self.on_error is not None:
+            if not callable(self.on_error) or inspect.iscoroutinefunction(self.on_error):
+                raise TypeError("on_error must be a plain function")
 
     def join(self) -> LeadRequest.Join:
         if not isinstance(self.address, str):
@@ -71,16 +96,23 @@ class Member:
     def __init__(self, nodes: Nodes, options: LeadOptions, work: Work, timeout: float) -> None:
         self._nodes = nodes
         self._join = options.join()
-        self._has_tables = options.table
+        self._options = options
         self._work = work
         self._timeout = timeout
         self._session = Session(nodes, self, timeout)
-        self._feeds = Feeds(nodes, ENDLESS_SECONDS)
+        self._feeds = Feeds(nodes, ENDLESS_SECONDS, worked=True)
         self._gatherer = Gatherer(nodes)
         self._topic_id: int | None = None
         self._shards: dict[int, ShardCore] = {}
-        # The newest task of each partition. It begins after the one before it has ended.
-        self._tasks: dict[int, asyncio.Task[None]] = {}
+        # One task for each grant. It outlives the grant while the function runs.
+        self._tasks: set[asyncio.Task[None]] = set()
+        # The call of the function that runs for each partition.
+        self._calls: dict[int, asyncio.Task[BaseException | None]] = {}
+        self._pauses = Pauses()
+        # The group's `lead.timeout.ms`, in seconds.
+        self._group_timeout = ENDLESS_SECONDS
+        # The member stays out of the group while this has a call, and until it has left.
+        self._hung: set[asyncio.Task[BaseException | None]] = set()
         self._replicas: dict[int, Replica] = {}
         self._standby: set[int] = set()
         self._unready: set[int] = set()
@@ -115,7 +147,7 @@ class Member:
             try:
                 # The heartbeats go on, so that no successor starts while a function still runs.
                 if self._tasks:
-                    await asyncio.wait(list(self._tasks.values()))
+                    await asyncio.wait(list(self._tasks))
             finally:
                 talk.cancel()
                 self._session.close()
@@ -127,8 +159,10 @@ class Member:
     def leave(self) -> None:
         if not self._leaving.is_set():
             self._leaving.set()
-            if not self._session.send(LeadRequest(leave=LeadRequest.Leave())) and not self._shards:
-                self.stop()
+            self._session.send(LeadRequest(leave=LeadRequest.Leave()))
+            if not self._lease.holds():
+                self._on_lease_over()
+            self._stop_if_done()
 
     def stop(self, error: BaseException | None = None) -> list[asyncio.Task[None]]:
         """Ends all grants. Returns no task, because a function itself may close the client."""
@@ -144,11 +178,30 @@ class Member:
 
     async def _talk(self) -> None:
         try:
-            await self._session.run()
+            while True:
+                await self._session.run()
+                if not self._leaving.is_set():
+                    await self._stay_out()
+                if self._leaving.is_set():
+                    return
         except Exception as error:
             self.stop(error)
         finally:
             self.stop()
+
+    async def _stay_out(self) -> None:
+        """Waits outside the group until no function hangs."""
+        self._session.close()
+        self._keep_only([])
+        while running := [call for call in self._hung if not call.done()]:
+            await asyncio.wait(running)
+        self._hung.clear()
+
+    def _stop_if_done(self) -> None:
+        """A member that leaves needs no coordinator once its shards have ended."""
+        if self._leaving.is_set() and not self._session.is_joined():
+            if self._finished.issuperset(self._shards.values()):
+                self.stop()
 
     # --- the session's listener ---
 
@@ -159,7 +212,10 @@ class Member:
         return join
 
     def has_left(self) -> bool:
-        return self._leaving.is_set()
+        return self._leaving.is_set() or bool(self._hung)
+
+    def on_disconnected(self) -> None:
+        self._stop_if_done()
 
     def on_lease(self, until: float) -> None:
         if self._over.is_set():
@@ -187,12 +243,16 @@ class Member:
 
     def _on_joined(self, joined: LeadResponse.Joined) -> None:
         self._topic_id = joined.topic_id or None
-        for shard in set(self._shards.values()).difference(self._named(joined.claims)):
-            self._lose(shard)
-        self._on_standby([], list(self._standby))
-        if self._leaving.is_set():
+        self._group_timeout = joined.timeout.ToNanoseconds() / 1e9
+        self._keep_only(self._named(joined.claims))
+        if self.has_left():
             self._session.send(LeadRequest(leave=LeadRequest.Leave()))
         self._report()
+
+    def _keep_only(self, claims: list[ShardCore]) -> None:
+        for shard in set(self._shards.values()).difference(claims):
+            self._lose(shard)
+        self._on_standby([], list(self._standby))
 
     def _on_standby(self, add: Iterable[int], remove: Iterable[int]) -> None:
         for partition in remove:
@@ -208,10 +268,10 @@ class Member:
         if any(shard.work and not shard.ended.is_set() for shard in self._shards.values()):
             _LOG.warning("%s: the coordinator is silent, so all shards end", self._join.topic)
         for shard in self._shards.values():
-            if shard.work is None:
-                shard.wake()
+            if shard.work is not None or self._leaving.is_set():
+                shard.lose()
             else:
-                shard.end()
+                shard.wake()
 
     def _named(self, holdings: Iterable[Holding]) -> list[ShardCore]:
         found = ((self._shards.get(held.partition), held.token) for held in holdings)
@@ -229,7 +289,8 @@ class Member:
         replica = self._use_replica(partition)
         shard = ShardCore(self._join.topic, grant, replica, self._lease, self._make_producer)
         self._shards[partition] = shard
-        self._tasks[partition] = asyncio.create_task(self._own(shard, self._tasks.get(partition)))
+        self._tasks.add(task := asyncio.create_task(self._own(shard)))
+        task.add_done_callback(self._tasks.discard)
 
     def _make_producer(self, shard: ShardCore) -> ProducerCore:
         grant, topic = shard.grant, self._join.topic
@@ -238,42 +299,88 @@ class Member:
             self._nodes,
             asyncio.get_running_loop(),
             self._join.name,
-            self._timeout,
+            self._options.append_timeout or ENDLESS_SECONDS,
             _SHARD_BUFFER_BYTES,
             BATCH_BYTES,
             {topic: self._topic_id} if self._topic_id else None,
             granted,
         )
 
-    async def _own(self, shard: ShardCore, before: asyncio.Task[None] | None) -> None:
+    async def _own(self, shard: ShardCore) -> None:
         partition = shard.grant.partition
         try:
-            if before is not None:
-                await asyncio.wait([before])
+            if partition in self._calls:
+                await shard.wait(self._calls[partition])
+            if pause := self._pauses.left(partition):
+                await shard.wait(seconds=pause)
             if await shard.may_begin():
                 await self._call(shard)
             await shard.wait()
         finally:
             shard.lose()
-            shard.producer.stop()
-            if self._tasks.get(partition) is asyncio.current_task():
-                del self._tasks[partition]
-        self._report_soon()
-        self._finished.add(shard)
+        self._release(shard)
 
     async def _call(self, shard: ShardCore) -> None:
-        work = shard.work = asyncio.create_task(self._work(shard))
-        await asyncio.wait([work])
-        error = None if work.cancelled() else work.result()
+        partition = shard.grant.partition
+        work = shard.work = self._calls[partition] = asyncio.create_task(self._work(shard))
+        # The next grant waits for this call, and must find its pause. So this comes first.
+        work.add_done_callback(lambda _: self._on_returned(shard, work))
+        await shard.wait(work)
+        await asyncio.wait([work], timeout=self._group_timeout)
+        if not work.done():
+            self._on_hang(shard, work)
+            await asyncio.wait([work])
+
+    def _on_returned(self, shard: ShardCore, work: asyncio.Task[BaseException | None]) -> None:
+        del self._calls[shard.grant.partition]
+        if (error := None if work.cancelled() else work.result()) is None:
+            return
         # An append that fails because the grant is over is no fault of the function.
-        if error is not None and (shard.is_active() or not _is_of_quorum(error)):
-            if self._error is None and not self._cancelled:
-                self._error = error
-            else:
-                _LOG.error("%s:%d has failed", shard.topic, shard.grant.partition, exc_info=error)
-            self.leave()
-        if error is not None:
-            shard.end()
+        if shard.is_active() or not _is_of_quorum(error):
+            self._fail(shard.grant.partition, error, isinstance(error, Exception))
+        shard.end()
+
+    def _on_hang(self, shard: ShardCore, work: asyncio.Task[BaseException | None]) -> None:
+        partition = shard.grant.partition
+        error = TimeoutError(
+            f"the function for {shard.topic}:{partition} still runs {self._group_timeout:g} s "
+            "after the end of its shard; it must return when its shard ends"
+        )
+        leaves = self._options.leave_on_hang
+        _LOG.error("%s%s", error, "; this member leaves the group until then" if leaves else "")
+        if leaves:
+            if not self.has_left():
+                self._session.send(LeadRequest(leave=LeadRequest.Leave()))
+            self._hung.add(work)
+            shard.lose()
+            self._release(shard)
+        self._tell(partition, error)
+
+    def _fail(self, partition: int, error: BaseException, may_restart: bool) -> None:
+        """The function or the table of a partition has failed."""
+        pause = self._pauses.note_failure(partition)
+        if may_restart and self._options.restart_on_error:
+            _LOG.error("%s:%d has failed, and starts again after %g s", self._join.topic, partition,
+                       pause, exc_info=error)
+            self._tell(partition, error)
+            return
+        if self._error is None and not self._cancelled:
+            self._error = error
+        else:
+            _LOG.error("%s:%d has failed", self._join.topic, partition, exc_info=error)
+        self.leave()
+
+    def _tell(self, partition: int, error: BaseException) -> None:
+        try:
+            if self._options.on_error is not None:
+                self._options.on_error(partition, error)
+        except Exception as bug:
+            self._fail(partition, bug, may_restart=False)
+
+    def _release(self, shard: ShardCore) -> None:
+        self._report_soon()
+        self._finished.add(shard)
+        self._stop_if_done()
 
     def _lose(self, shard: ShardCore) -> None:
         del self._shards[shard.grant.partition]
@@ -304,10 +411,12 @@ class Member:
 
     def _use_replica(self, partition: int) -> Replica | None:
         replica = self._replicas.get(partition)
-        if replica is None and self._has_tables:
-            replica = self._replicas[partition] = Replica(
-                self._feeds, self._join.topic, partition, self._topic_id, self._on_news
-            )
+        if replica is None and self._options.table:
+            empty = TableState({}, Position(0, None, self._topic_id))
+            rows = Rows(empty, None, self._options.table_bytes_max)
+            delay = self._pauses.left(partition)
+            replica = Replica(self._feeds, self._join.topic, partition, rows, self._on_news, delay)
+            self._replicas[partition] = replica
         if replica is not None and replica.expiry is not None:
             replica.expiry.cancel()
             replica.expiry = None
@@ -329,14 +438,16 @@ class Member:
 
     def _on_news(self, partition: int, error: QuorumError | None) -> None:
         replica = self._replicas.get(partition)
-        if error is not None and error.reason == "RECORDS_LOST":
-            # The rows hold records that a recovery has given up.
+        if error is not None and (error.reason in _OF_WHOLE_TOPIC or self._nodes.closed):
+            self.stop(error)
+        elif error is not None:
+            # After RECORDS_LOST, the rows hold records that a recovery has given up.
+            if error.reason != "RECORDS_LOST":
+                self._fail(partition, error, may_restart=True)
             if partition in self._shards:
                 self._shards[partition].lose()
             self._drop_replica(partition)
             self._review(partition)
-        elif error is not None:
-            self.stop(error)
         elif partition in self._unready and (replica is None or replica.feed.caught_up):
             self._unready.remove(partition)
             self._report_soon()

@@ -1,16 +1,24 @@
 """Asks who owns the partitions of a topic."""
 
+import contextlib
+import time
 from collections.abc import AsyncGenerator
+from typing import TypeAlias
 
-from ._attempts import Attempts, Kind
+from ._attempts import ENDLESS_SECONDS, Attempts, Kind
+from ._duplex import Duplex
 from ._errors import Failure
-from ._link import DESCRIBE_OWNERS, WATCH_OWNERS, failures
+from ._link import DESCRIBE_OWNERS, WATCH_OWNERS
 from ._nodes import Nodes
 from ._v1 import lead_pb2
 from ._values import Owner, Owners, check_text
 
+_Message: TypeAlias = lead_pb2.WatchOwnersResponse
 
-def _owners_of(answer: lead_pb2.DescribeOwnersResponse | lead_pb2.WatchOwnersResponse) -> Owners:
+_HOLD_SECONDS = 5.0
+
+
+def _owners_of(answer: lead_pb2.DescribeOwnersResponse | _Message) -> Owners:
     members = tuple(
         Owner(
             one.member,
@@ -32,33 +40,58 @@ async def describe_owners(nodes: Nodes, topic: str, name: str, timeout: float) -
     return await nodes.call(DESCRIBE_OWNERS, request, Attempts(Kind.READ, timeout), _owners_of)
 
 
+class _Watch:
+    """A new coordinator knows only the members that have joined it. So after a reconnection, the
+    watch holds back states in which a partition has lost its owner."""
+
+    def __init__(self) -> None:
+        self.last: Owners | None = None
+        self.reconnected = False
+        self._hold_until: float | None = None
+
+    async def next(self, stream: Duplex[_Message], first: bool) -> _Message:
+        """Returns the next message to deliver."""
+        # Only the first message of a stream is due at a certain time.
+        message = await _receive(stream, 0 if first else ENDLESS_SECONDS)
+        while self.reconnected and self.last and set(message.owners.unowned) - {*self.last.unowned}:
+            self._hold_until = self._hold_until or time.monotonic() + _HOLD_SECONDS
+            left = self._hold_until - time.monotonic()
+            if left <= 0 or not await stream.has_news(left, ENDLESS_SECONDS):
+                break
+            message = await _receive(stream, 0)
+        self.reconnected, self._hold_until = False, None
+        return message
+
+
+async def _receive(stream: Duplex[_Message], due_seconds: float) -> _Message:
+    if (message := await stream.receive(ENDLESS_SECONDS, due_seconds)) is None:
+        raise Failure.lost("the stream ended too early")
+    return message
+
+
 async def watch_owners(
     nodes: Nodes, topic: str, name: str, timeout: float
 ) -> AsyncGenerator[Owners, None]:
     request = lead_pb2.WatchOwnersRequest(
         topic=check_text("topic", topic), name=check_text("name", name)
     )
+    watch = _Watch()
     attempts: Attempts | None = Attempts(Kind.READ, timeout)
     while True:
         try:
             with nodes.using(await nodes.acquire(attempts.left() if attempts else timeout)) as link:
                 request.cluster_id = nodes.cluster_id
-                with failures():
-                    call = link.read_stream(WATCH_OWNERS, request)
-                try:
+                with contextlib.closing(Duplex(link, WATCH_OWNERS, request)) as stream:
                     while True:
-                        with failures():
-                            message = await call.read()
-                        if not isinstance(message, lead_pb2.WatchOwnersResponse):
-                            raise Failure.lost("the stream ended too early")
+                        message = await watch.next(stream, first=attempts is not None)
                         if message.owners.HasField("topic_id"):
                             request.topic_id = message.owners.topic_id
-                        attempts = None
-                        yield _owners_of(message)
-                finally:
-                    call.cancel()
-                    del call
+                        attempts, watch.last = None, _owners_of(message)
+                        yield watch.last
         except Failure as failure:
+            watch.reconnected = True
             # The time to find another node begins with the first failure.
-            attempts = attempts or Attempts(Kind.READ, timeout)
+            attempts = attempts or Attempts(Kind.READ, timeout, worked=True)
+            if failure.prolongs_stream:
+                attempts.restart(timeout)
             await nodes.pause(attempts, failure)

@@ -11,14 +11,15 @@ from concurrent.futures import Future
 from types import TracebackType
 from typing import Any, Self
 
-from ._client import TIMEOUT_SECONDS, ClientCore, is_interrupt
-from ._credentials import Credentials, Path
+from ._client import ClientCore, is_interrupt
+from ._credentials import Credentials, Path, Tls, Token
 from ._lane import Append
 from ._member import LeadOptions
 from ._plain_lead import Shard, lead
 from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
 from ._reader import Reader, TailBase
-from ._table import TableCore, TableView
+from ._rows import TABLE_BYTES, TableView
+from ._table import TableCore
 from ._tail_many import ManyCore, Starts, TailManyBase
 from ._thread import LoopThread, Result
 from ._values import (
@@ -28,6 +29,7 @@ from ._values import (
     Headers,
     NewRecord,
     OnChange,
+    OnError,
     Owners,
     Record,
     Start,
@@ -40,31 +42,35 @@ from ._values import (
 def connect(
     bootstrap: str | Iterable[str],
     *,
-    tls: bool = False,
+    tls: Tls = False,
     tls_dir: Path | None = None,
     tls_server_name: str | None = None,
+    token: Token | None = None,
     token_file: Path | None = None,
     direct: bool = False,
-    timeout: float = TIMEOUT_SECONDS,
+    timeout: float | None = None,
 ) -> "Client":
     """Connects to a cluster, and waits for its first answer.
 
     Args:
         bootstrap: HOST:PORT of some nodes, as a list or with commas.
-        tls: Use TLS even without `tls_dir`, with the CAs of the system.
+        tls: True uses TLS even without `tls_dir`, with the CAs of the system. A `Pem` gives the
+            certificates from memory. A function that returns one is called for each new connection.
         tls_dir: A folder with `ca.crt`, with `tls.crt` and `tls.key`, or with all three. It turns
             TLS on, and is read again for each new connection.
         tls_server_name: The DNS name in the nodes' certificates. None: the host of each address.
-        token_file: A file with a static token or a JWT. It needs TLS. It is read again each minute,
-            and when a node has refused the token.
+        token: A static token or a JWT, or a function that returns one. It needs TLS. The function
+            is called each minute, and when a node has refused the token. Both functions run in the
+            client's thread, and must not block.
+        token_file: A file with the token. It is read as often as that function is called.
         direct: Use only the addresses of `bootstrap`, and learn no others.
-        timeout: The seconds for a call with all its attempts, this one included.
+        timeout: The seconds for a call with all its attempts, this one included. None: 30.
 
     Raises:
         ValueError, OSError: An option or a file is wrong.
         RefusedError: No node has answered in time, or a node has refused the credentials.
     """
-    credentials = Credentials(tls, tls_dir, tls_server_name, token_file)
+    credentials = Credentials(tls, tls_dir, tls_server_name, token_file, token)
     core = ClientCore(bootstrap, credentials, direct, timeout)
     thread = LoopThread.shared()
     thread.run(core.open())
@@ -98,9 +104,19 @@ class Client:
     def describe_topic(self, name: str) -> Topic:
         return self._thread.run(self._core.describe_topic(name))
 
-    def delete_topic(self, name: str) -> None:
-        """Deletes a topic with all its records."""
-        self._thread.run(self._core.delete_topic(name))
+    def list_topics(self) -> list[Topic]:
+        """Returns all topics except those of the system, by name."""
+        return self._thread.run(self._core.list_topics())
+
+    def alter_topic(
+        self, name: str, config: Mapping[str, str | int | None], *, topic_id: int | None = None
+    ) -> Topic:
+        """Changes settings. The value None restores a default. `topic_id`: as in `delete_topic`."""
+        return self._thread.run(self._core.alter_topic(name, config, topic_id))
+
+    def delete_topic(self, name: str, *, topic_id: int | None = None) -> None:
+        """Deletes a topic with all its records. With `topic_id`, only a topic of that id."""
+        self._thread.run(self._core.delete_topic(name, topic_id))
 
     def producer(
         self,
@@ -160,6 +176,7 @@ class Client:
         *,
         on_change: OnChange | None = None,
         saved: TableState | None = None,
+        bytes_max: int = TABLE_BYTES,
         timeout: float | None = None,
     ) -> "Table":
         """Loads the last value of each key of a partition, and keeps it current.
@@ -168,10 +185,12 @@ class Client:
             on_change: Gets each key with its new value, or with None after it was deleted, from the
                 first record on. It runs in the client's thread, and must not block.
             saved: The `state()` of an earlier table of this partition.
+            bytes_max: The table fails if its rows need more memory. A snapshot that is being loaded
+                may take as much again.
             timeout: The seconds for the loading, which ends as `Table.sync` does.
         """
         seconds = self._core.timeout if timeout is None else check_timeout(timeout)
-        core = self._core.table(topic, partition, saved, on_change)
+        core = self._core.table(topic, partition, saved, on_change, bytes_max)
         self._thread.run(self._core.open_reader(core, seconds))
         return Table(self._core, core, self._thread)
 
@@ -184,6 +203,11 @@ class Client:
         member: str | None = None,
         address: str = "",
         table: bool = True,
+        table_bytes_max: int = TABLE_BYTES,
+        append_timeout: float | None = None,
+        restart_on_error: bool = False,
+        leave_on_hang: bool = False,
+        on_error: OnError | None = None,
         stop: threading.Event | None = None,
     ) -> None:
         """Joins the copies of this program, and calls `function` for each partition that it gets.
@@ -202,12 +226,22 @@ class Client:
                 replaces this one, and gets its partitions. None: a unique id.
             address: Any text that `owners` shows to others, of at most 1 KiB.
             table: False reads nothing, for a topic that has no keys or is too large.
+            table_bytes_max: The `bytes_max` of each table.
+            append_timeout: The seconds for an append of a shard. None: the `timeout` of `connect`
+                if one was given, and otherwise as long as the shard lives.
+            restart_on_error: An error of the function or of its table ends only that shard, which
+                starts again after a pause of 0.1 s to 10 s.
+            leave_on_hang: If a function still runs `lead.timeout.ms` after the end of its shard,
+                the member leaves the group until it has returned.
+            on_error: Gets the partition and the error for each restart and each hang. It runs in
+                the client's thread, and must not block.
 
         Raises:
             MemberReplacedError: A newer copy has the id.
             RefusedError: The first join has failed, or the reason lasts, such as a deleted topic.
         """
-        options = LeadOptions(topic, name, member, address, table)
+        options = LeadOptions(topic, name, member, address, table, table_bytes_max, append_timeout,
+                              restart_on_error, leave_on_hang, on_error)
         lead(self._core, self._thread, options, function, stop)
 
     def owners(self, topic: str, *, name: str = "lead") -> Owners:
@@ -216,14 +250,7 @@ class Client:
 
     def watch_owners(self, topic: str, *, name: str = "lead") -> Iterator[Owners]:
         """Yields the result of `owners` now, and again after changes."""
-        watch = self._core.watch_owners(topic, name)
-
-        async def step() -> Owners:
-            return await anext(watch)
-
-        # The event loop closes the stream when this iterator is dropped.
-        while True:
-            yield self._thread.run(step())
+        yield from self._thread.iterate(self._core.watch_owners(topic, name))
 
     def close(self, *, check: bool = True) -> None:
         """Closes the producers as `Producer.close` does, and then all else."""

@@ -5,7 +5,7 @@ import contextlib
 import functools
 import inspect
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, wait
 
 from ._client import ClientCore
@@ -21,7 +21,8 @@ class Shard(ShardBase):
     """A partition that this member owns, for one call of its function. Any thread may use it.
 
     Each append is in the log once. After a successor's grant, the log refuses it with FencedError.
-    That error and an unknown outcome end the shard, and the partition is granted again.
+    That error and an unknown outcome end the shard, and the partition is granted again. While the
+    partition has no leader, an append waits.
     """
 
     def __init__(self, core: ShardCore, thread: LoopThread) -> None:
@@ -39,7 +40,14 @@ class Shard(ShardBase):
 
     def append_all(self, records: Iterable[NewRecord]) -> Committed:
         """Like `put`, for several records. The log gets all of them in a row, or none."""
-        return self._thread.run(self._core.append(list(records)))
+        return self._thread.run(self._core.append(list(records), ends_by_cancel=False))
+
+    def changes(self) -> Iterator[list[bytes]]:
+        """Yields all keys of the table, and then the keys that have changed since the last time.
+
+        The loop waits between changes, and ends with the shard. It misses no change, and names a
+        key once even if it has changed several times. A key that the table lacks was deleted."""
+        return self._thread.iterate(self._core.changes())
 
 
 async def _in_thread(

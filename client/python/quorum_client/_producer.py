@@ -206,29 +206,20 @@ class ProducerCore:
     async def drain(self, check: bool) -> None:
         """Refuses further appends, and waits for the others."""
         if not self._stopped:
-            self._refuse_more()
+            with self._lock:
+                self._closed = self._closed or closed("producer")
             await self.flush(check)
 
-    def stop(self) -> list[asyncio.Task[None]]:
+    def stop(self, cause: RefusedError | None = None) -> list[asyncio.Task[None]]:
         """Decides all appends at once. Returns the tasks that are about to end."""
-        self._refuse_more()
+        cause = cause or closed("producer")
+        with self._lock:
+            self._closed = self._closed or cause
         self._distribute()
-        tasks = [task for lane in list(self._lanes.values()) for task in lane.close()]
+        tasks = [task for lane in list(self._lanes.values()) for task in lane.close(cause)]
         self._stopped = True
         self._pulse()
         return tasks if self._shared.granted else tasks + self._shared.gatherer.close()
-
-    def refuse(self, cause: RefusedError) -> None:
-        """Refuses all appends except those on their way."""
-        with self._lock:
-            self._closed = cause
-        self._distribute()
-        for lane in self._lanes.values():
-            lane.refuse(cause)
-
-    def _refuse_more(self) -> None:
-        with self._lock:
-            self._closed = self._closed or closed("producer")
 
     async def _within_deadline(self, append: Append, wait: Callable[[], Awaitable[bool]]) -> None:
         try:

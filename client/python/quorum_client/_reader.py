@@ -41,6 +41,12 @@ class Reader(Inbox):
         self._stream: tuple[Link, grpc.aio.UnaryStreamCall[Message, TailResponse]] | None = None
         self._task: asyncio.Task[None] | None = None
         self._attempts: Attempts | None = None
+        self._worked = False
+
+    def suspect(self) -> None:
+        """Probes the node, because a caller waits for records that are committed."""
+        if self._stream is not None:
+            self._stream[0].suspect()
 
     async def open(self) -> None:
         """Waits until the start is fixed."""
@@ -78,11 +84,12 @@ class Reader(Inbox):
             self._drop_stream()
 
     async def _read_message(self) -> None:
-        attempts = self._attempts or Attempts(Kind.READ, self._timeout)
+        attempts = self._attempts or Attempts(Kind.READ, self._timeout, worked=self._worked)
         self._attempts = None
         while True:
             try:
                 message = await self._receive(attempts)
+                self._worked = attempts.worked = True
                 self.pending.extend(self._cursor.accept(message))
                 if message.progress.HasField("stalled"):
                     # A tail outlasts any time without a leader, but keeps its back-off meanwhile.
@@ -95,7 +102,7 @@ class Reader(Inbox):
                 self._drop_stream()
                 if failure.reason == "RECORDS_LOST" and self._cursor.step_back():
                     continue
-                if "stalled" in failure.metadata:
+                if failure.prolongs_stream:
                     attempts.restart(self._timeout)
                 await self._nodes.pause(attempts, failure)
 
@@ -112,7 +119,7 @@ class Reader(Inbox):
                     self._stream = link, link.read_stream(TAIL, request)
                     link.hold()
                     seconds = attempts.attempt_seconds()
-                async with asyncio.timeout(seconds):
+                async with self._stream[0].waiting(seconds, self._heartbeat if worked else 0):
                     message = await self._stream[1].read()
             if not isinstance(message, TailResponse):
                 raise Failure.lost("the stream ended too early")

@@ -8,24 +8,23 @@ from typing import Protocol
 
 import grpc
 
-from ._attempts import ATTEMPT_SECONDS, Attempts, Kind
+from ._attempts import ATTEMPT_SECONDS, ENDLESS_SECONDS, Attempts, Kind
 from ._duplex import Duplex
 from ._errors import Failure
 from ._link import LEAD
 from ._nodes import Nodes
-from ._table import ENDLESS_SECONDS
 from ._v1.lead_pb2 import LeadRequest, LeadResponse
 
 # The lease ends this early, for clocks that run at different rates.
 _LEASE_SHARE = 0.9
 _SILENT_STREAMS_MAX = 3
-_PASSING = ("MEMBER_EXPIRED", "REQUEST_TIMED_OUT", "INTERNAL")
 
 
 class Listener(Protocol):
     def join_request(self) -> LeadRequest.Join: ...
     def on_message(self, message: LeadResponse) -> None: ...
     def on_lease(self, until: float) -> None: ...
+    def on_disconnected(self) -> None: ...
     def has_left(self) -> bool: ...
 
 
@@ -41,6 +40,9 @@ class Session:
         # silent ones stay open until a newer one has joined.
         self._streams: collections.deque[Duplex[LeadResponse]] = collections.deque()
         self._numbers = itertools.count(1)
+
+    def is_joined(self) -> bool:
+        return self._joined is not None
 
     def send(self, request: LeadRequest) -> bool:
         """Returns False between two streams."""
@@ -66,10 +68,10 @@ class Session:
                 if failure.reason == "MEMBER_EXPIRED":
                     # The late join of a silent stream may have won, and that stream is closed now.
                     # The member must be back within the grace, so the back-off begins again.
-                    self._attempts = Attempts(Kind.READ, self._attempts.left())
-                crowded = failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED and not failure.reason
-                if failure.reason in _PASSING or crowded:
+                    self._attempts = Attempts(Kind.READ, self._attempts.left(), worked=True)
+                if failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED and not failure.reason:
                     failure = Failure.lost(str(failure))
+                self._listener.on_disconnected()
                 await self._nodes.pause(self._attempts, failure)
 
     def _close_streams(self, keep: int) -> None:
@@ -93,6 +95,7 @@ class Session:
             raise Failure.lost("the stream did not begin with `joined`")
         self._close_streams(keep=1)
         self._attempts.restart(ENDLESS_SECONDS)
+        self._attempts.worked = True
         return answer
 
     async def _serve(self, stream: Duplex[LeadResponse], first: LeadResponse) -> None:
@@ -112,12 +115,16 @@ class Session:
         try:
             self._listener.on_message(first)
             heard_at = time.monotonic()
-            while message := await stream.receive(heard_at + timeout / 3 - time.monotonic()):
+            # The time at which the next `alive` is expected.
+            due = heard_at
+            while message := await stream.receive(
+                heard_at + timeout / 3 - time.monotonic(), due - time.monotonic()
+            ):
                 if not message.HasField("alive"):
                     self._listener.on_message(message)
                 elif (answered := message.alive.number) in sent_at:
-                    heard_at = time.monotonic()
-                    self._attempts = Attempts(Kind.READ, ENDLESS_SECONDS)
+                    heard_at, due = time.monotonic(), sent_at[answered] + interval
+                    self._attempts = Attempts(Kind.READ, ENDLESS_SECONDS, worked=True)
                     self._listener.on_lease(sent_at[answered] + _LEASE_SHARE * timeout)
                     for number in [number for number in sent_at if number <= answered]:
                         del sent_at[number]

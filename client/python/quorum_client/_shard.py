@@ -1,75 +1,25 @@
-"""What a member keeps of one partition: its rows, and its grant."""
+"""One grant of a partition to a member, and the rules for its appends."""
 
 import asyncio
+import contextlib
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import AsyncGenerator, Callable
 from dataclasses import dataclass
+from typing import Any
 
 import grpc
 
-from ._cursor import Cursor
 from ._errors import FencedError, QuorumError
-from ._feeds import Feed, Feeds
+from ._link import Overdue
 from ._producer import ProducerCore
-from ._table import Rows, TableView
+from ._replica import Replica
+from ._rows import TableView
 from ._v1 import lead_pb2
-from ._values import Committed, Event, NewRecord, Position, TableState
+from ._values import Committed, NewRecord
 
 # A shard is given up if its table does not show a committed append within this time.
 _TABLE_LAG_SECONDS = 30.0
-
-
-class Replica:
-    """The rows of a partition that the member owns, or will own next."""
-
-    def __init__(
-        self,
-        feeds: Feeds,
-        topic: str,
-        partition: int,
-        topic_id: int | None,
-        on_news: Callable[[int, QuorumError | None], None],
-    ) -> None:
-        self._feeds = feeds
-        self._partition = partition
-        self._on_news = on_news
-        self._changed = asyncio.Event()
-        self._rows = Rows(TableState({}, Position(0, None, topic_id)), None)
-        cursor = Cursor(topic, partition, self._rows.position, follow=True)
-        self.feed = Feed(cursor, self._apply, lambda error: on_news(partition, error))
-        # Runs while the member has no use for the rows.
-        self.expiry: asyncio.TimerHandle | None = None
-        feeds.add(self.feed)
-
-    def rows(self) -> Rows:
-        return self._rows
-
-    def has(self, offset: int) -> bool:
-        """Only a live feed proves that no recovery has taken back what the rows hold."""
-        return self.feed.live and self._rows.position.offset >= offset
-
-    async def changed(self) -> None:
-        await self._changed.wait()
-
-    def wake(self) -> None:
-        self._changed.set()
-        self._changed.clear()
-
-    def close(self) -> None:
-        self._feeds.remove(self.feed)
-        if self.expiry is not None:
-            self.expiry.cancel()
-
-    def _apply(self, events: list[Event | Position]) -> None:
-        try:
-            for event in events:
-                self._rows.apply(event)
-        except QuorumError as error:
-            self._on_news(self._partition, error)
-            return
-        self.wake()
-        self._on_news(self._partition, None)
 
 
 @dataclass
@@ -100,6 +50,7 @@ class ShardCore:
         # The user's function, from its start.
         self.work: asyncio.Task[BaseException | None] | None = None
         self.ended = threading.Event()
+        self._over: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._lost = False
         self._changed = asyncio.Event()
         self.producer = make_producer(self)
@@ -111,24 +62,28 @@ class ShardCore:
         )
 
     def end(self) -> None:
-        """Stops the function. Its appends go on, because only the log can judge them."""
-        if not self.ended.is_set():
-            self.ended.set()
-            self.wake()
-            if self.replica is not None:
-                self.replica.wake()
-            if self.work is not None:
-                self.work.cancel()
+        """Stops the function. Its appends go on, so that it can write a last record."""
+        if self.ended.is_set():
+            return
+        self.ended.set()
+        self._over.set_result(None)
+        self.wake()
+        if self.work is asyncio.current_task() and self.work is not None:
+            # The task is handling another cancellation, which `asyncio.timeout` must recognise.
+            asyncio.get_running_loop().call_soon(self.work.cancel)
+        elif self.work is not None:
+            self.work.cancel()
 
     def lose(self) -> None:
-        """Also refuses the appends that were not sent yet."""
+        """Also ends the appends that wait, and refuses all later ones."""
+        if self._lost:
+            return
         self._lost = True
         self.end()
-        if self.replica is not None:
-            self.replica.wake()
+        self.wake()
         text = f"this member no longer owns {self.topic}:{self.grant.partition}"
         code = grpc.StatusCode.FAILED_PRECONDITION
-        self.producer.refuse(FencedError(text, code, "PRODUCER_FENCED"))
+        self.producer.stop(FencedError(text, code, "PRODUCER_FENCED"))
 
     def is_active(self) -> bool:
         return not self.ended.is_set() and self._lease.holds()
@@ -136,6 +91,8 @@ class ShardCore:
     def wake(self) -> None:
         self._changed.set()
         self._changed.clear()
+        if self.replica is not None:
+            self.replica.wake()
 
     async def may_begin(self) -> bool:
         """Waits for the records of earlier owners, and for a lease."""
@@ -144,18 +101,55 @@ class ShardCore:
             await self._changed.wait()
         return not self.ended.is_set()
 
-    async def wait(self) -> None:
-        while not self.ended.is_set():
-            await self._changed.wait()
+    async def wait(
+        self, task: asyncio.Task[Any] | None = None, seconds: float | None = None
+    ) -> None:
+        """Waits until the shard or the task has ended, or until the time is over."""
+        events = [self._over] if task is None else [self._over, task]
+        await asyncio.wait(events, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
 
-    async def append(self, records: list[NewRecord]) -> Committed:
+    def table_rows(self) -> Replica:
+        if self.replica is None:
+            raise RuntimeError("the shard has no table, because lead was called with table=False")
+        return self.replica
+
+    async def changes(self) -> AsyncGenerator[list[bytes], None]:
+        replica = self.table_rows()
+        with replica.collecting() as keys:
+            while not self.ended.is_set():
+                changed = list(keys)
+                keys.clear()
+                yield changed
+                while not keys and not self.ended.is_set():
+                    await replica.changed()
+
+    async def append(self, records: list[NewRecord], ends_by_cancel: bool) -> Committed:
+        """A function that reads its table after this call finds the records there, unless they are
+        certainly not in the log. Otherwise the shard is lost, so that nothing is decided twice.
+
+        `ends_by_cancel`: a revoke cancels the caller."""
+        if self._lost:
+            # Delivers the cancellation to a function that would repeat this call in a tight loop.
+            await asyncio.sleep(0)
         future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
         partition = self.grant.partition
         append = self.producer.prepare(self.topic, partition, records, None, future, awaited=True)
         if not self.producer.offer(append):
             await self.producer.admit(append)
-        committed = await future
-        # A revoked shard may still append, so it must not decide again from rows without this one.
+        was_ended = self.ended.is_set()
+        try:
+            return await self._finish(future)
+        except asyncio.CancelledError:
+            if not append.claimed:
+                future.cancel()
+            elif ends_by_cancel and self.ended.is_set() and not was_ended:
+                await self._finish_after_revoke(future)
+            else:
+                self.lose()
+            raise
+
+    async def _finish(self, future: asyncio.Future[Committed]) -> Committed:
+        committed = await asyncio.shield(future)
         try:
             async with asyncio.timeout(_TABLE_LAG_SECONDS):
                 await self._reach(committed.next_offset, lambda: self._lost)
@@ -163,10 +157,20 @@ class ShardCore:
             self.lose()
         return committed
 
+    async def _finish_after_revoke(self, future: asyncio.Future[Committed]) -> None:
+        try:
+            # The lane itself ends after an unknown outcome.
+            with contextlib.suppress(QuorumError):
+                await self._finish(future)
+        except asyncio.CancelledError:
+            self.lose()
+            raise
+
     async def _reach(self, offset: int, gives_up: Callable[[], bool]) -> None:
         """Waits until the rows have all records below the offset."""
         while self.replica is not None and not self.replica.has(offset) and not gives_up():
-            await self.replica.changed()
+            with Overdue(self.replica.feed.suspect):
+                await self.replica.changed()
 
 
 class ShardBase:
@@ -189,9 +193,7 @@ class ShardBase:
     @property
     def table(self) -> TableView:
         """The last value of each key. It has all records of earlier owners, and follows the log."""
-        if self._core.replica is None:
-            raise RuntimeError("the shard has no table, because lead was called with table=False")
-        return TableView(self._core.replica)
+        return TableView(self._core.table_rows())
 
     @property
     def active(self) -> bool:

@@ -6,7 +6,7 @@ All plain clients of a process share it, because the event loops of grpc.aio dis
 import asyncio
 import os
 import threading
-from collections.abc import Coroutine
+from collections.abc import AsyncIterator, Coroutine, Iterator
 from typing import Any, TypeVar
 
 Result = TypeVar("Result")
@@ -64,3 +64,12 @@ class LoopThread:
             return future.result()
         finally:
             future.cancel()
+
+    def iterate(self, source: AsyncIterator[Result]) -> Iterator[Result]:
+        """The event loop closes the source when the result is dropped."""
+
+        async def step() -> Result | None:
+            return await anext(source, None)
+
+        while (item := self.run(step())) is not None:
+            yield item

@@ -132,6 +132,7 @@ class Owners:
 Event: TypeAlias = Record | Reset | SnapshotPiece | SnapshotEnd
 Start: TypeAlias = Literal["earliest", "latest"] | int | datetime | Position
 OnChange: TypeAlias = Callable[[bytes, bytes | None], object]
+OnError: TypeAlias = Callable[[int, BaseException], object]
 
 
 def to_bytes(name: str, data: Data) -> bytes:

@@ -26,13 +26,14 @@ from collections.abc import (
 from types import TracebackType
 from typing import Any, Self
 
-from ._client import TIMEOUT_SECONDS, ClientCore, is_interrupt
-from ._credentials import Credentials, Path
+from ._client import ClientCore, is_interrupt
+from ._credentials import Credentials, Path, Tls, Token
 from ._member import LeadOptions
 from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
 from ._reader import Reader, TailBase
+from ._rows import TABLE_BYTES, TableView
 from ._shard import ShardBase, ShardCore
-from ._table import TableCore, TableView
+from ._table import TableCore
 from ._tail_many import ManyCore, Starts, TailManyBase
 from ._values import (
     Committed,
@@ -41,6 +42,7 @@ from ._values import (
     Headers,
     NewRecord,
     OnChange,
+    OnError,
     Owners,
     Record,
     Start,
@@ -55,15 +57,16 @@ __all__ = ["Client", "Producer", "Shard", "Table", "Tail", "TailMany", "connect"
 def connect(
     bootstrap: str | Iterable[str],
     *,
-    tls: bool = False,
+    tls: Tls = False,
     tls_dir: Path | None = None,
     tls_server_name: str | None = None,
+    token: Token | None = None,
     token_file: Path | None = None,
     direct: bool = False,
-    timeout: float = TIMEOUT_SECONDS,
+    timeout: float | None = None,
 ) -> "Client":
     """Like `quorum_client.connect`. Use the result with `await` or `async with`."""
-    credentials = Credentials(tls, tls_dir, tls_server_name, token_file)
+    credentials = Credentials(tls, tls_dir, tls_server_name, token_file, token)
     return Client(ClientCore(bootstrap, credentials, direct, timeout))
 
 
@@ -106,9 +109,19 @@ class Client(_Opens):
     async def describe_topic(self, name: str) -> Topic:
         return await self._core.describe_topic(name)
 
-    async def delete_topic(self, name: str) -> None:
+    async def list_topics(self) -> list[Topic]:
+        """Returns all topics except those of the system, by name."""
+        return await self._core.list_topics()
+
+    async def alter_topic(
+        self, name: str, config: Mapping[str, str | int | None], *, topic_id: int | None = None
+    ) -> Topic:
+        """Changes settings. The value None restores a default."""
+        return await self._core.alter_topic(name, config, topic_id)
+
+    async def delete_topic(self, name: str, *, topic_id: int | None = None) -> None:
         """Deletes a topic with all its records."""
-        await self._core.delete_topic(name)
+        await self._core.delete_topic(name, topic_id)
 
     def producer(
         self,
@@ -144,11 +157,13 @@ class Client(_Opens):
         *,
         on_change: OnChange | None = None,
         saved: TableState | None = None,
+        bytes_max: int = TABLE_BYTES,
         timeout: float | None = None,
     ) -> "Table":
         """Makes the table of a partition. `await` or `async with` loads it."""
         seconds = self._core.timeout if timeout is None else check_timeout(timeout)
-        return Table(self._core, self._core.table(topic, partition, saved, on_change), seconds)
+        core = self._core.table(topic, partition, saved, on_change, bytes_max)
+        return Table(self._core, core, seconds)
 
     async def lead(
         self,
@@ -159,6 +174,11 @@ class Client(_Opens):
         member: str | None = None,
         address: str = "",
         table: bool = True,
+        table_bytes_max: int = TABLE_BYTES,
+        append_timeout: float | None = None,
+        restart_on_error: bool = False,
+        leave_on_hang: bool = False,
+        on_error: OnError | None = None,
     ) -> None:
         """Joins the copies of this program, and runs `function` for each partition that it gets.
 
@@ -174,11 +194,21 @@ class Client(_Opens):
                 if not inspect.isawaitable(call := function(Shard(core))):
                     raise TypeError("function must be an `async def`")
                 await call
+            except asyncio.CancelledError as cancelled:
+                if core.ended.is_set():
+                    raise
+                failure = RuntimeError(
+                    f"the function for {topic}:{core.grant.partition} was cancelled, or has "
+                    "awaited a task that was cancelled, although its shard has not ended"
+                )
+                failure.__cause__ = cancelled
+                return failure
             except Exception as error:
                 return error
             return None
 
-        options = LeadOptions(topic, name, member, address, table)
+        options = LeadOptions(topic, name, member, address, table, table_bytes_max, append_timeout,
+                              restart_on_error, leave_on_hang, on_error)
         error = await self._core.run_member(self._core.member(options, work))
         if error is not None:
             raise error
@@ -309,12 +339,17 @@ class Shard(ShardBase):
         """Appends a record. The value None deletes the key. When this returns, the table has the
         record, or all later appends are refused. Appends of several tasks share batches.
 
-        A call that is cancelled may still commit, and the table may show its record only later."""
-        return await self._core.append([NewRecord(value, key, headers)])
+        A call that is cancelled after it was sent, for example by `asyncio.timeout`, ends the
+        shard, because it may still commit. Only the cancellation by a revoke lets it finish."""
+        return await self.append_all([NewRecord(value, key, headers)])
 
     async def append_all(self, records: Iterable[NewRecord]) -> Committed:
         """Like `put`, for several records. The log gets all of them in a row, or none."""
-        return await self._core.append(list(records))
+        return await self._core.append(list(records), ends_by_cancel=True)
+
+    def changes(self) -> AsyncGenerator[list[bytes], None]:
+        """Yields all keys of the table, and then the keys that have changed since the last time."""
+        return self._core.changes()
 
 
 def _forget(loop: asyncio.AbstractEventLoop, client: ClientCore, reader: Reader | ManyCore) -> None:

@@ -4,7 +4,6 @@ so these tests also show that both can be in one program."""
 import asyncio
 import itertools
 import os
-import signal
 import tempfile
 import threading
 import unittest
@@ -148,40 +147,9 @@ class FailoverTest(WithCluster):
                 self.assertEqual(dict(table), {record.key: record.value for record in log})
                 self.assertGreater(len({record.leader_epoch for record in log}), 1)
 
-    def test_asyncio_leaves_a_leader_that_hangs(self) -> None:
-        self.client.create_topic(self.topic)
-        leader = CLUSTER.leader(self.topic, 0)[0]
-        self.addCleanup(CLUSTER.processes[leader].send_signal, signal.SIGCONT)
-
-        async def main() -> list[bytes | None]:
-            async with quorum.aio.connect(CLUSTER.addresses[leader], timeout=WAIT) as client:
-                table = await client.table(self.topic, 0)
-                async with client.producer("me") as producer:
-                    for number in range(200):
-                        await producer.send(self.topic, str(number), key="k")
-                        if number == 100:
-                            await producer.flush()
-                            CLUSTER.processes[leader].send_signal(signal.SIGSTOP)
-                await table.sync()
-                self.assertEqual(table["k"], b"199")
-                return [record.value async for record in client.tail(self.topic, 0, follow=False)]
-
-        self.assertEqual(asyncio.run(main()), [b"%d" % number for number in range(200)])
-
     def test_a_direct_client_learns_no_other_node(self) -> None:
-        self.assertEqual(len(self.connect(3)._core._nodes._addresses), 3)
-        self.assertEqual(len(self.connect(3, direct=True)._core._nodes._addresses), 1)
-
-    def test_another_cluster_at_a_known_address_gets_no_call(self) -> None:
-        self.client.create_topic(self.topic)
-        client = self.connect(3)
-        CLUSTER.kill(3)
-        with DevNode(flags=[f"--listen-address={CLUSTER.addresses[3]}"]) as stranger:
-            with quorum.connect(stranger.address, timeout=WAIT) as other:
-                other.create_topic(self.topic)
-            client._core._nodes._addresses.sort(key=lambda address: address != stranger.address)
-            client.producer().append(self.topic, "ours")
-        self.assertEqual(self.values(), [b"ours"])
+        self.assertEqual(len(self.connect(3)._core._nodes._links.addresses), 3)
+        self.assertEqual(len(self.connect(3, direct=True)._core._nodes._links.addresses), 1)
 
 
 # On a busy machine, a second attempt would turn a refusal into an unknown outcome.
@@ -201,6 +169,35 @@ class CallsTest(WithCluster):
             lambda: producer.append(self.topic, "a", partition=2),
         ):
             self.assertRaisesRegex(RefusedError, "UNKNOWN_TOPIC_OR_PARTITION", call)
+
+    @mock.patch("quorum_client._client._TOPICS_PER_PAGE", 2)
+    def test_topics_are_listed_altered_and_deleted(self) -> None:
+        def listed() -> list[quorum.Topic]:
+            return [one for one in self.client.list_topics() if one.name.startswith(self.topic)]
+
+        made = [self.client.create_topic(f"{self.topic}{n}", replicas=1) for n in range(5)]
+        until("all are listed", lambda: listed() == made)
+        name, other_id = made[0].name, made[1].topic_id
+        altered = self.client.alter_topic(name, {"segment.bytes": 1 << 20})
+        self.assertEqual(altered.config["segment.bytes"], "1048576")
+        self.assertEqual(self.client.alter_topic(name, {"segment.bytes": None}), made[0])
+        self.assertRaisesRegex(RefusedError, "INVALID", self.client.alter_topic, name, {"no": 1})
+        self.assertRaises(RefusedError, self.client.alter_topic, name, {"segment.bytes": None},
+                          topic_id=other_id)
+        self.assertRaises(RefusedError, self.client.delete_topic, name, topic_id=other_id)
+        self.client.delete_topic(name, topic_id=made[0].topic_id)
+        until("one is gone", lambda: listed() == made[1:])
+
+    def test_a_table_shows_a_batch_whole_that_needs_several_messages(self) -> None:
+        self.client.create_topic(self.topic, replicas=1)
+        sizes = set()
+        table = self.client.table(self.topic, 0, on_change=lambda *_: sizes.add(len(table)))
+        # Only a batch within 1 KiB of the limit of 4 MiB exceeds a message.
+        records = [NewRecord(bytes(104_833), str(key)) for key in range(40)]
+        table.wait_for(self.client.producer().append_all(self.topic, records, partition=0))
+        self.assertEqual(sizes, {40})
+        with self.assertRaisesRegex(RefusedError, "RESOURCE_EXHAUSTED"):
+            self.client.table(self.topic, 0, bytes_max=1 << 20)
 
     def test_records_come_back_as_they_were_given(self) -> None:
         self.client.create_topic(self.topic)

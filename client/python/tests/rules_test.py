@@ -15,10 +15,13 @@ from quorum_client._attempts import Attempts, Kind
 from quorum_client._credentials import Credentials
 from quorum_client._cursor import Cursor
 from quorum_client._errors import Failure
+from quorum_client._identity import Identity
 from quorum_client._lane import judge
-from quorum_client._nodes import parse_bootstrap
+from quorum_client._links import parse_bootstrap
 from quorum_client._partitioner import murmur2
-from quorum_client._table import Rows
+from quorum_client._pauses import Pauses
+from quorum_client._rows import Rows
+from quorum_client._v1.admin_pb2 import DescribeClusterResponse
 from quorum_client._v1.log_pb2 import TailResponse
 
 
@@ -96,6 +99,24 @@ class AttemptsTest(unittest.TestCase):
         self.renew.return_value = False
         self.outcome(Kind.READ, wrong)
 
+    def test_only_a_stream_that_has_worked_outlasts_an_unknown_signing_key(self) -> None:
+        unknown_key = refusal("UNAUTHENTICATED", cause="unknown_signing_key")
+        self.outcome(Kind.READ, unknown_key, unknown_key)
+        attempts = Attempts(Kind.READ, 30, worked=True)
+        for _ in range(5):
+            attempts.after(unknown_key, self.renew)
+        self.assertEqual(self.renew.call_count, 6)
+        attempts.after(refusal("UNAUTHENTICATED"), self.renew)
+        with self.assertRaises(quorum.RefusedError):
+            attempts.after(refusal("UNAUTHENTICATED"), self.renew)
+
+    def test_the_codes_of_a_proxy_are_repeated_except_for_a_change(self) -> None:
+        for code in ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "INTERNAL", "UNKNOWN"):
+            failure = Failure("", grpc.StatusCode[code])
+            for kind in (Kind.READ, Kind.IDEMPOTENT):
+                self.assertTrue(self.outcome(kind, failure, refusal("RESTORING")).reason)
+            self.assertIsInstance(self.outcome(Kind.CHANGE, failure), quorum.UnknownOutcomeError)
+
     def test_the_last_answer_may_tell_about_earlier_attempts(self) -> None:
         def judged(*failures: Failure) -> type:
             return type(judge(self.outcome(Kind.IDEMPOTENT, *failures), 5, 10))
@@ -109,6 +130,47 @@ class AttemptsTest(unittest.TestCase):
     def test_an_error_can_go_to_another_process(self) -> None:
         error = pickle.loads(pickle.dumps(self.outcome(Kind.READ, refusal("RESTORING", a="b"))))
         self.assertEqual((error.reason, error.metadata["a"]), ("RESTORING", "b"))
+
+
+class IdentityTest(unittest.TestCase):
+    def verdict(self, *answers: tuple[str, int | None, str]) -> str:
+        """Each answer is a cluster id, a founding number, and the directory ids of its nodes."""
+        identity = Identity()
+        try:
+            for cluster_id, number, directories in answers:
+                nodes = [{"node_id": 1, "directory_id": one} for one in directories]
+                identity.check(DescribeClusterResponse(
+                    cluster_id=cluster_id, founding_number=number, nodes=nodes))
+        except Failure as failure:
+            return "other" if failure.is_other_cluster else "ask again"
+        return "same"
+
+    def test_the_founding_number_decides_and_else_a_shared_node(self) -> None:
+        for wanted, *answers in [
+            ("same", ("c", 5, "a"), ("c", 5, "b")),
+            ("other", ("c", 5, "a"), ("d", 5, "a")),
+            ("other", ("c", 5, "a"), ("c", 6, "a")),
+            ("other", ("c", 5, "a"), ("c", None, "b")),
+            ("ask again", ("c", 5, "a"), ("c", None, "")),
+            ("same", ("c", None, "ab"), ("c", None, "bc"), ("c", None, "c")),
+            ("other", ("c", None, "a"), ("c", None, "b")),
+            ("other", ("c", None, "a"), ("c", 5, "b")),
+            ("ask again", ("c", None, "a"), ("c", None, "")),
+            ("other", ("c", None, ""), ("c", 5, "a"), ("c", 6, "a")),
+        ]:
+            self.assertEqual(self.verdict(*answers), wanted, answers)
+
+
+class PausesTest(unittest.TestCase):
+    @mock.patch("quorum_client._pauses.time")
+    def test_the_pause_doubles_up_to_its_limit_and_a_quiet_minute_resets_it(self, time) -> None:
+        pauses, time.monotonic.return_value = Pauses(), 0
+        wanted = [0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 6.4, 10, 10]
+        self.assertEqual([pauses.note_failure(0) for _ in wanted], wanted)
+        time.monotonic.return_value = 4
+        self.assertEqual([pauses.left(0), pauses.left(1)], [6, 0])
+        time.monotonic.return_value = 60
+        self.assertEqual([pauses.left(0), pauses.note_failure(0)], [0, 0.1])
 
 
 def record(offset: int, key: bytes = b"k", value: bytes | None = b"v") -> Record:
@@ -165,6 +227,29 @@ class CursorTest(unittest.TestCase):
         self.assertEqual(events, [record(2), Position(3, 1, 7)])
         self.assertTrue(cursor.done)
 
+    def test_no_position_of_a_table_lies_inside_a_batch(self) -> None:
+        def part(base: int, delta: int, high_watermark: int, **crc: int) -> TailResponse:
+            batch = {"base_offset": base, "records": [{"offset_delta": delta}], **crc}
+            return TailResponse(records={"batches": [batch], "next_offset": base + delta + 1,
+                                         "high_watermark": high_watermark})
+
+        cursor = Cursor("t", 0, 0, follow=True, by_batch=True)
+        for message, wanted in [
+            (part(0, 0, 9), []),
+            # The stream goes on at a node that lags, and then at one that does not.
+            (progress(1, high_watermark=0), []),
+            (progress(1, high_watermark=9), []),
+            (part(0, 1, 9), []),
+            (part(2, 0, 9), [2]),
+            (part(3, 0, 9, crc=1), [3, 4]),
+            (part(4, 0, 9), []),
+            (progress(6, high_watermark=9), [6]),
+            (part(6, 0, 9), []),
+            (part(6, 1, 8), [8]),
+        ]:
+            ends = {event.offset for event in cursor.accept(message) if type(event) is Position}
+            self.assertEqual(sorted(ends), wanted, message)
+
     def test_a_time_is_sent_in_milliseconds(self) -> None:
         cursor = Cursor("t", 0, datetime(1970, 1, 1, 0, 0, 2, tzinfo=UTC), follow=True)
         self.assertEqual(cursor.request().timestamp_ms, 2000)
@@ -183,11 +268,33 @@ class RowsTest(unittest.TestCase):
         self.assertEqual((self.rows.state(), self.changes), (self.saved, []))
         self.rows.apply(Position(10, 1))
         self.assertEqual(self.changes, [(b"gone", None), (b"new", b"4")])
-        self.assertEqual(self.rows.rows, {b"same": b"2", b"new": b"4"})
+        self.assertEqual(self.rows.state().rows, {b"same": b"2", b"new": b"4"})
 
     def test_a_log_that_a_recovery_has_shortened_replaces_the_rows(self) -> None:
         self.rows.apply(Position(9, 2))
         self.assertEqual(self.rows.state(), TableState({b"same": b"2"}, Position(9, 2)))
+
+
+class BatchTest(unittest.TestCase):
+    def test_a_batch_shows_whole_and_before_its_callbacks(self) -> None:
+        seen = []
+        rows = Rows(None, lambda key, value: seen.append((key, len(rows.state().rows))))
+        for event in (record(0, b"a"), record(1, b"absent", None), record(2, b"b")):
+            rows.apply(event)
+        self.assertEqual(rows.state(), TableState({}, Position(0)))
+        rows.apply(Position(3))
+        self.assertEqual(seen, [(b"a", 2), (b"b", 2)])
+
+    def test_the_limit_counts_only_the_present_rows(self) -> None:
+        rows = Rows(None, None, bytes_max=2500)
+        for key, value in [(b"a", bytes(1000))] * 5 + [(b"b", bytes(1000)), (b"a", None)] * 2:
+            rows.apply(record(0, key, value))
+            rows.apply(Position(1))
+        rows.apply(record(1, b"c", bytes(2000)))
+        self.assertRaisesRegex(quorum.RefusedError, "2500 bytes", rows.apply, Position(2))
+        rows.apply(Reset(9, True))
+        rows.apply(record(1, b"a", bytes(2000)))
+        self.assertRaises(quorum.RefusedError, rows.apply, record(2, b"b", bytes(2000)))
 
 
 class OptionsTest(unittest.TestCase):
@@ -211,9 +318,17 @@ class OptionsTest(unittest.TestCase):
         check("tls_server_name needs TLS", server_name="quorum")
         check("no DNS name", tls=True, server_name="urn:quorum:test:nodes")
         check("No such file", tls=True, token_file=self.token)
-        for content in (b"", b"secret\nsecret", b"secret\xff", b"secret" * 2000):
+        for content in (b"", b"secret\nsecret", b"secret\xff", b"secret" * 3000):
             self.token.write_bytes(content)
             check("token of at most", tls=True, token_file=self.token)
+        check("token needs TLS", token="secret")
+        check("token of at most", tls=True, token=lambda: "secret\nsecret")
+        check("only one", tls=True, token="secret", token_file=self.token)
+        check("only one", tls=quorum.Pem(), tls_dir=self.folder)
+        check("both cert and key", tls=quorum.Pem(key="secret"))
+        check("no certificate", tls=quorum.Pem(ca=""))
+        check("its unencrypted key", tls=lambda: quorum.Pem(cert="secret", key="secret"))
+        self.assertNotIn("secret", repr(quorum.Pem(key="secret")))
         check("must hold ca.crt", tls_dir=self.folder)
         for name, text in [("tls.key", "must hold"), ("tls.crt", "its unencrypted key"),
                            ("ca.crt", "no certificate")]:

@@ -93,9 +93,17 @@ def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
 
 class ScriptedNode:
     """Each request of an append runs the next step of `appends`, and commits if that returns. Each
-    Tail takes the next list of `tails`, with messages and steps, and then stays silent."""
+    Tail takes the next list of `tails`, with messages and steps, and then stays silent. So does
+    each WatchOwners with `watches`. DescribeCluster and ListOffsets run steps as appends do."""
 
-    def __init__(self) -> None:
+    def __init__(self, port: int = 0, **cluster: Any) -> None:
+        # The fields of the answer to DescribeCluster.
+        self.cluster = cluster
+        self.leader_id = 0
+        self.describes: collections.deque[Step] = collections.deque()
+        self.barriers: collections.deque[Step] = collections.deque()
+        self.barrier_count = 0
+        self.watches: collections.deque[list[Any]] = collections.deque()
         self.appends: collections.deque[Step] = collections.deque()
         self.tails: collections.deque[list[Any]] = collections.deque()
         self.leads: queue.Queue[Talk] = queue.Queue()
@@ -111,11 +119,12 @@ class ScriptedNode:
         self._server = grpc.server(ThreadPoolExecutor(16))
         self._server.add_generic_rpc_handlers([
             grpc.method_handlers_generic_handler("quorum.v1.AdminService", {
-                "DescribeCluster": unary(lambda *_: b""),
+                "DescribeCluster": unary(self._describe_cluster),
                 "DescribeTopic": unary(self._describe),
             }),
             grpc.method_handlers_generic_handler("quorum.v1.LogService", {
                 "InitProducer": unary(self._init),
+                "ListOffsets": unary(self._list_offsets),
                 "AppendBatch": unary(self._append),
                 "AppendStream": grpc.stream_stream_rpc_method_handler(self._stream),
                 "Tail": grpc.unary_stream_rpc_method_handler(self._tail),
@@ -123,9 +132,10 @@ class ScriptedNode:
             }),
             grpc.method_handlers_generic_handler("quorum.v1.LeadService", {
                 "Lead": _talks(self.leads, lead_pb2.LeadRequest, lead_pb2.LeadResponse),
+                "WatchOwners": grpc.unary_stream_rpc_method_handler(self._watch),
             }),
         ])
-        self.address = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
+        self.address = f"127.0.0.1:{self._server.add_insecure_port(f'127.0.0.1:{port}')}"
         self._server.start()
 
     def close(self) -> None:
@@ -138,6 +148,25 @@ class ScriptedNode:
              entry.producer.base_sequence, [record.value for record in entry.records])
             for _, entries in self.requests for entry in entries
         ]
+
+    def _describe_cluster(self, data: bytes, context: Any) -> bytes:
+        if self.describes:
+            self.describes.popleft()(context)
+        return admin_pb2.DescribeClusterResponse(**self.cluster).SerializeToString()
+
+    def _list_offsets(self, data: bytes, context: Any) -> bytes:
+        self.barrier_count += 1
+        if self.barriers:
+            self.barriers.popleft()(context)
+        topic = {"topic_id": 7, "partitions": [{"leader_id": self.leader_id}]}
+        return log_pb2.ListOffsetsResponse(topics=[topic]).SerializeToString()
+
+    def _watch(self, data: bytes, context: Any) -> Iterator[bytes]:
+        for step in [*(self.watches.popleft() if self.watches else []), Hold()]:
+            if callable(step):
+                step(context)
+            else:
+                yield lead_pb2.WatchOwnersResponse(owners=step).SerializeToString()
 
     def _describe(self, *unused: Any) -> bytes:
         topic = {"topic_id": 7, "partition_count": 3}
@@ -154,7 +183,8 @@ class ScriptedNode:
             self.appends.popleft()(context)
         entries = [
             {"partition": entry.partition,
-             "committed": {"base_offset": entry.producer.base_sequence, "topic_id": 7}}
+             "committed": {"base_offset": entry.producer.base_sequence, "topic_id": 7,
+                           "leader_id": self.leader_id}}
             for entry in topic.partitions
         ]
         answer = log_pb2.AppendBatchResponse(topics=[{"topic": topic.topic, "partitions": entries}])

@@ -78,6 +78,24 @@ class TlsTest(Secure):
         CLUSTER.start()
         client.producer().append(self.topic, "v")
 
+    def test_certificates_from_memory(self) -> None:
+        files = (pathlib.Path(CLUSTER.admin_dir, name) for name in ("ca.crt", "tls.crt", "tls.key"))
+        pem = quorum.Pem(*(file.read_text() for file in files))
+        self.connect(tls=pem).create_topic(self.topic)
+        self.connect(tls=lambda: pem).delete_topic(self.topic)
+
+    def test_a_missing_file_makes_no_connection_weaker(self) -> None:
+        for missing in (["ca.crt"], ["tls.crt", "tls.key"]):
+            shutil.copytree(CLUSTER.admin_dir, self.folder, dirs_exist_ok=True)
+            client = self.connect(tls_dir=self.folder)
+            for name in missing:
+                (self.folder / name).unlink()
+            with self.assertLogs("quorum_client", "WARNING") as logs:
+                CLUSTER.kill(1)
+                CLUSTER.start()
+                client.create_topic(self.topic, exist_ok=True)
+            self.assertIn(f"no longer has {missing[0]}", "".join(logs.output))
+
 
 class TokenTest(Secure):
     def test_a_caller_without_a_right_is_refused(self) -> None:
@@ -128,6 +146,12 @@ class TokenTest(Secure):
 
         with mock.patch("quorum_client._credentials._read_token", read_and_replace):
             self.connect(tls_dir=self.folder, token_file=self.token).create_topic(self.topic)
+
+    def test_a_token_from_memory(self) -> None:
+        tls = quorum.Pem(CLUSTER.trusted)
+        self.connect(tls=tls, token=CLUSTER.issuer.token("api")).create_topic(self.topic)
+        tokens = iter([CLUSTER.issuer.token("api", seconds=-3600), CLUSTER.issuer.token("api")])
+        self.connect(tls=tls, token=tokens.__next__).delete_topic(self.topic)
 
     def test_streams_outlive_their_token(self) -> None:
         self.connect(tls_dir=CLUSTER.admin_dir).create_topic(self.topic)

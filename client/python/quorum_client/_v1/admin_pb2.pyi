@@ -339,7 +339,7 @@ class DescribeQuorumResponse(_message.Message):
         partitions: _containers.RepeatedCompositeFieldContainer[DescribeQuorumResponse.Partition]
         def __init__(self, topic: _Optional[str] = ..., topic_id: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., partitions: _Optional[_Iterable[_Union[DescribeQuorumResponse.Partition, _Mapping]]] = ...) -> None: ...
     class Partition(_message.Message):
-        __slots__ = ("partition", "error", "leader_id", "leader_directory_id", "leader_epoch", "high_watermark", "log_start_offset", "log_end_offset", "current_voters", "observers", "committed_voters", "pending_change", "target_replicas", "plan_version", "epoch_committed", "compaction_horizon", "stale", "image", "image_distance", "log_bytes", "alarm", "restoring", "loading", "moving", "plan_wait", "move_reason")
+        __slots__ = ("partition", "error", "leader_id", "leader_directory_id", "leader_epoch", "high_watermark", "log_start_offset", "log_end_offset", "current_voters", "observers", "committed_voters", "pending_change", "target_replicas", "plan_version", "epoch_committed", "compaction_horizon", "stale", "image", "image_distance", "log_bytes", "alarm", "restoring", "loading", "moving", "plan_wait", "move_reason", "log_time_ms")
         PARTITION_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
         LEADER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -366,6 +366,7 @@ class DescribeQuorumResponse(_message.Message):
         MOVING_FIELD_NUMBER: _ClassVar[int]
         PLAN_WAIT_FIELD_NUMBER: _ClassVar[int]
         MOVE_REASON_FIELD_NUMBER: _ClassVar[int]
+        LOG_TIME_MS_FIELD_NUMBER: _ClassVar[int]
         partition: int
         error: _status_pb2.Status
         leader_id: int
@@ -392,7 +393,8 @@ class DescribeQuorumResponse(_message.Message):
         moving: bool
         plan_wait: DescribeQuorumResponse.PlanWait
         move_reason: str
-        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., leader_id: _Optional[int] = ..., leader_directory_id: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., log_end_offset: _Optional[int] = ..., current_voters: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., observers: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., committed_voters: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., pending_change: _Optional[_Union[DescribeQuorumResponse.PendingChange, _Mapping]] = ..., target_replicas: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., plan_version: _Optional[int] = ..., epoch_committed: _Optional[bool] = ..., compaction_horizon: _Optional[int] = ..., stale: _Optional[bool] = ..., image: _Optional[_Union[_record_pb2.ImageId, _Mapping]] = ..., image_distance: _Optional[int] = ..., log_bytes: _Optional[int] = ..., alarm: _Optional[str] = ..., restoring: _Optional[bool] = ..., loading: _Optional[bool] = ..., moving: _Optional[bool] = ..., plan_wait: _Optional[_Union[DescribeQuorumResponse.PlanWait, _Mapping]] = ..., move_reason: _Optional[str] = ...) -> None: ...
+        log_time_ms: int
+        def __init__(self, partition: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., leader_id: _Optional[int] = ..., leader_directory_id: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., log_end_offset: _Optional[int] = ..., current_voters: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., observers: _Optional[_Iterable[_Union[DescribeQuorumResponse.ReplicaState, _Mapping]]] = ..., committed_voters: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., pending_change: _Optional[_Union[DescribeQuorumResponse.PendingChange, _Mapping]] = ..., target_replicas: _Optional[_Iterable[_Union[ReplicaName, _Mapping]]] = ..., plan_version: _Optional[int] = ..., epoch_committed: _Optional[bool] = ..., compaction_horizon: _Optional[int] = ..., stale: _Optional[bool] = ..., image: _Optional[_Union[_record_pb2.ImageId, _Mapping]] = ..., image_distance: _Optional[int] = ..., log_bytes: _Optional[int] = ..., alarm: _Optional[str] = ..., restoring: _Optional[bool] = ..., loading: _Optional[bool] = ..., moving: _Optional[bool] = ..., plan_wait: _Optional[_Union[DescribeQuorumResponse.PlanWait, _Mapping]] = ..., move_reason: _Optional[str] = ..., log_time_ms: _Optional[int] = ...) -> None: ...
     class PlanWait(_message.Message):
         __slots__ = ("kind", "node_id", "text")
         KIND_FIELD_NUMBER: _ClassVar[int]
@@ -942,7 +944,7 @@ class DescribeCallerRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class DescribeCallerResponse(_message.Message):
-    __slots__ = ("principal", "grants", "quota", "token_expire_time", "node_id", "tls_mode", "access_mode", "catalog_position", "certificate_expire_time", "certificate_start_time")
+    __slots__ = ("principal", "grants", "quota", "token_expire_time", "node_id", "tls_mode", "access_mode", "catalog_position", "certificate_expire_time", "certificate_start_time", "due_certificate_expire_time")
     PRINCIPAL_FIELD_NUMBER: _ClassVar[int]
     GRANTS_FIELD_NUMBER: _ClassVar[int]
     QUOTA_FIELD_NUMBER: _ClassVar[int]
@@ -953,6 +955,7 @@ class DescribeCallerResponse(_message.Message):
     CATALOG_POSITION_FIELD_NUMBER: _ClassVar[int]
     CERTIFICATE_EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
     CERTIFICATE_START_TIME_FIELD_NUMBER: _ClassVar[int]
+    DUE_CERTIFICATE_EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
     principal: str
     grants: _containers.RepeatedCompositeFieldContainer[AccessGrant]
     quota: PrincipalQuota
@@ -963,7 +966,8 @@ class DescribeCallerResponse(_message.Message):
     catalog_position: int
     certificate_expire_time: _timestamp_pb2.Timestamp
     certificate_start_time: _timestamp_pb2.Timestamp
-    def __init__(self, principal: _Optional[str] = ..., grants: _Optional[_Iterable[_Union[AccessGrant, _Mapping]]] = ..., quota: _Optional[_Union[PrincipalQuota, _Mapping]] = ..., token_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_id: _Optional[int] = ..., tls_mode: _Optional[str] = ..., access_mode: _Optional[str] = ..., catalog_position: _Optional[int] = ..., certificate_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., certificate_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    due_certificate_expire_time: _timestamp_pb2.Timestamp
+    def __init__(self, principal: _Optional[str] = ..., grants: _Optional[_Iterable[_Union[AccessGrant, _Mapping]]] = ..., quota: _Optional[_Union[PrincipalQuota, _Mapping]] = ..., token_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_id: _Optional[int] = ..., tls_mode: _Optional[str] = ..., access_mode: _Optional[str] = ..., catalog_position: _Optional[int] = ..., certificate_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., certificate_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_certificate_expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class DescribeNodeRequest(_message.Message):
     __slots__ = ("cluster_id", "with_details")
@@ -984,7 +988,7 @@ class DurationHistogram(_message.Message):
     def __init__(self, bound_seconds: _Optional[_Iterable[float]] = ..., counts: _Optional[_Iterable[int]] = ..., sum_seconds: _Optional[float] = ...) -> None: ...
 
 class DescribeNodeResponse(_message.Message):
-    __slots__ = ("cluster_id", "node_id", "directory_id", "incarnation", "software_version", "rack", "time", "start_time", "not_ready_reasons", "disk", "append_times", "appended_record_count", "appended_bytes", "open_tail_count", "replica_count", "leading_replica_count", "leaderless_replica_count", "quarantined_replica_count", "peers", "certificates", "credentials_stale", "suspected_bug_count", "details")
+    __slots__ = ("cluster_id", "node_id", "directory_id", "incarnation", "software_version", "rack", "time", "start_time", "not_ready_reasons", "disk", "append_times", "appended_record_count", "appended_bytes", "open_tail_count", "replica_count", "leading_replica_count", "leaderless_replica_count", "quarantined_replica_count", "peers", "certificates", "credentials_stale", "suspected_bug_count", "details", "credential_faults", "refused_credentials", "refused_by")
     class Room(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ROOM_UNSPECIFIED: _ClassVar[DescribeNodeResponse.Room]
@@ -1013,19 +1017,25 @@ class DescribeNodeResponse(_message.Message):
         sync_outstanding: _duration_pb2.Duration
         def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
     class Peer(_message.Message):
-        __slots__ = ("node_id", "reached")
+        __slots__ = ("node_id", "reached", "recent_answer_count", "late_answer_count")
         NODE_ID_FIELD_NUMBER: _ClassVar[int]
         REACHED_FIELD_NUMBER: _ClassVar[int]
+        RECENT_ANSWER_COUNT_FIELD_NUMBER: _ClassVar[int]
+        LATE_ANSWER_COUNT_FIELD_NUMBER: _ClassVar[int]
         node_id: int
         reached: bool
-        def __init__(self, node_id: _Optional[int] = ..., reached: _Optional[bool] = ...) -> None: ...
+        recent_answer_count: int
+        late_answer_count: int
+        def __init__(self, node_id: _Optional[int] = ..., reached: _Optional[bool] = ..., recent_answer_count: _Optional[int] = ..., late_answer_count: _Optional[int] = ...) -> None: ...
     class Certificate(_message.Message):
-        __slots__ = ("file", "expire_time")
+        __slots__ = ("file", "expire_time", "start_time")
         FILE_FIELD_NUMBER: _ClassVar[int]
         EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
+        START_TIME_FIELD_NUMBER: _ClassVar[int]
         file: str
         expire_time: _timestamp_pb2.Timestamp
-        def __init__(self, file: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+        start_time: _timestamp_pb2.Timestamp
+        def __init__(self, file: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
     class Details(_message.Message):
         __slots__ = ("flags", "metrics", "warnings")
         class FlagsEntry(_message.Message):
@@ -1065,6 +1075,9 @@ class DescribeNodeResponse(_message.Message):
     CREDENTIALS_STALE_FIELD_NUMBER: _ClassVar[int]
     SUSPECTED_BUG_COUNT_FIELD_NUMBER: _ClassVar[int]
     DETAILS_FIELD_NUMBER: _ClassVar[int]
+    CREDENTIAL_FAULTS_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_CREDENTIALS_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_BY_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     node_id: int
     directory_id: str
@@ -1088,4 +1101,29 @@ class DescribeNodeResponse(_message.Message):
     credentials_stale: bool
     suspected_bug_count: int
     details: DescribeNodeResponse.Details
-    def __init__(self, cluster_id: _Optional[str] = ..., node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., software_version: _Optional[str] = ..., rack: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., not_ready_reasons: _Optional[_Iterable[str]] = ..., disk: _Optional[_Union[DescribeNodeResponse.Disk, _Mapping]] = ..., append_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., appended_record_count: _Optional[int] = ..., appended_bytes: _Optional[int] = ..., open_tail_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., leading_replica_count: _Optional[int] = ..., leaderless_replica_count: _Optional[int] = ..., quarantined_replica_count: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[DescribeNodeResponse.Peer, _Mapping]]] = ..., certificates: _Optional[_Iterable[_Union[DescribeNodeResponse.Certificate, _Mapping]]] = ..., credentials_stale: _Optional[bool] = ..., suspected_bug_count: _Optional[int] = ..., details: _Optional[_Union[DescribeNodeResponse.Details, _Mapping]] = ...) -> None: ...
+    credential_faults: _containers.RepeatedScalarFieldContainer[str]
+    refused_credentials: _containers.RepeatedScalarFieldContainer[str]
+    refused_by: _containers.RepeatedCompositeFieldContainer[_common_pb2.ReplicaKey]
+    def __init__(self, cluster_id: _Optional[str] = ..., node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., software_version: _Optional[str] = ..., rack: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., not_ready_reasons: _Optional[_Iterable[str]] = ..., disk: _Optional[_Union[DescribeNodeResponse.Disk, _Mapping]] = ..., append_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., appended_record_count: _Optional[int] = ..., appended_bytes: _Optional[int] = ..., open_tail_count: _Optional[int] = ..., replica_count: _Optional[int] = ..., leading_replica_count: _Optional[int] = ..., leaderless_replica_count: _Optional[int] = ..., quarantined_replica_count: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[DescribeNodeResponse.Peer, _Mapping]]] = ..., certificates: _Optional[_Iterable[_Union[DescribeNodeResponse.Certificate, _Mapping]]] = ..., credentials_stale: _Optional[bool] = ..., suspected_bug_count: _Optional[int] = ..., details: _Optional[_Union[DescribeNodeResponse.Details, _Mapping]] = ..., credential_faults: _Optional[_Iterable[str]] = ..., refused_credentials: _Optional[_Iterable[str]] = ..., refused_by: _Optional[_Iterable[_Union[_common_pb2.ReplicaKey, _Mapping]]] = ...) -> None: ...
+
+class SetStopNoticeRequest(_message.Message):
+    __slots__ = ("node_id", "stage")
+    class Stage(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        STAGE_UNSPECIFIED: _ClassVar[SetStopNoticeRequest.Stage]
+        STAGE_NONE: _ClassVar[SetStopNoticeRequest.Stage]
+        STAGE_WANTED: _ClassVar[SetStopNoticeRequest.Stage]
+        STAGE_BEGUN: _ClassVar[SetStopNoticeRequest.Stage]
+    STAGE_UNSPECIFIED: SetStopNoticeRequest.Stage
+    STAGE_NONE: SetStopNoticeRequest.Stage
+    STAGE_WANTED: SetStopNoticeRequest.Stage
+    STAGE_BEGUN: SetStopNoticeRequest.Stage
+    NODE_ID_FIELD_NUMBER: _ClassVar[int]
+    STAGE_FIELD_NUMBER: _ClassVar[int]
+    node_id: int
+    stage: SetStopNoticeRequest.Stage
+    def __init__(self, node_id: _Optional[int] = ..., stage: _Optional[_Union[SetStopNoticeRequest.Stage, str]] = ...) -> None: ...
+
+class SetStopNoticeResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...

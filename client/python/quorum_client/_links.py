@@ -1,0 +1,290 @@
+"""The connections of a client: it opens them, checks their cluster, and finds the silent ones.
+
+docs/client-contract.md, "Choosing a node", has the rules. A machine that loses its power closes no
+connection, and a short time limit for calls would fail those that are merely slow. So a late caller
+only causes a probe, which a live node answers at once. A second node must answer too, because the
+client's own process or network may be the slow part.
+"""
+
+import asyncio
+import contextlib
+import logging
+import math
+import random
+import re
+import time
+from collections.abc import Coroutine, Iterable
+from typing import Any, TypeVar
+
+from ._credentials import Credentials
+from ._errors import Failure
+from ._identity import Identity
+from ._link import SILENCE_SECONDS, Link
+from ._v1.admin_pb2 import DescribeClusterResponse
+
+Result = TypeVar("Result")
+
+_LOG = logging.getLogger("quorum_client")
+_LEARN_SECONDS = 10
+# The search tries the next address after this time, and keeps waiting for the earlier ones.
+_STAGGER_SECONDS = 0.25
+_SEARCH_SECONDS = 1.0
+_CHECK_SECONDS = 20.0
+_PROBE_SECONDS = 5.0
+# A probe of this many other nodes shows whether the client can reach any.
+_OTHERS_MAX = 4
+_REDIAL_SECONDS_FIRST = 0.5
+_REDIAL_SECONDS_MAX = 10.0
+_ADDRESS = re.compile(r"(?:\[[\w:.%]+\]|[\w.-]+):([0-9]{1,5})", re.ASCII)
+
+
+def _is_address(text: str) -> bool:
+    match = _ADDRESS.fullmatch(text)
+    return match is not None and 0 < int(match[1]) < 65536
+
+
+def parse_bootstrap(bootstrap: str | Iterable[str]) -> list[str]:
+    text = bootstrap if isinstance(bootstrap, str) else ",".join(bootstrap)
+    entries = [entry.strip().removeprefix("dns:///") for entry in text.split(",") if entry.strip()]
+    if not entries:
+        raise ValueError("the bootstrap list names no node")
+    for entry in entries:
+        if not _is_address(entry):
+            raise ValueError(
+                f"bootstrap entry {entry!r} is not HOST:PORT, such as node1:7101 or [::1]:7101"
+            )
+    return list(dict.fromkeys(entries))
+
+
+def _client_addresses(cluster: DescribeClusterResponse) -> dict[int, str]:
+    addresses = {}
+    for node in cluster.nodes:
+        # The listener without a name serves everybody.
+        for listener in ("client", ""):
+            if found := [end.address for end in node.endpoints if end.listener == listener]:
+                if _is_address(found[0]):
+                    addresses[node.node_id] = found[0]
+                break
+    return addresses
+
+
+class Links:
+    def __init__(self, bootstrap: list[str], credentials: Credentials, direct: bool) -> None:
+        self._bootstrap = bootstrap
+        self._credentials = credentials
+        self._direct = direct
+        # An address that fails moves to the end. Chance spreads many clients over the nodes.
+        self.addresses = random.sample(bootstrap, len(bootstrap))
+        self._advertised: dict[int, str] = {}
+        self._learn_after = 0.0
+        # The newest link of each address, and of each node id.
+        self._links: dict[str, Link] = {}
+        self._of_node: dict[int, Link] = {}
+        # Also those that were replaced, and still carry calls.
+        self._open: set[Link] = set()
+        self._openings: dict[Link, asyncio.Task[None]] = {}
+        self._probed: set[Link] = set()
+        # Why each address could not be used the last time.
+        self._failures: dict[str, Failure] = {}
+        # The addresses that were given, or have led into the client's cluster.
+        self._familiar = set(bootstrap)
+        # By node id: the time of the next try to connect, and the pause before it.
+        self._redials: dict[int, tuple[float, float]] = {}
+        self._tasks: set[asyncio.Task[Any]] = set()
+        self.identity = Identity()
+        # The last time that a node was found silent.
+        self.silence_at = -math.inf
+        self.closed = False
+
+    async def close(self) -> None:
+        was_open, self.closed = bool(self._open), True
+        for task in self._tasks:
+            task.cancel()
+        while self._open:
+            await self._open.pop().close()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
+        if was_open:
+            # gRPC reports the end of a cancelled call a moment later, and has no way to await that.
+            # If this event loop has ended by then, the next one logs an error.
+            await asyncio.sleep(0.05)
+
+    def spawn(self, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    # --- choice ---
+
+    async def find(self) -> Link | None:
+        """Tries the addresses in their order, and returns the first link that is usable."""
+        tried: list[Link] = []
+        for address in list(self.addresses):
+            if address in self.addresses:
+                tried.append(self._dial(address, renew=True))
+            if link := await self._first_usable(tried, _STAGGER_SECONDS):
+                return link
+        return await self._first_usable(tried, _SEARCH_SECONDS)
+
+    def failure(self) -> Failure:
+        """The reason why `find` has found no link."""
+        failures = {address: self._failures.get(address) for address in self.addresses}
+        foreign = {address for address, one in failures.items() if one and one.is_other_cluster}
+        opening = {link.address for link in self._openings}
+        # A cluster that merely has a learnt address must not refuse calls in the name of ours.
+        witnesses = self._familiar - foreign - opening
+        for address, failure in failures.items():
+            if failure is not None and failure.reason and address in witnesses:
+                # A node has refused the credentials, for example.
+                return failure.unsent_copy()
+        tried = ", ".join(
+            f"{address} ({failure.message if failure else 'no answer came in time'})"
+            for address, failure in failures.items()
+        )
+        if foreign.issuperset(self._bootstrap) and foreign.issuperset(opening):
+            return Failure.other_cluster(f"the cluster is no longer at {tried}")
+        return Failure.not_sent(f"no node could be reached at {tried}")
+
+    def to_node(self, node_id: int) -> Link | None:
+        """Never waits. If the node has no usable link, one is opened for later calls."""
+        link = self._of_node.get(node_id)
+        if link is not None and link.is_usable():
+            return link
+        now = time.monotonic()
+        due, pause = self._redials.get(node_id, (now, _REDIAL_SECONDS_FIRST))
+        if now >= due and not self.closed:
+            self._redials[node_id] = now + pause, min(2 * pause, _REDIAL_SECONDS_MAX)
+            advertised = self._advertised.get(node_id)
+            # A given address may be a tunnel to that node.
+            if advertised is None or advertised in self._failures:
+                for address in self._bootstrap:
+                    self._dial(address)
+            if advertised is not None:
+                self._dial(advertised)
+        return None
+
+    def demote(self, address: str) -> None:
+        self.addresses.sort(key=lambda other: other == address)
+
+    async def _first_usable(self, links: list[Link], seconds: float) -> Link | None:
+        deadline = time.monotonic() + seconds
+        while not (usable := [link for link in links if link.is_usable()]):
+            openings = [self._openings[link] for link in links if link in self._openings]
+            left = deadline - time.monotonic()
+            if not openings or left <= 0:
+                return None
+            await asyncio.wait(openings, timeout=left, return_when=asyncio.FIRST_COMPLETED)
+        return usable[0]
+
+    # --- opening ---
+
+    def _dial(self, address: str, renew: bool = False) -> Link:
+        """Returns the link of an address, and begins to open it if necessary. `renew` also replaces
+        a link that was blamed, because its address may stand for several nodes."""
+        link = self._links.get(address)
+        if link is not None and (link in self._openings or (link.silent and link in self._probed)):
+            return link
+        if link is None or link.is_spent(renew):
+            self._drop(address)
+            link = Link(address, self._credentials, self._on_unused, self._suspect)
+            self._links[address] = link
+            self._open.add(link)
+        if not link.is_usable():
+            self._openings[link] = self.spawn(self._check(link))
+        return link
+
+    async def _check(self, link: Link) -> None:
+        link.hold()
+        try:
+            self._learn(answer := await link.open(_CHECK_SECONDS))
+        except Failure as failure:
+            before = self._failures.get(link.address)
+            if failure.is_other_cluster and not (before and before.is_other_cluster):
+                _LOG.warning("ignoring %s, which leads to %s", link.address, failure.message)
+            self._failures[link.address] = failure.unsent_copy()
+            self.demote(link.address)
+        else:
+            self._failures.pop(link.address, None)
+            self._familiar.add(link.address)
+            self._redials.pop(answer.node_id, None)
+            self._of_node[answer.node_id] = link
+            self.spawn(link.trust(answer.node_id))
+        finally:
+            del self._openings[link]
+            link.release()
+
+    def _drop(self, address: str) -> None:
+        if address in self._links:
+            self._links.pop(address).release()
+
+    def _on_unused(self, link: Link) -> None:
+        async def close() -> None:
+            await link.close()
+            self._open.discard(link)
+
+        if not self.closed:
+            self.spawn(close())
+
+    # --- addresses ---
+
+    def refresh(self, link: Link) -> None:
+        """Learns the nodes again from time to time, while the client makes calls."""
+        if time.monotonic() >= self._learn_after:
+            self._learn_after = time.monotonic() + _LEARN_SECONDS
+            self.spawn(self._ask_for_nodes(link))
+
+    async def _ask_for_nodes(self, link: Link) -> None:
+        with contextlib.suppress(Failure):
+            self._learn(await link.describe(_PROBE_SECONDS))
+
+    def _learn(self, cluster: DescribeClusterResponse) -> None:
+        self.identity.check(cluster)
+        self._learn_after = time.monotonic() + (_LEARN_SECONDS if self.identity.is_known() else 1)
+        if self._direct or not cluster.nodes:
+            return
+        self._advertised = _client_addresses(cluster)
+        known = [*self._bootstrap, *self._advertised.values()]
+        # A node that lags may not list one that works, so a usable link keeps its address.
+        known += [address for address, link in self._links.items() if link.is_usable()]
+        for address in set(self.addresses).difference(known):
+            self._drop(address)
+            self._failures.pop(address, None)
+        kept = [address for address in self.addresses if address in known]
+        self.addresses = list(dict.fromkeys(kept + known))
+
+    # --- silence ---
+
+    def _suspect(self, link: Link) -> None:
+        if link not in self._probed and link.is_usable() and not self.closed:
+            self._probed.add(link)
+            self.spawn(self._probe(link)).add_done_callback(lambda _: self._probed.discard(link))
+
+    async def _probe(self, link: Link) -> None:
+        began = time.monotonic()
+        probe = self.spawn(link.replies(_PROBE_SECONDS))
+        await asyncio.wait([probe], timeout=link.silence_seconds)
+        while not probe.done() and not link.silent:
+            if await self._another_replies(link) and not probe.done():
+                _LOG.warning("the node at %s is silent, so its calls go to others", link.address)
+                self.silence_at = time.monotonic()
+                self.demote(link.address)
+                link.fall_silent()
+            await asyncio.wait([probe], timeout=_STAGGER_SECONDS)
+        if await probe:
+            link.silent = False
+            link.silence_seconds = max(SILENCE_SECONDS, 2 * (time.monotonic() - began))
+
+    async def _another_replies(self, suspect: Link) -> bool:
+        async def replies(link: Link) -> bool:
+            if await self._first_usable([link], _SEARCH_SECONDS) is None:
+                return False
+            return link.node_id != suspect.node_id and await link.replies(_SEARCH_SECONDS)
+
+        others = [address for address in self.addresses if address != suspect.address]
+        probes = {self.spawn(replies(self._dial(address))) for address in others[:_OTHERS_MAX]}
+        while probes:
+            done, probes = await asyncio.wait(probes, return_when=asyncio.FIRST_COMPLETED)
+            if any(probe.result() for probe in done):
+                return True
+        return False

@@ -1,0 +1,205 @@
+"""Tests the choice of a node, shared barriers and watches, with nodes that follow a script."""
+
+import asyncio
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+from unittest import mock
+
+import case_report
+import quorum_client as quorum
+from quorum_client import RefusedError
+from scripted_node import Hold, ScriptedNode, fail
+from support import WAIT, until
+
+START = {"progress": {"next_offset": 0, "topic_id": 7}}
+RECORD = {"records": {"batches": [{"records": [{}]}], "next_offset": 1}}
+UNKNOWN_KEY = fail("UNAUTHENTICATED", "UNAUTHENTICATED", cause="unknown_signing_key")
+
+
+class TwoNodes(unittest.TestCase):
+    def setUp(self) -> None:
+        # No time limit ends an attempt, so only the rule under test can move a call.
+        for name in ("_attempts.ATTEMPT", "_client._TAIL_HEARTBEAT", "_table._HEARTBEAT",
+                     "_links._PROBE", "_links._SEARCH", "_nodes._FORWARDED_ATTEMPT"):
+            self.enterContext(mock.patch(f"quorum_client.{name}_SECONDS", 10 * WAIT))
+        self.pool = self.enterContext(ThreadPoolExecutor())
+        self.first, self.second = self.node(node_id=1), self.node(node_id=2)
+        nodes = [{"node_id": one.cluster["node_id"], "endpoints": [{"address": one.address}]}
+                 for one in (self.first, self.second)]
+        self.first.cluster["nodes"] = self.second.cluster["nodes"] = nodes
+
+    def node(self, port: int = 0, **cluster: Any) -> ScriptedNode:
+        node = ScriptedNode(port, **{"cluster_id": "c", "founding_number": 5, **cluster})
+        self.addCleanup(node.close)
+        return node
+
+    def connect(self, **options: Any) -> quorum.Client:
+        client = quorum.connect(self.first.address, **{"timeout": 10 * WAIT, **options})
+        self.addCleanup(client.abort)
+        return client
+
+    def never_silent(self) -> None:
+        for module in ("_link", "_links"):
+            self.enterContext(mock.patch(f"quorum_client.{module}.SILENCE_SECONDS", 10 * WAIT))
+
+
+class ChoiceTest(TwoNodes):
+    def test_appends_and_barriers_go_to_the_leader_and_any_node_repeats_them(self) -> None:
+        self.never_silent()
+        self.first.leader_id = self.second.leader_id = 2
+        self.first.tails.append([START])
+        client = self.connect()
+        producer, table = client.producer(), client.table("t", 0)
+        until("the leader gets an append",
+              lambda: producer.append("t", "a", partition=0) and self.second.requests)
+        before = len(self.first.requests), self.first.barrier_count
+        producer.append("t", "b", partition=0)
+        table.sync()
+        self.assertEqual((len(self.first.requests), self.first.barrier_count), before)
+        self.second.appends.append(fail("UNAVAILABLE"))
+        producer.append("t", "c", partition=0)
+        self.assertEqual(self.first.batches()[-1][3], [b"c"])
+
+    def test_the_first_silent_call_moves_all_streams(self) -> None:
+        self.first.tails.append([START])
+        self.second.tails.append([RECORD])
+        client = self.connect()
+        reading = self.pool.submit(next, client.tail("t", 0))
+        self.first.appends.append(Hold())
+        self.first.describes += [Hold() for _ in range(9)]
+        with self.assertLogs("quorum_client", "WARNING") as logs:
+            self.pool.submit(client.producer().append, "t", "a", partition=0).result(WAIT)
+        self.assertIn(f"{self.first.address} is silent", logs.output[0])
+        self.assertEqual(self.first.batches(), self.second.batches())
+        self.assertEqual(reading.result(WAIT).offset, 0)
+
+    def test_a_node_that_answers_probes_keeps_a_slow_call(self) -> None:
+        self.never_silent()
+        client = self.connect()
+        self.first.appends.append(hold := Hold())
+        self.first.describes += [lambda _: None] * 3
+        sent = client.producer().send("t", "a", partition=0)
+        until("the node is probed", lambda: not self.first.describes)
+        hold.go.set()
+        sent.result(WAIT)
+        self.assertEqual((len(self.first.requests), self.second.requests), (1, []))
+
+    def test_no_node_is_silent_while_no_other_one_answers(self) -> None:
+        client = self.connect()
+        self.first.appends.append(hold := Hold())
+        self.first.describes.append(Hold())
+        self.second.describes.append(asked := Hold())
+        sent = client.producer().send("t", "a", partition=0)
+        self.assertTrue(asked.reached.wait(WAIT))
+        hold.go.set()
+        sent.result(WAIT)
+        self.assertEqual((len(self.first.requests), self.second.requests), (1, []))
+
+    def test_a_learnt_address_of_another_cluster_gets_no_call(self) -> None:
+        self.first.leader_id, self.second.cluster["founding_number"] = 2, 6
+        producer = self.connect().producer()
+        self.first.appends += [fail("UNAVAILABLE")] * 3
+        with self.assertLogs("quorum_client", "WARNING") as logs:
+            until("the address is checked",
+                  lambda: producer.append("t", "a", partition=0) and logs.output)
+        self.assertIn("another cluster with the same id", logs.output[0])
+        self.assertEqual(self.second.requests, [])
+
+    def test_a_refusal_at_an_unchecked_learnt_address_ends_no_call(self) -> None:
+        self.second.describes += [fail("UNAUTHENTICATED", "UNAUTHENTICATED")] * 1000
+        client = self.connect()
+        self.first.close()
+        with self.assertLogs("quorum_client", "DEBUG") as logs:
+            sent = client.producer().send("t", "a", partition=0)
+            until("the refusal is retried", lambda: sent.done() or len(logs.output) >= 4)
+        returned = self.node(int(self.first.address.split(":")[1]), **self.first.cluster)
+        sent.result(WAIT)
+        self.assertEqual((len(returned.requests), self.second.requests), (1, []))
+
+    def test_a_given_address_is_checked_again_for_each_connection(self) -> None:
+        producer = self.connect(direct=True).producer()
+        producer.append("t", "a", partition=0)
+        self.first.close()
+        stranger = self.node(int(self.first.address.split(":")[1]), founding_number=6)
+        with self.assertLogs("quorum_client", "WARNING"):
+            with self.assertRaisesRegex(quorum.QuorumError, "INCONSISTENT_CLUSTER_ID"):
+                producer.append("t", "b", partition=0)
+        self.assertEqual(stranger.requests, [])
+
+    def test_a_call_that_keeps_failing_is_logged_once_as_a_warning(self) -> None:
+        self.never_silent()
+        self.enterContext(mock.patch("quorum_client._attempts._BACKOFF_MAX", 0.01))
+        self.enterContext(mock.patch("quorum_client._nodes._WARNING_INTERVAL_SECONDS", 10 * WAIT))
+        producer = self.connect(direct=True).producer()
+        self.first.appends += [fail("UNAVAILABLE", "THROTTLED")] * 20
+        with self.assertLogs("quorum_client", "DEBUG") as logs:
+            producer.append("t", "secret", partition=0)
+        levels = [record.levelname for record in logs.records]
+        self.assertEqual((levels.count("DEBUG"), levels.count("WARNING")), (20, 1))
+        self.assertNotIn("secret", "".join(logs.output))
+
+
+class StreamTest(TwoNodes):
+    def setUp(self) -> None:
+        super().setUp()
+        self.never_silent()
+
+    def test_a_tail_outlasts_the_codes_of_a_proxy_and_an_unknown_signing_key(self) -> None:
+        self.first.tails += [[UNKNOWN_KEY]]
+        client = self.connect(direct=True)
+        self.assertRaisesRegex(RefusedError, "UNAUTHENTICATED", client.tail, "t", 0)
+        self.first.tails += [[START, fail("INTERNAL")], [fail("UNKNOWN")], *[[UNKNOWN_KEY]] * 3]
+        self.first.tails.append([RECORD])
+        self.assertEqual(next(client.tail("t", 0)).offset, 0)
+
+    def test_callers_of_sync_share_only_a_barrier_that_is_not_sent_yet(self) -> None:
+        self.first.tails.append([START])
+        client = self.connect(direct=True)
+        table = client.table("t", 0)._core
+        self.first.barriers += [first := Hold(), second := Hold()]
+
+        async def main() -> None:
+            early = asyncio.create_task(table.sync(WAIT))
+            await asyncio.to_thread(first.reached.wait, WAIT)
+            late = [asyncio.create_task(table.sync(WAIT)) for _ in range(64)]
+            with self.assertRaisesRegex(RefusedError, "DEADLINE_EXCEEDED"):
+                await table.sync(0.01)
+            first.go.set()
+            await early
+            await asyncio.to_thread(second.reached.wait, WAIT)
+            self.assertFalse(any(task.done() for task in late))
+            late.pop().cancel()
+            second.go.set()
+            await asyncio.gather(*late)
+
+        client._thread.run(main())
+        self.assertEqual(self.first.barrier_count, 3)
+
+    def watch(self, *after_the_move: list[int]) -> list[tuple[int, ...]]:
+        """The partitions without an owner, in the first three states that are delivered."""
+        moved = threading.Event()
+        self.first.watches += [
+            [{"unowned": [2]}, lambda _: moved.wait(WAIT), fail("UNAVAILABLE")],
+            [UNKNOWN_KEY],
+            [{"unowned": unowned} for unowned in after_the_move],
+        ]
+        watch = self.connect(direct=True).watch_owners("t")
+        states = [next(watch).unowned]
+        moved.set()
+        return [*states, next(watch).unowned, next(watch).unowned]
+
+    @mock.patch("quorum_client._owners._HOLD_SECONDS", 10 * WAIT)
+    def test_a_watch_hides_that_a_new_coordinator_does_not_know_the_owners_yet(self) -> None:
+        self.assertEqual(self.watch([0, 1, 2], [1, 2], [2], [0]), [(2,), (2,), (0,)])
+
+    @mock.patch("quorum_client._owners._HOLD_SECONDS", 0.05)
+    def test_a_watch_shows_an_owner_that_does_not_return(self) -> None:
+        self.first.watches += [[{}, fail("UNAVAILABLE")], [{"unowned": [0]}]]
+        watch = self.connect(direct=True).watch_owners("t")
+        self.assertEqual([next(watch).unowned, next(watch).unowned], [(), (0,)])
+
+
+if __name__ == "__main__":
+    case_report.main()
