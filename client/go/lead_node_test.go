@@ -1,6 +1,6 @@
 package quorum_test
 
-// Tests with a real node. tests/integration/lead_scenarios.py has those with faults.
+// Tests with a real node. tests/faults has those with faults.
 
 import (
 	"context"

@@ -56,11 +56,9 @@ async def count(shard: aio.Shard) -> None:
 
 
 async def show_changes(shard: aio.Shard) -> None:
-    shown = None
-    while True:
-        if (job := shard.table.get("job")) not in (None, shown):
-            say("seen", shard.partition, (shown := job).decode())
-        await shard.changed()
+    async for keys in shard.changes():
+        if b"job" in keys:
+            say("seen", shard.partition, shard.table["job"].decode())
 
 
 async def work(shard: aio.Shard) -> None:
@@ -79,18 +77,9 @@ async def work(shard: aio.Shard) -> None:
         say("end", shard.partition, shard.token)
 
 
-def panic_at_key(partition: int, key: bytes, value: bytes | None) -> None:
-    if key == b"panic":
-        raise RuntimeError("a bug")
-
-
 async def member(client: aio.Client) -> None:
-    options = {
-        "restart": {"restart_on_error": True},
-        "leave-stuck": {"leave_when_stuck": True},
-        "panic": {"on_change": panic_at_key},
-    }
-    chosen = {key: value for word in OPTIONS for key, value in options.get(word, {}).items()}
+    options = {"restart": "restart_on_error", "leave-stuck": "leave_on_hang"}
+    chosen = {options[word]: True for word in OPTIONS if word in options}
     await client.lead(TOPIC, work, member=NAME, address=f"at-{NAME}", **chosen)
 
 

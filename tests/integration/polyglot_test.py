@@ -1,6 +1,7 @@
 """Tests the example programs in five languages with a cluster whose leaders are killed, and
 whose voters change. The commands of client/examples/README.md build the programs. Also tests them
-with TLS, and the Go module, the generated stubs, grpcurl and `buf curl`.
+with TLS, and the Go module, the generated stubs, grpcurl and `buf curl`. Runs the fault suite of
+the client libraries.
 
 usage: polyglot_test.py QUORUMD GRPCURL BUF QUORUMCTL
 """
@@ -23,12 +24,16 @@ import api_examples
 import case_report
 import generated_stubs
 import go_client_cases
-import lead_scenarios
 import python_client_cases
 import scripted_log
 from controller_scenario import ControllerScenario
 from local_cluster import WAIT_SECONDS, LocalCluster
 from secure_cluster import SecureCluster
+
+sys.path.append(os.path.join(generated_stubs.ROOT, "tests", "faults"))
+
+import example_members  # noqa: E402
+import suite  # noqa: E402
 
 QUORUMD, GRPCURL, BUF, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:5])
 ROOT = generated_stubs.ROOT
@@ -175,26 +180,38 @@ class ControllerTest(unittest.TestCase):
                 scripted_log.check_exhausted(self, commands(language)[1])
 
 
-class LeadTest(lead_scenarios.Cases):
-    cluster = CLUSTER
+class FaultTest(unittest.TestCase):
+    """The suite of tests/faults. Its runs go side by side, and each test waits for one."""
+
+    RUNS = dict(suite.runs())
 
     @classmethod
     def setUpClass(cls):
-        tests, go = os.path.join(ROOT, "tests", "integration"), os.path.join(SCRATCH.name, "member")
-        run(shlex.join(["go", "build", "-o", go, f"{tests}/lead_member.go"]), f"{ROOT}/client/go")
-        python = run(".ci/dev/install_python_client_tools.sh").splitlines()[-1]
-        BUILDS["C++"].result()
-        cls.programs = {
-            "cpp": [os.path.join(ROOT, "client/examples/cpp/build/member")],
-            "go": [go],
-            "python": ["env", f"PYTHONPATH={ROOT}/client/python", python, "-B",
-                       f"{tests}/lead_member.py"],
-        }
+        # The builds would take the CPU from the runs.
+        concurrent.futures.wait(BUILDS.values())
+        # QUORUMD is BIN/service/server/quorumd.
+        cls.suite = cls.enterClassContext(suite.Suite(pathlib.Path(QUORUMD).parents[2]))
+        cls.outcomes = cls.suite.begin(cls.RUNS)
 
     def test_members_with_plain_stubs(self):
         BUILDS["Java"].result()
         BUILDS["Node.js"].result()
-        self.check_plain_stubs()
+        self.suite.play(example_members.with_plain_stubs, [])
+
+    def test_member_of_the_cpp_examples(self):
+        BUILDS["C++"].result()
+        self.suite.play(example_members.in_cpp, [])
+
+
+def add_fault_test(name):
+    def test(self):
+        self.outcomes[name].result()
+
+    setattr(FaultTest, f"test_{name}", test)
+
+
+for run_name in FaultTest.RUNS:
+    add_fault_test(run_name)
 
 
 class SecuredTest(unittest.TestCase):

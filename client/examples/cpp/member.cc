@@ -1,5 +1,5 @@
-// A member of a group that counts in each partition that it owns. The shared scenarios of Lead
-// drive it; tests/integration/lead_group.py describes its input and output.
+// A member of a group that counts in each partition that it owns. Any input starts the counting,
+// and the end of the input makes it leave.
 //
 //   member 127.0.0.1:7101,127.0.0.1:7102 orders pod-a
 

@@ -1,0 +1,76 @@
+"""Builds the drivers, each also with a bug in a copy of its library. The suite must find it."""
+
+import dataclasses
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+
+from generated_stubs import ROOT
+
+HERE = pathlib.Path(__file__).resolve().parent
+CLIENT = pathlib.Path(ROOT, "client")
+
+
+@dataclasses.dataclass(frozen=True)
+class Bug:
+    # The case that must fail, and the text of its failure.
+    case: str
+    failure: str
+    # A file below client, and the text that is replaced in its copy.
+    file: str = ""
+    old: str = ""
+    new: str = ""
+
+    def write(self, path: pathlib.Path) -> None:
+        text = (CLIENT / self.file).read_text()
+        assert text.count(self.old) == 1, f"adapt the planted bug to client/{self.file}"
+        path.write_text(text.replace(self.old, self.new))
+
+
+BUGS = {
+    # In these two, the shard stays open after a put that has returned without an outcome.
+    "python": Bug("deadline", "wrong log", "python/quorum_client/_shard.py",
+                  "            else:\n                self.lose()\n", ""),
+    "go": Bug("deadline", "wrong log", "go/shard.go", "if s.writer.ended == nil {", "if false {"),
+    # BUILD.bazel plants this one: a put returns before the table shows its record.
+    "cpp": Bug("last_word", "wrong log"),
+}
+
+
+def _python(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[str]:
+    package = CLIENT / "python"
+    if bug is not None:
+        package = shutil.copytree(package, folder / "python")
+        bug.write(folder / bug.file)
+    install = os.path.join(ROOT, ".ci/dev/install_python_client_tools.sh")
+    python = subprocess.check_output([install], text=True).splitlines()[-1]
+    # The compiled modules go there, and not into the checkout.
+    cache = f"PYTHONPYCACHEPREFIX={folder / 'pycache'}"
+    return ["env", "-u", "PYTHONDONTWRITEBYTECODE", f"PYTHONPATH={package}", cache, python,
+            str(HERE / "driver.py")]
+
+
+def _go(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[str]:
+    words = ["go", "build", "-buildvcs=false", "-o", folder / "driver"]
+    if bug is not None:
+        bug.write(folder / "planted.go")
+        overlay = {"Replace": {str(CLIENT / bug.file): str(folder / "planted.go")}}
+        (folder / "overlay.json").write_text(json.dumps(overlay))
+        words.append(f"-overlay={folder / 'overlay.json'}")
+    subprocess.run([*words, HERE / "driver.go"], cwd=CLIENT / "go", check=True)
+    return [str(folder / "driver")]
+
+
+def _cpp(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[str]:
+    path = programs / "tests/faults" / ("driver" if bug is None else "planted_driver")
+    assert path.exists(), f"{path} is missing; build //tests/faults:{path.name}"
+    return [str(path)]
+
+
+def build(language: str, planted: bool, programs: pathlib.Path, folder: pathlib.Path) -> list[str]:
+    """Returns the command of a driver. `programs` has the folders of bazel-bin."""
+    folder.mkdir()
+    builder = {"cpp": _cpp, "go": _go, "python": _python}[language]
+    return builder(programs, folder, BUGS[language] if planted else None)

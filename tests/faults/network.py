@@ -1,0 +1,229 @@
+"""Nodes and the network between them and the drivers, with their faults. All of it is on loopback.
+"""
+
+import contextlib
+import os
+import pathlib
+import signal
+import socket
+import subprocess
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable
+
+from drivers import SECONDS
+from local_cluster import CLUSTER_ID, LocalCluster, free_port, wait_until
+
+_SETTINGS_BYTES_MAX = 100
+
+
+class Cluster(LocalCluster):
+    """The timeouts are three times the defaults. On a starved machine, shorter ones let each
+    election end the one before it."""
+
+    wait_seconds = SECONDS
+
+    def __init__(self, quorumd, quorumctl, folder, nodes=3, cluster_id=CLUSTER_ID):
+        self.quorumctl, self.cluster_id = quorumctl, cluster_id
+        # The nodes that are frozen or cut off.
+        self.silent = set()
+        super().__init__(quorumd, folder, nodes)
+
+    def _words(self, verb, node):
+        return [*super()._words(verb, node), f"--cluster-id={self.cluster_id}"]
+
+    def serve_flags(self, node):
+        return [*super().serve_flags(node), "--election-timeout-ms=3000", "--fetch-timeout-ms=6000",
+                "--request-timeout-ms=6000", "--fetch-max-wait-ms=500"]
+
+    def bootstrap(self, *nodes: int) -> str:
+        """The list for a driver: of these nodes, or of all."""
+        return ",".join(map(self.peer_address, nodes or self.addresses))
+
+    def healthy(self) -> list[int]:
+        return [node for node in list(self.processes) if node not in self.silent]
+
+    def freeze(self, node: int) -> None:
+        """As when a machine loses its power, the connections of the node stay open."""
+        self.silent.add(node)
+        self.processes[node].send_signal(signal.SIGSTOP)
+
+    def thaw(self, node: int) -> None:
+        self.processes[node].send_signal(signal.SIGCONT)
+        self.silent.discard(node)
+
+    def ctl(self, line: str, *nodes: int) -> None:
+        """Repeats a command of quorumctl until it succeeds."""
+        addresses = ",".join(self.addresses[node] for node in nodes or self.healthy())
+        words = [self.quorumctl, *line.split(), "--direct", f"--bootstrap={addresses}"]
+        deadline = time.monotonic() + SECONDS
+        while (done := subprocess.run(words, capture_output=True, text=True)).returncode != 0:
+            assert time.monotonic() < deadline, f"quorumctl {line}: {done.stdout}{done.stderr}"
+            time.sleep(0.2)
+
+
+def _owners_of_connections(pids: list[int]) -> dict[tuple[int, int], int]:
+    """The process of each pair of local and remote port. /proc needs no privileges."""
+    owners = {}
+    for pid in pids:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            for entry in os.listdir(f"/proc/{pid}/fd"):
+                with contextlib.suppress(FileNotFoundError):
+                    owners[os.readlink(f"/proc/{pid}/fd/{entry}")] = pid
+    found = {}
+    for table in ("tcp", "tcp6"):
+        with contextlib.suppress(FileNotFoundError), open(f"/proc/net/{table}") as lines:
+            for row in map(str.split, lines.readlines()[1:]):
+                if pid := owners.get(f"socket:[{row[9]}]"):
+                    found[int(row[1][-4:], 16), int(row[2][-4:], 16)] = pid
+    return found
+
+
+class _Cut:
+    def __init__(self, processes: dict[int, subprocess.Popen], driver: int | None = None) -> None:
+        self.nodes: set[int] = set()
+        self.healed = threading.Event()
+        self._driver = driver
+        self._peers = {process.pid: node for node, process in processes.items()}
+        # The search is slow, so all connections share it.
+        self._searching = threading.Lock()
+        self._callers: dict[tuple[int, int], int] = {}
+        self._searched_at = 0.0
+
+    def has(self, node: int, ports: tuple[int, int], accepted_at: float) -> bool:
+        """Whether the cut stops a connection to this node."""
+        if self._searched_at < accepted_at:
+            with self._searching:
+                if self._searched_at < accepted_at:
+                    now, pids = time.monotonic(), [*self._peers, *filter(None, [self._driver])]
+                    self._callers, self._searched_at = _owners_of_connections(pids), now
+        if (pid := self._callers.get(ports)) is None:
+            return False
+        ends = {node, self._peers.get(pid, node)}
+        return pid == self._driver or (len(ends) == 2 and bool(ends & self.nodes))
+
+
+class RelayedCluster(Cluster):
+    """Each node advertises the address of a TCP relay. The relays can cut connections, count their
+    bytes, and divert them. The calls of the suite itself go past the relays."""
+
+    def __init__(self, quorumd, quorumctl, folder, nodes=3, cluster_id=CLUSTER_ID):
+        self._listeners = {
+            node: socket.create_server(("127.0.0.1", 0)) for node in range(1, nodes + 1)
+        }
+        # By node: the address that its relay leads to in its place.
+        self.diverted: dict[int, str] = {}
+        # The bytes that the relay of each node has carried to it.
+        self.received: Counter[int] = Counter()
+        self._cut: _Cut | None = None
+        super().__init__(quorumd, quorumctl, folder, nodes, cluster_id)
+        for node in self._listeners:
+            _start(self._accept, node)
+
+    def __exit__(self, *unused):
+        super().__exit__()
+        self.heal()
+        for listener in self._listeners.values():
+            listener.shutdown(socket.SHUT_RDWR)
+            listener.close()
+
+    def peer_address(self, node):
+        return f"127.0.0.1:{self._listeners[node].getsockname()[1]}"
+
+    def serve_flags(self, node):
+        return [*super().serve_flags(node), f"--advertised-address={self.peer_address(node)}"]
+
+    def cut_node(self, node: int) -> None:
+        """No byte passes between this node and the other nodes. Drivers still reach it."""
+        self.silent.add(node)
+        self._cut = self._cut or _Cut(self.processes)
+        self._cut.nodes.add(node)
+
+    def cut_driver(self, pid: int) -> None:
+        """No byte passes between this process and any relay. Call it before `cut_node`."""
+        self._cut = _Cut(self.processes, driver=pid)
+
+    def heal(self) -> None:
+        """The bytes that have waited arrive now, as TCP would deliver them."""
+        if (cut := self._cut) is not None:
+            self._cut = None
+            self.silent -= cut.nodes
+            cut.healed.set()
+
+    def _accept(self, node: int) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                _start(self._serve, self._listeners[node].accept()[0], node)
+
+    def _serve(self, near: socket.socket, node: int) -> None:
+        with contextlib.suppress(OSError), near:
+            ports, accepted_at = (near.getpeername()[1], near.getsockname()[1]), time.monotonic()
+
+            def passes(size: int) -> None:
+                if (cut := self._cut) is not None and cut.has(node, ports, accepted_at):
+                    cut.healed.wait()
+                self.received[node] += size
+
+            target = self.diverted.get(node, self.addresses[node])
+            with socket.create_connection(("127.0.0.1", int(target.split(":")[1]))) as far:
+                back = _start(_carry, far, near, lambda size: passes(0))
+                _carry(near, far, passes)
+                back.join()
+
+
+def _carry(source: socket.socket, sink: socket.socket, passes: Callable[[int], None]) -> None:
+    with contextlib.suppress(OSError):
+        sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        # The settings of HTTP/2 always pass. A node gives up a connection if they are late, and
+        # the search for its caller takes time.
+        sink.sendall(source.recv(_SETTINGS_BYTES_MAX))
+        while data := source.recv(1 << 18):
+            passes(len(data))
+            sink.sendall(data)
+    passes(0)
+    with contextlib.suppress(OSError):
+        sink.shutdown(socket.SHUT_RDWR)
+
+
+def _start(work, *arguments) -> threading.Thread:
+    thread = threading.Thread(target=work, args=arguments, daemon=True)
+    thread.start()
+    return thread
+
+
+class Haproxy:
+    """An HTTP/2 proxy in front of all nodes, as a service mesh or a load balancer puts it there."""
+
+    def __init__(self, cluster: Cluster, idle_seconds: int = 600, rule: str = "") -> None:
+        self._port = free_port()
+        self.address = f"127.0.0.1:{self._port}"
+        self._config = pathlib.Path(cluster.folder, f"haproxy{self._port}.cfg")
+        self._config.write_text("\n".join([
+            "global", " nbthread 1", " maxconn 200",
+            "listen quorum", " mode http", f" bind {self.address} proto h2", " timeout connect 5s",
+            f" timeout client {idle_seconds}s", f" timeout server {idle_seconds}s", f" {rule}",
+            *(f" server n{node} {at} proto h2" for node, at in cluster.addresses.items()), "",
+        ]))
+        self._start()
+
+    def _start(self) -> None:
+        # Debian puts the program into a folder that only root has in its PATH.
+        path = os.environ["PATH"] + ":/usr/sbin"
+        self._process = subprocess.Popen(["haproxy", "-q", "-db", "-f", self._config],
+                                         env=os.environ | {"PATH": path})
+
+        def listens() -> bool:
+            assert self._process.poll() is None, "HAProxy has ended"
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", self._port)) == 0
+
+        wait_until("HAProxy listens", listens, SECONDS)
+
+    def restart(self) -> None:
+        self.close()
+        self._start()
+
+    def close(self) -> None:
+        self._process.kill()
+        self._process.wait()
