@@ -30,7 +30,7 @@ google::rpc::Status StatusOf(int code, const Info& info) {
   detail.set_domain(info.domain);
   detail.set_reason(info.reason);
   if (!info.outcome.empty()) (*detail.mutable_metadata())["outcome"] = info.outcome;
-  status.add_details()->PackFrom(detail);
+  EXPECT_TRUE(status.add_details()->PackFrom(detail));
   return status;
 }
 
@@ -98,16 +98,16 @@ TEST(ErrorTest, Details_AreAllRead) {
   (*info.mutable_metadata())["leader_id"] = "2";
   (*info.mutable_metadata())["leader_epoch"] = "9";
   (*info.mutable_metadata())["leader_endpoint"] = "127.0.0.1:7102";
-  status.mutable_details(0)->PackFrom(info);
+  EXPECT_TRUE(status.mutable_details(0)->PackFrom(info));
   google::rpc::RetryInfo retry;
   retry.mutable_retry_delay()->set_seconds(1);
   retry.mutable_retry_delay()->set_nanos(5);
-  status.add_details()->PackFrom(retry);
+  EXPECT_TRUE(status.add_details()->PackFrom(retry));
   google::rpc::BadRequest bad;
   auto* violation = bad.add_field_violations();
   violation->set_field("partition");
   violation->set_description("is missing");
-  status.add_details()->PackFrom(bad);
+  EXPECT_TRUE(status.add_details()->PackFrom(bad));
 
   // As in the trailer of a real answer.
   const Error error =
@@ -128,10 +128,10 @@ TEST(ErrorTest, HostileNumbers_AreIgnoredOrBounded) {
   info.set_domain(kErrorDomain);
   (*info.mutable_metadata())["leader_id"] = "-1";
   (*info.mutable_metadata())["leader_epoch"] = "99999999999999999999";
-  status.add_details()->PackFrom(info);
+  EXPECT_TRUE(status.add_details()->PackFrom(info));
   google::rpc::RetryInfo retry;
   retry.mutable_retry_delay()->set_seconds(INT64_MAX);
-  status.add_details()->PackFrom(retry);
+  EXPECT_TRUE(status.add_details()->PackFrom(retry));
   const Error error = ErrorFromStatus(status);
   EXPECT_EQ(error.code, google::rpc::UNKNOWN);
   EXPECT_FALSE(error.leader().node.has_value());

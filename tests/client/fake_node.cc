@@ -189,13 +189,13 @@ google::rpc::Status ToRpcStatus(const FakeError& error) {
   info.set_reason(error.reason);
   info.set_domain(error.domain);
   for (const auto& [key, value] : error.metadata) (*info.mutable_metadata())[key] = value;
-  status.add_details()->PackFrom(info);
+  CHECK(status.add_details()->PackFrom(info));
   if (error.retry_delay_ms > 0) {
     google::rpc::RetryInfo retry;
     retry.mutable_retry_delay()->set_seconds(error.retry_delay_ms / 1000);
     retry.mutable_retry_delay()->set_nanos(
         static_cast<int32_t>(error.retry_delay_ms % 1000 * 1'000'000));
-    status.add_details()->PackFrom(retry);
+    CHECK(status.add_details()->PackFrom(retry));
   }
   return status;
 }

@@ -25,7 +25,7 @@ class TextRecordsTest : public testing::Test {
   TextRecordsTest() {
     node_.shards.on_call = [this](shard::ShardCall call) {
       auto append = std::get<shard::AppendCall>(std::move(call));
-      appended_.ParseFromString(append.draft.records);
+      EXPECT_TRUE(appended_.ParseFromString(append.draft.records));
       ++appends_;
       append.done(Committed(7, 1));
     };
