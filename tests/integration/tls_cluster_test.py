@@ -231,7 +231,7 @@ class RotationTest(ClusterTest):
             self.assertEqual(jwt_outcome(stale=1), "UNAUTHENTICATED")
             cluster.issuer.publish("first")
             self.assertEqual(jwt_outcome(stale=0), "OK")
-            cluster.issuer.publish("first", "first")
+            keys.write_text("{")
             self.assertEqual(jwt_outcome(stale=1), "OK")
 
     def test_new_files_bring_all_records_back(self) -> None:
