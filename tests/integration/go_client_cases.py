@@ -143,8 +143,9 @@ class Cases(unittest.TestCase):
         programs = f"{self.quorumd} {self.quorumctl}"
         run(f"{sys.executable} -B tests/integration/tutorial_test.py {programs}", ROOT)
 
-    def test_member_of_the_benchmark_compiles(self) -> None:
-        run("go vet ../../tests/bench/lead_member.go", SOURCE)
+    def test_programs_of_the_benchmark_compile(self) -> None:
+        for name in ("lead_member", "client_load"):
+            run(f"go vet ../../tests/bench/{name}.go", SOURCE)
 
     def test_each_record_arrives_once_while_leaders_are_killed(self) -> None:
         cluster = self.enterContext(PatientCluster(self.quorumd, str(self.folder)))

@@ -312,6 +312,10 @@ class Nats(Peer):
         """)
         return [self.tools / "server", "--config", config]
 
+    def settings(self, load: Load) -> str:
+        # Each partition is a stream.
+        return str(load.partitions)
+
 
 class Kafka(Peer):
     # Kafka runs beside the other systems, so its ports are not theirs.

@@ -1,7 +1,6 @@
 """The run `lead`: how quickly shards move, and that they move only when they must."""
 
 import collections
-import os
 import random
 import subprocess
 import time
@@ -17,6 +16,13 @@ MEMBER = "tests/bench/lead_member.go"
 ETCD_TTLS = (2, 10)
 TIMEOUT_SECONDS = 10
 WAIT_SECONDS = 180
+
+
+def build_go(source: str, program: Path) -> None:
+    """Builds a program of one file with the library of this tree."""
+    words = ["go", "build", "-C", "client/go", "-o", program, Path.cwd() / source]
+    if subprocess.run([str(word) for word in words], check=False).returncode:
+        raise Failure(f"{source} could not be built (above)")
 
 
 class Group:
@@ -109,9 +115,7 @@ class Bench:
         self.program = session.place.folder / "lead_member"
 
     def build(self) -> None:
-        words = ["go", "build", "-C", "client/go", "-o", self.program, Path.cwd() / MEMBER]
-        if subprocess.run([str(word) for word in words], check=False).returncode:
-            raise Failure("the member in Go could not be built (above)")
+        build_go(MEMBER, self.program)
 
     def note(self, kind: str, system: str = "quorum", **figures: float) -> None:
         summary = ", ".join(f"{name} {value:,.4g}" for name, value in figures.items())

@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 import chart
+import clients
 import instructions
 import lead
 import options as flags
@@ -34,10 +35,11 @@ RUNS = {
     "syncs": runs.syncs, "idle": scenarios.idle, "busy": scenarios.busy,
     "compact": scenarios.compact, "space": scenarios.space, "install": scenarios.install,
     "catalog": scenarios.catalog, "voters": scenarios.voters, "secure": secure.secure,
-    "lead": lead.lead,
+    "lead": lead.lead, "clients": clients.clients,
 }
 # The runs that measure peers, with these peers.
-PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",)}
+PEERS_OF = {"load": PEERS, "open": PEERS, "syncs": PEERS, "kills": ("etcd",), "lead": ("etcd",),
+            "clients": ("etcd", "nats")}
 
 
 def _output(*command: object) -> str:
@@ -62,11 +64,12 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
         options.bin = Path("bazel-bin")
         _output(".ci/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
                 "//tests/integration:libstuck_sync.so", "//client/quorumctl")
-    # The run `lead` has a client of its own.
-    generator = options.generator or (Path(GENERATOR) if options.runs == ["lead"] else
+    # These runs have clients of their own.
+    unused = set(options.runs) <= {"lead", "clients"}
+    generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
-    if "secure" in options.runs:
+    if {"secure", "clients"} & set(options.runs):
         options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
     if options.against:

@@ -13,7 +13,7 @@ from processes import Run
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = ("load", "open", "spread", "tails", "catchup", "kills", "many")
 OTHER_RUNS = ("syncs", "secure", "instructions", "idle", "busy", "compact", "space", "install",
-              "catalog", "voters", "lead")
+              "catalog", "voters", "lead", "clients")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # The value of each flag without and with --quick.
 DEFAULTS = {"rounds": (3, 1), "seconds": (1.2, 1), "kafka_warmup": (40, 5), "kills": (0, 3),

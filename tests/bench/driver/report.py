@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 import aims
+import report_clients
 import report_lead
 import report_scenarios
 from processes import Run
@@ -181,6 +182,7 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("kills", "Failover", "kills", _kills),
     ("many", "Many idle partitions", "many", _many),
     ("lead", "Lead", "lead", report_lead.lines),
+    ("clients", "The Go and Python libraries", "clients", report_clients.lines),
     ("secure", "The price of security", "secure", _secure),
     ("instructions", "Instructions of an append", "instructions", _instructions),
     ("syncs", "Syncs before the answer", "syncs", _syncs),
@@ -197,7 +199,7 @@ def _origin(runs: Sequence[Run]) -> Iterator[str]:
                              if system in systems and system in facts["versions"])
         yield f"`{facts['command']}` on {facts['date']}: {versions}; {facts['machine']}."
         rows = {run["row"].split()[0] for run in runs}
-        if facts["missing"] and rows & {"load", "open", "syncs", "lead"}:
+        if facts["missing"] and rows & {"load", "open", "syncs", "lead", "clients"}:
             missing = ", ".join(NAMES[system] for system in facts["missing"])
             yield f"Not installed, and left out: {missing}."
     loads = [run for run in runs if "load" in run]

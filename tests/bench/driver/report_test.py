@@ -39,6 +39,27 @@ def rows_of(runs, name):
     return [[cell.strip() for cell in row] for row in rows[2:]]
 
 
+class ClientsTest(unittest.TestCase):
+    def rows(self, *runs):
+        return rows_of([run | {"row": "clients"} for run in runs], "clients")
+
+    def test_a_ratio_compares_the_same_writers_and_partitions(self):
+        rates = [("quorum", "go-producer", 1, 1400), ("nats", "nats", 1, 1000),
+                 ("quorum", "go-producer", 16, 850), ("nats", "nats", 16, 500),
+                 ("quorum", "python-producer", 16, 9000)]
+        rows = self.rows(*(load(system, rate, "clients_rate", {"client": client, "partitions": n})
+                           for system, client, n, rate in rates))
+        self.assertEqual([row[1:] for row in rows[:2]],
+                         [["1.40", "≥ 1.4", "met"], ["1.70", "≥ 1.8", "MISSED"]])
+        self.assertEqual(rows[-1][:3], ["16 outstanding, 16 partitions", "JetStream", "500"])
+
+    def test_each_frozen_node_has_its_own_aim(self):
+        pauses = [{"run": "clients_pause", "frozen": role, "pause_ms": 2000}
+                  for role in ("follower", "leader")]
+        rows = self.rows(*pauses, {"run": "clients_coordinator", "owners": 8, "lost": 1})
+        self.assertEqual([row[3] for row in rows], ["MISSED", "met", "MISSED"])
+
+
 class LeadTest(unittest.TestCase):
     def verdicts(self, kind, *runs):
         rows = rows_of([{"run": f"lead_{kind}", "row": "lead"} | run for run in runs], "lead")

@@ -9,7 +9,8 @@ from processes import Run
 NAMES = {"quorum": "Quorum", "etcd": "etcd", "nats": "JetStream", "kafka": "Kafka",
          "secure": "Quorum secured"}
 CLIENTS = {"append": "Append", "producer": "Producer", "batch": "AppendBatch",
-           "idempotent": "idempotent Append"}
+           "idempotent": "idempotent Append", "go-producer": "Go Producer",
+           "go-shard": "`Shard.Put`", "python-producer": "Python producer"}
 
 
 def of_kind(runs: Iterable[Run], kind: str, **wanted: object) -> list[Run]:

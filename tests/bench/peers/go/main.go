@@ -4,8 +4,8 @@
 //	client (etcd | nats) HOST:PORT,...
 //
 // In the second form, each line of its input is one load:
-// "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS". It answers with "begin", "end" and a line of
-// JSON, as quorum_bench does.
+// "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS [STREAMS]". It answers with "begin", "end" and a
+// line of JSON, as quorum_bench does. Only NATS has streams.
 package main
 
 import (
@@ -36,8 +36,7 @@ func main() {
 	if words := os.Args[1:]; len(words) == 6 && words[0] == "etcd-election" {
 		campaign(strings.Split(words[1], ","), words[2], words[5], words[3], words[4])
 	}
-	systems := map[string]func([]string) (writer, error){"etcd": connectEtcd, "nats": connectNats}
-	if len(os.Args) != 3 || systems[os.Args[1]] == nil {
+	if len(os.Args) != 3 || os.Args[1] != "etcd" && os.Args[1] != "nats" {
 		log.Fatal("usage: client (etcd | nats) HOST:PORT,...")
 	}
 	for i := range keys {
@@ -47,14 +46,20 @@ func main() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var load loop.Load
 		var warmup, seconds float64
-		_, err := fmt.Sscan(lines.Text(), &load.Outstanding, &load.Records, &load.Rate, &warmup,
-			&seconds)
-		if err != nil {
+		streams := 1
+		count, err := fmt.Sscan(lines.Text(), &load.Outstanding, &load.Records, &load.Rate, &warmup,
+			&seconds, &streams)
+		if count < 5 {
 			log.Fatalf("%q is not a load: %v", lines.Text(), err)
 		}
 		load.Warmup, load.Length = time.Duration(warmup*1e9), time.Duration(seconds*1e9)
 		// Each load looks for the leader again, so that no call has to be forwarded.
-		write := connect(systems[os.Args[1]], strings.Split(os.Args[2], ","))
+		var write writer
+		if addresses := strings.Split(os.Args[2], ","); os.Args[1] == "etcd" {
+			write = connect(connectEtcd, addresses)
+		} else {
+			write = connectStreams(addresses, streams, load.Outstanding)
+		}
 		result := loop.Run(loop.SystemClock{}, load, func() error { return write(load.Records) },
 			func(event string) { fmt.Println(event) })
 		if err := json.NewEncoder(os.Stdout).Encode(result); err != nil {

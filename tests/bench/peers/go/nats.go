@@ -3,18 +3,39 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-const subject = "bench"
-
 // The open connections, by address.
 var natsConnections = map[string]*nats.Conn{}
 
-func connectNats(addresses []string) (writer, error) {
+// connectStreams divides the open calls evenly among the streams.
+func connectStreams(addresses []string, streams, outstanding int) writer {
+	writers := make([]writer, streams)
+	for i := range writers {
+		writers[i] = connect(func(addresses []string) (writer, error) {
+			return connectNats(addresses, fmt.Sprint("bench", i))
+		}, addresses)
+	}
+	if streams == 1 {
+		return writers[0]
+	}
+	idle := make(chan writer, outstanding)
+	for i := range outstanding {
+		idle <- writers[i%streams]
+	}
+	return func(records int) error {
+		write := <-idle
+		defer func() { idle <- write }()
+		return write(records)
+	}
+}
+
+func connectNats(addresses []string, subject string) (writer, error) {
 	config := jetstream.StreamConfig{Name: subject, Storage: jetstream.FileStorage, Replicas: 3}
 	for _, address := range addresses {
 		if natsConnections[address] == nil {
@@ -37,7 +58,7 @@ func connectNats(addresses []string) (writer, error) {
 			return nil, err
 		}
 		if stream.CachedInfo().Cluster.Leader == natsConnections[address].ConnectedServerName() {
-			return natsWriter(js), nil
+			return natsWriter(js, subject), nil
 		}
 	}
 	return nil, errors.New("no server of NATS says that it leads the stream")
@@ -45,7 +66,7 @@ func connectNats(addresses []string) (writer, error) {
 
 // natsWriter publishes all records before it waits for the first. They have no key, because
 // JetStream would keep an index of their subjects.
-func natsWriter(js jetstream.JetStream) writer {
+func natsWriter(js jetstream.JetStream, subject string) writer {
 	return func(records int) error {
 		acks := make([]jetstream.PubAckFuture, records)
 		for i := range acks {
