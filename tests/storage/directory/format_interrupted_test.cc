@@ -8,9 +8,11 @@
 #include <gtest/gtest.h>
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
+#include <sys/user.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <csignal>
 #include <cstdint>
 #include <cstdlib>
@@ -28,10 +30,12 @@ namespace {
 
 namespace fs = std::filesystem;
 
-bool ChangesAFile(const __ptrace_syscall_info& info) {
-  switch (info.entry.nr) {
+// The registers are those of x86-64. At the entry of a call, its result is still ENOSYS.
+bool WillChangeAFile(const user_regs_struct& registers) {
+  if (static_cast<int64_t>(registers.rax) != -ENOSYS) return false;
+  switch (registers.orig_rax) {
     case SYS_openat:
-      return (info.entry.args[2] & O_CREAT) != 0;
+      return (registers.rdx & O_CREAT) != 0;
     case SYS_write:
     case SYS_pwrite64:
     case SYS_fsync:
@@ -76,9 +80,9 @@ std::vector<std::string> CopyAtEachChange(const std::string& directory) {
       return copies;
     }
     CHECK(WIFSTOPPED(status));
-    __ptrace_syscall_info info;
-    CHECK_GT(ptrace(PTRACE_GET_SYSCALL_INFO, child, sizeof(info), &info), 0);
-    if (info.op != PTRACE_SYSCALL_INFO_ENTRY || !ChangesAFile(info)) continue;
+    user_regs_struct registers{};
+    CHECK_EQ(ptrace(PTRACE_GETREGS, child, nullptr, &registers), 0);
+    if (!WillChangeAFile(registers)) continue;
     copies.push_back(FreshPath("killed"));
     if (fs::exists(directory)) fs::copy(directory, copies.back(), fs::copy_options::recursive);
   }
