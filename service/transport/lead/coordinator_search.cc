@@ -189,7 +189,7 @@ class StreamSearch final : public CoordinatorSearch {
     };
     std::make_shared<LeadRelay>(parts_.calls, drivers_->thread(), stream_, on_end)
         ->Start({channel, kIsMember, Serialized(FirstMessage(std::move(forwarded))),
-                 PrincipalOf(options().caller.get())});
+                 PrincipalOf(options().caller.get()), FoundingTextOf(parts_)});
   }
 
   void Answer() override {

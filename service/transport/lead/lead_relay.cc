@@ -6,6 +6,7 @@
 #include "quorum/v1/lead.pb.h"
 #include "service/transport/common/principal_header.h"
 #include "service/transport/common/unary_client.h"
+#include "service/transport/routing/call_options.h"
 #include "service/transport/runtime/messages.h"
 
 namespace quorum::transport {
@@ -43,6 +44,7 @@ void LeadRelay::Start(const Target& target) {
                      if (const std::shared_ptr<LeadRelay> relay = self.lock()) relay->Drop(cause);
                    }});
   NamePrincipal(target.principal, context_.get());
+  context_->AddMetadata(kFoundingHeader, target.founding);
   // Sends the headers together with the first message, so StartCall has no event of its own.
   context_->set_initial_metadata_corked(true);
   const std::string path =

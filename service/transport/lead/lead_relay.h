@@ -41,6 +41,7 @@ class LeadRelay : public std::enable_shared_from_this<LeadRelay> {
     // The `join`, or the request of the watcher.
     grpc::ByteBuffer first;
     absl::string_view principal;
+    std::string founding;
   };
 
   LeadRelay(OutstandingCalls& calls, std::shared_ptr<LeadThread> thread,

@@ -81,6 +81,7 @@ class TailRelay::Call {
   void Start(const std::shared_ptr<Call>& self, const std::shared_ptr<grpc::Channel>& channel) {
     self_ = self;
     NamePrincipal(PrincipalOf(relay_->options().caller.get()), &context_);
+    context_.AddMetadata(kFoundingHeader, FoundingTextOf(relay_->parts_));
     // Sends the headers together with the request, so StartCall has no event of its own.
     context_.set_initial_metadata_corked(true);
     stream_ = grpc::GenericStub(channel).PrepareCall(&context_, "/quorum.v1.LogService/Tail",

@@ -6,9 +6,11 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <type_traits>
 #include <utility>
 
@@ -49,6 +51,16 @@ inline MonoTime LongestWait(const ClientParts& parts, const CallOptions& options
   return std::min(options.caller_deadline, parts.clock.Now() + parts.limits.wait_max);
 }
 
+// A forwarded call names the founding of its sender (founding.h) in this header, because the
+// address of a dead node may lead to another cluster with the same id.
+inline constexpr char kFoundingHeader[] = "quorum-founding";
+
+// The value of that header. Empty while this node does not know its founding.
+inline std::string FoundingTextOf(const ClientParts& parts) {
+  const uint64_t id = parts.self.founding == nullptr ? 0 : parts.self.founding->id();
+  return id == 0 ? "" : absl::StrCat(id);
+}
+
 // Whether the type of request has a field `timeout`.
 template <typename Request, typename = void>
 struct HasTimeout : std::false_type {};
@@ -69,6 +81,10 @@ template <typename Request>
 std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& context,
                                      const Request& request, CallOptions* options) {
   if (std::optional<CallError> error = RefuseCall(parts, request.cluster_id())) return error;
+  if (const auto theirs = context.Header(kFoundingHeader); theirs.has_value() && !theirs->empty()) {
+    const std::string own = FoundingTextOf(parts);
+    if (!own.empty() && own != *theirs) return OtherCluster(parts.self.cluster_id);
+  }
   const MonoTime now = parts.clock.Now();
   const Duration left = TimeLeft(context);
   options->caller_deadline = left == Duration::max() ? kNever : now + left;

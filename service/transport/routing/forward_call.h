@@ -25,6 +25,7 @@ void ForwardCall(
     const std::shared_ptr<grpc::ClientContext>& context = std::make_shared<grpc::ClientContext>()) {
   request.set_forwarded_by(parts.self.self.id.value());
   request.set_cluster_id(parts.self.cluster_id);
+  context->AddMetadata(kFoundingHeader, FoundingTextOf(parts));
   const Duration left = std::max<Duration>(deadline - parts.clock.Now(), Duration(1));
   if constexpr (HasTimeout<Request>::value) EncodeDuration(left, request.mutable_timeout());
   StartUnary<Response>(parts.calls, channel, request, left + kHopSlack, std::move(done), context,

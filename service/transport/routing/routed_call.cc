@@ -126,7 +126,9 @@ void RoutedCall::NoteAnswered(NodeId leader, Epoch epoch) {
 }
 
 bool RoutedCall::LeaveWrongPort(const google::rpc::Status& status) {
-  if (way_ == nullptr || !HasReason(status, v1::ERROR_REASON_WRONG_PORT)) return false;
+  const bool misled = HasReason(status, v1::ERROR_REASON_WRONG_PORT) ||
+                      HasReason(status, v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID);
+  if (way_ == nullptr || !misled) return false;
   parts_.channels.addresses().Failed(target_, way_->address, answers_before_);
   return true;
 }

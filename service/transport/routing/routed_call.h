@@ -98,8 +98,9 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // Returns the result of a forwarded attempt that failed with `status`, and remembers the leader
   // that the status names. `proven` is true if the status proves that the attempt was not executed.
   AttemptResult ResultOf(const google::rpc::Status& status, bool proven);
-  // Returns true if a forwarded attempt has reached the client port of the other node, which has
-  // not read it. Later attempts use the next address. ResultOf calls this too.
+  // Returns true if a forwarded attempt has reached the client port of the other node, or a node
+  // of another cluster, which has not read it. Later attempts use the next address. ResultOf calls
+  // this too.
   bool LeaveWrongPort(const google::rpc::Status& status);
   // ResultOf for a call that is safe to repeat. THROTTLED is not final then: a node that has too
   // much to do now may have time later.

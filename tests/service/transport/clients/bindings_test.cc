@@ -203,6 +203,21 @@ TEST_F(SilentLeaderTest, ACallGoesToASilentNodeThatAnotherReplicaStillFollows) {
   EXPECT_TRUE(one_.channels.SilentNodes().empty());
 }
 
+TEST_F(SilentLeaderTest, ACallIsNotExecutedByAnotherClusterWithTheSameId) {
+  ASSERT_EQ(Ask(), plain_);
+  Founding own;
+  Founding other;
+  own.Learn(VoterSet({{KeyOf(1), "h:1"}}));
+  other.Learn(VoterSet({{KeyOf(2), "h:1"}}));
+  one_.parts.self.founding = &own;
+  two_.parts.self.founding = &other;
+  ElectOne();
+  EXPECT_EQ(Ask(), granted_);
+  EXPECT_EQ(asked_two_.load(), 1);
+  one_.Stop();
+  two_.Stop();
+}
+
 TEST_F(SilentLeaderTest, AnyAnswerEndsTheSilence) {
   TimeOutAFetch();
   one_.addresses.Answered(KeyOf(2), two_.Address());
