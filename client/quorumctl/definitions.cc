@@ -1,5 +1,6 @@
 #include "client/quorumctl/definitions.h"
 
+#include <algorithm>
 #include <limits>
 #include <memory>
 #include <optional>
@@ -22,6 +23,17 @@
 namespace quorum::client::quorumctl {
 namespace {
 
+// Newer versions of CLI11 list the global options among those of each verb.
+template <typename App>
+auto OwnOptionsOf(App& app) {
+  auto options = app.get_options();
+  if (app.get_parent() == nullptr) return options;
+  for (const CLI::Option* global : app.get_parent()->get_options()) {
+    options.erase(std::remove(options.begin(), options.end(), global), options.end());
+  }
+  return options;
+}
+
 // A verb's description also holds examples. Lists of verbs show only its first line.
 class Formatter : public CLI::Formatter {
  public:
@@ -38,7 +50,7 @@ class Formatter : public CLI::Formatter {
                         CLI::AppFormatMode mode) const override {
     const std::string usage(absl::StripAsciiWhitespace(make_usage(app, std::move(name))));
     const std::string lists =
-        absl::StrCat(make_positionals(app), make_groups(app, mode), make_subcommands(app, mode));
+        absl::StrCat(make_positionals(app), OptionLists(*app), make_subcommands(app, mode));
     const std::string footer = app->get_footer();
     return absl::StrCat(app->get_description(), "\nUsage: ", absl::StripPrefix(usage, "Usage: "),
                         "\n",
@@ -63,6 +75,19 @@ class Formatter : public CLI::Formatter {
     return absl::StrCat("  ", sub->get_name(), std::string(14 - sub->get_name().size(), ' '),
                         text.substr(0, text.find('\n')), "\n");
   }
+
+ private:
+  std::string OptionLists(const CLI::App& app) const {
+    std::string lists;
+    for (const std::string& group : app.get_groups()) {
+      std::vector<const CLI::Option*> listed;
+      for (const CLI::Option* option : OwnOptionsOf(app)) {
+        if (option->get_group() == group && option->nonpositional()) listed.push_back(option);
+      }
+      if (!group.empty() && !listed.empty()) lists += make_group(group, false, listed);
+    }
+    return lists;
+  }
 };
 
 std::string FirstLine(const std::string& text) { return text.substr(0, text.find('\n')); }
@@ -80,7 +105,7 @@ VerbHelp TreeOf(const CLI::App& app) {
   verb.name = app.get_name();
   verb.help = FirstLine(app.get_description());
   for (const CLI::App* child : app.get_subcommands({})) verb.verbs.push_back(TreeOf(*child));
-  for (const CLI::Option* option : app.get_options()) {
+  for (const CLI::Option* option : OwnOptionsOf(app)) {
     if (option->get_positional()) {
       const std::vector<std::string>& names = option->get_lnames();
       verb.argument_options.push_back(names.empty() ? "" : absl::StrCat("--", names.front()));
@@ -108,7 +133,7 @@ VerbHelp TreeOf(const CLI::App& app) {
 // Before its checks, each option removes the mark of its value, and the case of a keyword.
 void PrepareValues(CLI::App* app) {
   for (CLI::App* child : app->get_subcommands({})) PrepareValues(child);
-  for (CLI::Option* option : app->get_options()) {
+  for (CLI::Option* option : OwnOptionsOf(*app)) {
     if (option->get_expected_max() == 0) continue;
     const bool keyword = !ChoicesOf(*option).empty();
     const auto prepare = [keyword](std::string& value) {
