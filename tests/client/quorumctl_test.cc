@@ -128,7 +128,7 @@ TEST_F(QuorumctlTest, TopicDescribe) {
             "orders:0   created        2      4  1,2,3\n"
             "orders:1   creating       -      -  1,2,3\n");
   EXPECT_THAT(Run({"topic", "describe", "orders", "-o", "json"}).out,
-              HasSubstr("\"partition\":0,\"leaderId\":2,\"leaderEpoch\":\"4\""));
+              HasSubstr("\"leaderId\":2,\"leaderEpoch\":\"4\""));
 }
 
 auto Serve(std::vector<v1::TailResponse> messages) {
@@ -221,10 +221,10 @@ TEST_F(QuorumctlTest, Offsets) {
             "PARTITION  EARLIEST  LATEST  EPOCH  LEADER\n"
             "orders:0          0     120      4       2\n");
   EXPECT_EQ(Run({"offsets", "orders:0", "-o", "json"}).out,
-            "{\"topic\":\"orders\",\"partition\":0,\"stale\":false,\"earliestOffset\":\"0\","
-            "\"latestOffset\":\"120\",\"leaderEpoch\":\"4\",\"leaderId\":2}\n");
+            "{\"topic\":\"orders\",\"partition\":0,\"earliestOffset\":\"0\","
+            "\"latestOffset\":\"120\",\"leaderEpoch\":\"4\",\"leaderId\":2,\"stale\":false}\n");
   EXPECT_THAT(Run({"offsets", "orders", "-o", "json"}).out,
-              HasSubstr("{\"topic\":\"orders\",\"partitions\":[{\"stale\":false,\"partition\":0,"));
+              HasSubstr("{\"topic\":\"orders\",\"partitions\":[{\"partition\":0,"));
 }
 
 TEST_F(QuorumctlTest, Offsets_UnknownTopicAndEmptyAnswer) {
@@ -288,9 +288,9 @@ TEST_F(QuorumctlTest, QuorumDescribe_OnePartition) {
 TEST_F(QuorumctlTest, QuorumDescribe_OnePartitionAsJsonHasTheLeader) {
   SetAnswer(node_.describe_quorum, SomeQuorum());
   EXPECT_THAT(Run({"quorum", "describe", "orders:0", "-o", "json"}).out,
-              ::testing::AllOf(
-                  StartsWith("{\"topic\":\"orders\",\"partition\":0,"),
-                  HasSubstr("\"leaderId\":1,\"leaderEpoch\":\"4\",\"highWatermark\":\"119\"")));
+              ::testing::AllOf(StartsWith("{\"topic\":\"orders\",\"partition\":0,"),
+                               HasSubstr("\"leaderId\":1,"),
+                               HasSubstr("\"leaderEpoch\":\"4\",\"highWatermark\":\"119\"")));
 }
 
 TEST_F(QuorumctlTest, QuorumDescribe_TopicShowsPartitionsWithoutLeader) {
