@@ -152,15 +152,15 @@ class Gatherer:
             self._queues = {other: queue for other, queue in self._queues.items() if queue.workers}
             self._queues[link] = _Queue(self._nodes, link)
         future = self._queues[link].add(batch)
+        # This runs for each batch, and a plain timer is cheaper than `asyncio.timeout`.
+        timer = future.get_loop().call_later(batch.attempts.left(), _expire, batch, future)
         try:
-            with failures():
-                async with asyncio.timeout(batch.attempts.left()):
-                    return await future
+            return await future
         except Failure:
             self._nodes.leaders.pop(batch.place, None)
-            if future.cancelled() and not batch.attempts.sending:
-                raise Failure.not_sent("the append could not be sent in time") from None
             raise
+        finally:
+            timer.cancel()
 
 
 class _Queue:
@@ -218,7 +218,7 @@ class _Queue:
             if not usable:
                 _fail(future, Failure.not_sent(f"the node at {self._link.address} is lost"))
             elif batch.attempts.left_to_send() <= 0:
-                _fail(future, Failure.not_sent("the append could not be sent in time"))
+                _expire(batch, future)
             elif not future.done():
                 batch.attempts.sending = True
                 taken.append((batch, future))
@@ -245,6 +245,11 @@ class _Queue:
             except Failure as failure:
                 self._nodes.blame(self._link, failure)
                 _fail(future, failure)
+
+
+def _expire(batch: Batch, future: asyncio.Future[Commit]) -> None:
+    unsent = Failure.not_sent("the append could not be sent in time")
+    _fail(future, Failure.late() if batch.attempts.sending else unsent)
 
 
 def _fail(future: asyncio.Future[Commit], failure: Failure) -> None:

@@ -146,7 +146,9 @@ class ProducerCore:
             check_offset("expected_offset", expected_offset)
             if partition is None and not encoded[0].HasField("key"):
                 raise ValueError("expected_offset needs a partition or a key")
-        size = sum(record.ByteSize() + _FRAME_BYTES for record in encoded)
+        size = _FRAME_BYTES * len(encoded)
+        for record in encoded:
+            size += record.ByteSize()
         if size > _APPEND_BYTES_MAX:
             raise RefusedError(
                 f"the append has {size} bytes, and no request takes more than {_APPEND_BYTES_MAX}",

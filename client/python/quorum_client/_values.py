@@ -136,9 +136,11 @@ OnError: TypeAlias = Callable[[int, BaseException], object]
 
 
 def to_bytes(name: str, data: Data) -> bytes:
+    if type(data) is bytes:
+        return data
     if isinstance(data, str):
         return data.encode()
-    if isinstance(data, bytes | bytearray | memoryview):
+    if isinstance(data, (bytes, bytearray, memoryview)):
         return bytes(data)
     raise TypeError(f"{name} must be str or bytes, not {type(data).__name__}")
 
