@@ -11,13 +11,16 @@ import threading
 import unittest
 
 import case_report
+import quorum_client
 from quorum_client import __version__
 from quorum_client.testing import DevNode
-from support import PACKAGE, ROOT, WAIT
+from support import PACKAGE, ROOT, WAIT, until
 
 MANUAL = (ROOT / "docs/clients.md").read_text().split("\n## Python\n")[1].split("\n## ")[0]
 PROGRAMS = re.findall(r"(?s)```python\n(.*?)```", MANUAL)
 COMMANDS = re.findall(r"(?m)^    (.*(?:venv|dist).*)$", MANUAL.split("```")[0])
+README = (PACKAGE / "README.md").read_text()
+LICENSE = (ROOT / "LICENSE").read_text()
 
 
 def run(command: str, folder: pathlib.Path, **settings: str) -> str:
@@ -53,11 +56,15 @@ class InstallTest(unittest.TestCase):
             for name in ("py.typed", "_v1/log_pb2.pyi"):
                 self.assertTrue(pathlib.Path(place, name).is_relative_to(self.folder / "venv"))
                 self.assertTrue(pathlib.Path(place, name).exists(), f"{install}: {name}")
+            (info,) = pathlib.Path(place).parent.glob("quorum_client-*.dist-info")
+            self.assertEqual((info / "licenses/LICENSE").read_text(), LICENSE)
+            self.assertIn(README, (info / "METADATA").read_text())
         shutil.rmtree(clone)
 
         plain, with_asyncio, test, controller, election = PROGRAMS
         for program, wanted in [(plain, "b'order-7' b'paid'\nb'paid'\n"),
-                                (with_asyncio, "b'running'\n")]:
+                                (with_asyncio, "b'running'\n"),
+                                (README.split("```")[1][len("python"):], "b'en' b'hello'\n")]:
             (self.folder / "app.py").write_text(program.replace("127.0.0.1:7101", node.address))
             self.assertEqual(run("venv/bin/python app.py 2>&1", self.folder), wanted)
         for program, wanted in [(controller, "owner 1 of"), (controller, "owner 2 of"),
@@ -82,6 +89,42 @@ class InstallTest(unittest.TestCase):
             watchdog.cancel()
         self.assertEqual([line[: len(wanted)] for line in lines], [wanted] * 2)
         self.assertEqual(member.returncode, 0)
+
+    def test_the_scheduler_decides_each_job_once_while_copies_come_and_go(self) -> None:
+        node = self.enterContext(DevNode())
+        client = self.enterContext(quorum_client.connect(node.address, timeout=WAIT))
+        client.create_topic("jobs", 4)
+        producer, jobs = client.producer(), []
+
+        def start(name: str) -> subprocess.Popen[bytes]:
+            words = [sys.executable, "-B", ROOT / "client/examples/python/scheduler.py"]
+            copy = subprocess.Popen([*words, node.address, name], stdout=subprocess.DEVNULL)
+            self.addCleanup(copy.wait)
+            self.addCleanup(copy.kill)
+            return copy
+
+        def submit_until_shared(*counts: int) -> None:
+            def is_shared() -> bool:
+                jobs.append(f"job-{len(jobs)}".encode())
+                producer.append("jobs", "make coffee", key=jobs[-1])
+                return tuple(len(one.tokens) for one in client.owners("jobs").members) == counts
+
+            until("the copies share the shards", is_shared)
+
+        def decided() -> list[bytes]:
+            keys = (record.key for _, record in client.tail_many("jobs", follow=False))
+            return sorted(key.removesuffix(b"/worker") for key in keys if b"/" in key)
+
+        a, b = start("a"), start("b")
+        submit_until_shared(2, 2)
+        a.kill()
+        submit_until_shared(4)
+        # The function now waits, and only a change of its table can wake it.
+        for _ in range(2):
+            submit_until_shared(4)
+            until("all jobs are decided", lambda: set(decided()) == set(jobs))
+        b.terminate()
+        self.assertEqual((b.wait(WAIT), decided()), (0, sorted(jobs)))
 
     def test_the_schemas_of_the_package_are_those_of_the_clone(self) -> None:
         run(f"python3 {PACKAGE / 'generate.py'} .", self.folder)
