@@ -133,7 +133,8 @@ void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* fou
   Finding& stale = AddAbout(
       node, Severity::kWarning, "certificates",
       faults.empty() ? "it has refused new TLS or JWKS files" : absl::StrJoin(faults, "; "), found);
-  stale.advice = "correct the file; the node keeps the last good one, but only until it restarts";
+  stale.advice =
+      "fix that fault; the node keeps its last good files and keys only until it restarts";
   stale.command = "quorumctl doctor --bundle=quorum-bundle.json";
   stale.heading = "New credentials are not used";
 }
@@ -377,7 +378,9 @@ void CheckRestoredDisks(const Survey& survey, Findings* found) {
                                  NodesNamed(newest));
   finding.advice =
       absl::StrCat("waiting does not help: stop all nodes, run `quorumd recover inspect` on ",
-                   NodesNamed(newest), ", and recover with the older disks as lost");
+                   NodesNamed(newest),
+                   ", and recover with the older disks as lost. That loses each partition without "
+                   "a replica on the newest disk, so keep the older disks");
   finding.command =
       absl::StrCat("quorumctl recover plan", inspections, lost, " --to=recovery.plan");
   finding.heading = "All volumes were restored from snapshots";
