@@ -105,11 +105,12 @@ class Flood {
       return;
     }
     ++(OutcomeOf(status) == Outcome::kRefused ? refused_ : failed_);
-    auto* alarm = new grpc::Alarm;
+    // Set still uses the alarm after it has started it, so both sides own it.
+    const auto alarm = std::make_shared<grpc::Alarm>();
     const gpr_timespec pause = gpr_time_from_millis(RetryDelayMs(status), GPR_TIMESPAN);
-    alarm->Set(pause, [this, caller, alarm](bool) {
+    alarm->Set(pause, [this, caller, kept = alarm](bool) mutable {
       Send(caller);
-      delete alarm;
+      kept.reset();
     });
   }
 

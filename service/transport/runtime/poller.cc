@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <memory>
 #include <string>
 #include <thread>
 #include <utility>
@@ -39,17 +40,23 @@ class Timer final : public Event {
  public:
   explicit Timer(std::function<void()> run) : run_(std::move(run)) {}
 
-  void Set(grpc::CompletionQueue* queue, Duration wait) {
-    alarm_.Set(queue, gpr_time_from_nanos(wait.count(), GPR_TIMESPAN), tag());
+  // Alarm::Set writes into the alarm after it has started the timer. The event may be over by then,
+  // so this function owns the object too.
+  static void Start(grpc::CompletionQueue* queue, Duration wait, std::function<void()> run) {
+    const auto timer = std::make_shared<Timer>(std::move(run));
+    timer->self_ = timer;
+    timer->alarm_.Set(queue, gpr_time_from_nanos(wait.count(), GPR_TIMESPAN), timer->tag());
   }
 
   void OnEvent(bool /*ok*/) override {
-    run_();
-    delete this;
+    const std::shared_ptr<Timer> self = std::move(self_);
+    // The captures of the function are released here, and not on the thread of Start.
+    std::exchange(run_, nullptr)();
   }
 
  private:
-  const std::function<void()> run_;
+  std::function<void()> run_;
+  std::shared_ptr<Timer> self_;
   grpc::Alarm alarm_;
 };
 
@@ -82,7 +89,7 @@ Poller& Poller::Near() {
 }
 
 void Poller::RunAfter(Duration wait, std::function<void()> run) {
-  (new Timer(std::move(run)))->Set(&queue_, wait);
+  Timer::Start(&queue_, wait, std::move(run));
 }
 
 void Poller::Run() {
