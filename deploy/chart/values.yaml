@@ -1,49 +1,49 @@
-# The number of nodes: 1, or 3 and more. Change it with `helm upgrade` only, because a Job drains
-# the nodes that leave before their pods stop.
+# The number of nodes: 1, or at least 3. Change it only with `helm upgrade`, whose Job drains
+# departing nodes before their pods stop.
 replicas: 3
 
-# production: each pod gets a machine of its own, one core and 1 GiB of memory.
-# small: the pods may share one machine, and each gets a tenth of a core and 512 MiB.
+# production: one machine, one core and 1 GiB of memory per pod.
+# small: pods may share a machine, with 0.1 cores and 512 MiB each.
 profile: production
 
-# auto: pod 1 founds a cluster if its volume is blank, no other pod has met a cluster, and no mark
-#   says that one has existed.
-# never: blank volumes only join. Set this after the first start, because it is the only guard that
+# auto: pod 1 bootstraps a new cluster only if its volume is empty, no peer has ever joined one,
+#   and the ConfigMap NAME-founded is absent.
+# never: empty volumes only join. Set this after the first start, because it is the only guard that
 #   survives a deleted namespace.
 founding: auto
 
-# The mark is the ConfigMap NAME-founded, which pod 1 creates when it founds the cluster. It keeps
-# the pods from beginning an empty cluster after all volumes were lost.
+# The mark is the ConfigMap NAME-founded, which pod 1 creates at bootstrap. It prevents a second,
+# empty bootstrap after all volumes are lost.
 mark:
-  # Turn it off if you may not create a Role.
+  # Disable it if you cannot create a Role.
   enabled: true
-  # Also for tls.jwt.kubernetes.
+  # Also used by tls.jwt.kubernetes.
   apiServer: https://kubernetes.default.svc:443
 
-# The first part of all names. Default: the name of the release, with "-quorum" unless it has that
-# word. It can never change, because the names of the claims contain it.
+# NAME, the prefix of all object names. Default: the release name, plus "-quorum" unless it contains
+# that word. Never change it, because the claims are named after it.
 fullnameOverride: ""
-# Default: the same name. It can never change, because a node refuses the volume of another cluster.
+# Default: NAME. Never change it, because a node rejects another cluster's volume.
 clusterId: ""
 
 image:
   repository: quorum
-  # Default: the version of the chart.
+  # Default: the chart's version.
   tag: ""
-  # sha256:..., in place of the tag.
+  # sha256:..., which overrides the tag.
   digest: ""
   pullPolicy: IfNotPresent
 # For example: [{name: registry}]
 imagePullSecrets: []
 
-# The volume of each node. Kubernetes refuses to change these in a StatefulSet that exists.
+# Each node's volume. These values are immutable in an existing StatefulSet.
 storage:
   size: 20Gi
-  # Default: the default class of the cluster.
+  # Default: the default StorageClass.
   className: ""
 
-# A Job creates these topics, and changes their settings. It deletes no topic. A new topic has
-# one partition and three replicas, or one replica on one node. For example:
+# A Job creates these topics and applies their settings, but deletes none. The defaults are one
+# partition and replication factor 3 (1 on a single node). For example:
 #   - name: orders
 #     partitions: 3
 #     replicas: 3
@@ -51,23 +51,22 @@ storage:
 topics: []
 
 backup:
-  # A CronJob copies all topics into a dated folder on the claim NAME-backups, which outlives the
-  # release.
+  # A CronJob backs up all topics to the claim NAME-backups, which outlives the release.
   enabled: false
   schedule: "17 3 * * *"
-  # The number of backups that stay.
+  # The number of backups to retain.
   keep: 7
   size: 50Gi
   className: ""
-  # A claim of your own, in place of NAME-backups.
+  # An existing claim to use instead of NAME-backups.
   existingClaim: ""
-  # Suspends the CronJob, and starts the pod NAME-restore, which has the backups at /backups.
+  # Suspends the CronJob, and starts the pod NAME-restore, which mounts the backups at /backups.
   restorePod: false
 
 # Stops all nodes, and starts the pods NAME-recovery-N, which only mount their volumes.
 recovery: false
 
-# Lets only the following peers, and the pods of this release, reach the nodes.
+# Restricts ingress to this release's pods and the peers below.
 networkPolicy:
   enabled: false
   # May use the client port. Default: all pods of the namespace.
@@ -80,75 +79,75 @@ networkPolicy:
 # The first two need the Prometheus operator.
 monitoring:
   podMonitor: false
-  # A PrometheusRule with the alarms of this cluster. It needs the PodMonitor.
+  # A PrometheusRule with this cluster's alerts. It needs the PodMonitor.
   rules: false
-  # A ConfigMap with the label grafana_dashboard, which the sidecar of Grafana's chart loads.
+  # A ConfigMap with the label grafana_dashboard, for Grafana's sidecar.
   dashboard: false
-  # For these three objects, so that your Prometheus selects them. For example: {release: prometheus}
+  # Labels by which your Prometheus selects these objects. For example: {release: prometheus}
   labels: {}
 
-# Either secretName or certManager turns on TLS and grants. A running cluster needs `mode` too.
+# Either secretName or certManager enables mTLS and ACLs. A running cluster also needs `mode`.
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt, such as the folder of `quorumctl certs node --shared`.
+  # A Secret with tls.crt, tls.key and ca.crt, as written by `quorumctl certs node --shared`.
   secretName: ""
-  # Lets cert-manager make a CA in this namespace, and the Secret NAME-tls.
+  # Has cert-manager create a CA and the Secret NAME-tls in this namespace.
   certManager: false
-  # The first administrators, such as cn:admin. They count only when the cluster is founded.
+  # The first administrators, such as cn:admin. Applied only at bootstrap.
   # `kubectl exec NAME-1 -- quorumctl access grant` works without one.
   admins: []
-  # The URIs or DNS names that make a certificate a node's, such as a SPIFFE id. The certificate in
+  # The URIs or DNS names that identify a node certificate, such as a SPIFFE id. The certificate in
   # secretName must have the first one. Default: urn:quorum:CLUSTER:nodes.
   peerNames: []
-  # Lets clients use JWTs, such as the tokens of service accounts.
+  # JWT authentication, for example with service account tokens.
   jwt:
-    # The nodes fetch the keys of service accounts from the apiserver, and follow their rotation.
+    # Fetches service account signing keys from the apiserver, and follows their rotation.
     kubernetes: false
     # For another issuer: a ConfigMap with its public keys as jwks.json. Keep it current.
     keysConfigMap: ""
     issuer: ""
     # Default: NAME.
     audience: ""
-  # A running cluster goes through accept, dial, peers and all, with one upgrade for each.
+  # Migrate a running cluster through accept, dial, peers and all, one upgrade each.
   mode: all
-  # audit serves the calls that enforce would refuse, and logs them. accept and dial need it.
+  # audit logs and serves the calls that enforce would deny. accept and dial need it.
   access: enforce
 
-# The time for a pod to stop. A pod waits for all but 30 s of it while a partition needs it.
+# The preStop hook waits up to this time minus 30 s while a partition needs the pod.
 terminationGracePeriodSeconds: 600
-# The time for the nodes that leave to give their replicas away. Give Helm a longer --timeout.
+# The time limit for draining departing nodes. Give Helm a longer --timeout.
 drainTimeout: 30m
 
-# Of the containers of a node. Default: those of the profile.
+# For a node's containers. Default: set by the profile.
 resources: {}
-# Of the containers that run quorumctl.
+# For the containers that run quorumctl.
 jobResources:
   requests: {cpu: 50m, memory: 128Mi}
   limits: {cpu: "1", memory: 512Mi}
 
-# More flags for `quorumd serve`, such as --move-after-ms=600000. Only the pod checks their
-# names: it ends, and its log names the wrong one.
+# Extra flags for `quorumd serve`, such as --move-after-ms=600000. The chart does not check their
+# names; an unknown flag makes the pod exit and log it.
 extraFlags: []
-# More variables for the container of a node, as in a pod.
+# Extra environment variables for the node container.
 extraEnv: []
-# More volumes for the pod of a node, and their mounts in its container, as in a pod.
+# Extra volumes for node pods, and their mounts in the node container.
 extraVolumes: []
 extraVolumeMounts: []
 
 # For all objects and pods.
 commonLabels: {}
-# For the pods of the nodes.
+# For node pods.
 podLabels: {}
 podAnnotations: {}
-# Default: the rule of the profile.
+# Default: set by the profile.
 affinity: {}
-# Default: over the zones, as far as possible.
+# Default: best-effort spread over zones.
 topologySpreadConstraints: []
 
 # For all pods.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-# Set the three ids to null on OpenShift, which chooses them itself.
+# Set the three ids to null on OpenShift, which assigns them.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
