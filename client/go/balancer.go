@@ -56,7 +56,7 @@ func (b *nodeBalancer) UpdateClientConnState(state balancer.ClientConnState) err
 	b.pool = p
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	p.channel = b.channel
+	p.channel, p.balanced = b.channel, true
 	old := p.links
 	p.links = nil
 	for _, address := range state.ResolverState.Addresses {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -66,8 +67,8 @@ type Client struct {
 // addresses of the other nodes, unless [WithDirect] forbids it. The context limits only this call.
 //
 // The client stays in the cluster of that first answer, and ignores addresses that lead to another
-// one. That needs its own load balancer, so it ignores grpc.WithDefaultServiceConfig. Add
-// grpc.WithDisableServiceConfig to keep that config; the client then learns and checks no address.
+// one. With grpc.WithDefaultServiceConfig, the balancer of that config chooses the nodes. The
+// client then checks only learnt addresses, each once, and neither prefers leaders nor probes.
 func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Client, error) {
 	list, err := parseNodes(nodes)
 	if err != nil {
@@ -98,8 +99,13 @@ func Connect(ctx context.Context, nodes string, options ...grpc.DialOption) (*Cl
 	}
 	c.clusterID = cluster.ClusterId
 	if !s.direct {
-		c.adopt(list.learnt, cluster)
-		c.spawn(func() { c.learn(list.learnt) })
+		use := list.learnt.set
+		if !c.nodes.isBalanced() {
+			use = (&addressFilter{client: c, options: slices.Clone(options), to: list.learnt,
+				named: map[string]context.CancelFunc{}}).set
+		}
+		c.adopt(use, cluster)
+		c.spawn(func() { c.learn(use) })
 	}
 	return c, nil
 }
@@ -125,20 +131,20 @@ func (c *Client) greet(ctx context.Context, s settings) (*pb.DescribeClusterResp
 	})
 }
 
-func (c *Client) learn(learnt *learntNodes) {
+func (c *Client) learn(use func(addresses []string)) {
 	for sleep(c.life, learnInterval) {
 		ctx, cancel := context.WithTimeout(c.life, attemptTimeout)
 		request := &pb.DescribeClusterRequest{ClusterId: c.clusterID}
 		if cluster, err := c.admin.DescribeCluster(ctx, request); err == nil {
-			c.adopt(learnt, cluster)
+			c.adopt(use, cluster)
 		}
 		cancel()
 	}
 }
 
-func (c *Client) adopt(learnt *learntNodes, cluster *pb.DescribeClusterResponse) {
-	if c.nodes.admits(cluster) {
-		learnt.set(clientAddresses(cluster))
+func (c *Client) adopt(use func(addresses []string), cluster *pb.DescribeClusterResponse) {
+	if c.nodes.admit(cluster) == nil {
+		use(clientAddresses(cluster))
 	}
 }
 

@@ -83,6 +83,8 @@ type pool struct {
 	links    []*link
 	identity clusterIdentity
 	turn     int
+	// Whether the channel ever had a nodeBalancer. It has none with a program's own service config.
+	balanced bool
 	// Whether a link was usable, and not all have failed since.
 	reachable bool
 	// Until then, the other nodes may forward calls to a silent leader.
@@ -222,8 +224,7 @@ func (p *pool) check(l *link, answer *pb.DescribeClusterResponse, err error) {
 	}
 	err = p.identity.admit(answer)
 	if errors.Is(err, errOtherCluster) && !errors.Is(l.problem, errOtherCluster) {
-		cause := fmt.Errorf("%s: %w", l.address.Addr, err)
-		p.client.note(func() { p.client.logger().Warn("quorum: ignoring an address", "error", cause) })
+		p.client.warnOfOtherCluster(l.address.Addr, err)
 	}
 	if l.checked = err == nil; l.checked {
 		l.node, l.familiar = answer.NodeId, true
@@ -233,11 +234,22 @@ func (p *pool) check(l *link, answer *pb.DescribeClusterResponse, err error) {
 	}
 }
 
-// admits reports whether the addresses of an answer may be used. Only a nodeBalancer checks them.
-func (p *pool) admits(answer *pb.DescribeClusterResponse) bool {
+func (c *Client) warnOfOtherCluster(address string, err error) {
+	cause := fmt.Errorf("%s: %w", address, err)
+	c.note(func() { c.logger().Warn("quorum: ignoring an address", "error", cause) })
+}
+
+// admit returns nil if the answer is one of the client's cluster.
+func (p *pool) admit(answer *pb.DescribeClusterResponse) error {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	return p.channel != nil && p.identity.admit(answer) == nil
+	return p.identity.admit(answer)
+}
+
+func (p *pool) isBalanced() bool {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return p.balanced
 }
 
 // plan returns the node for an attempt, which is 0 if the leader is not connected, and the time

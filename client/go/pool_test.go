@@ -258,40 +258,63 @@ func TestOnlyAnswersOfTheFirstClusterAreAdmitted(t *testing.T) {
 
 // The given address is a tunnel, and the address that the leader advertises leads elsewhere.
 func TestALearntAddressOfAnotherClusterGetsNoCall(t *testing.T) {
-	for _, id := range []string{"c", "other"} {
-		clusterTest(t, func(t *testing.T, c *fakeCluster) {
-			c.start(1, describing(id, 6, "a", "b", "c"))
-			client := c.connect("node2:1", grpc.WithDefaultServiceConfig(ServiceConfig))
-			w, stub := writerFor(t, client, false, nil), pb.NewLogServiceClient(client.Conn())
-			for range 10 {
-				put(t, w)
-				stream := must(stub.Tail(t.Context(), &pb.TailRequest{}))
-				must(stream.Recv())
-			}
-			calls := c.calls.take()
-			if len(calls) != 20 || strings.Contains(fmt.Sprint(calls), "foreign") {
-				t.Errorf("got %q", calls)
-			}
-			c.logs.expect(t, "WARN quorum: ignoring an address")
-		})
+	for _, options := range [][]grpc.DialOption{nil, {grpc.WithDefaultServiceConfig(ServiceConfig)}} {
+		for _, id := range []string{"c", "other"} {
+			clusterTest(t, func(t *testing.T, c *fakeCluster) {
+				c.start(1, describing(id, 6, "a", "b", "c"))
+				client := c.connect("node2:1", options...)
+				w, stub := writerFor(t, client, false, nil), pb.NewLogServiceClient(client.Conn())
+				for range 10 {
+					put(t, w)
+					stream := must(stub.Tail(t.Context(), &pb.TailRequest{}))
+					must(stream.Recv())
+				}
+				calls := c.calls.take()
+				if len(calls) != 20 || strings.Contains(fmt.Sprint(calls), "foreign") {
+					t.Errorf("got %q", calls)
+				}
+				c.logs.expect(t, "WARN quorum: ignoring an address")
+			})
+		}
 	}
 }
 
 func TestAProgramCanKeepItsOwnServiceConfig(t *testing.T) {
-	const own = `{"methodConfig": [{"name": [{"service": "quorum.v1.LogService"}], "timeout": "7s"}]}`
+	// Without a policy, gRPC stays with the first address that works.
+	own := grpc.WithDefaultServiceConfig(
+		`{"methodConfig": [{"name": [{"service": "quorum.v1.LogService"}], "timeout": "7s"}]}`)
+	for _, options := range [][]grpc.DialOption{{own}, {own, grpc.WithDisableServiceConfig()}} {
+		clusterTest(t, func(t *testing.T, c *fakeCluster) {
+			client := c.connect("node2:1", options...)
+			w := writerFor(t, client, false, nil)
+			put(t, w)
+			put(t, w)
+			if calls := c.calls.take(); !slices.Equal(calls, []string{"2 append", "2 append"}) {
+				t.Errorf("got %q", calls)
+			}
+			method := client.Conn().GetMethodConfig(pb.LogService_Read_FullMethodName)
+			if timeout := orZero(method.Timeout); timeout != 7*time.Second {
+				t.Errorf("the timeout is %v", timeout)
+			}
+			c.node(2).server.Stop()
+			put(t, w)
+			if calls := c.calls.take(); len(calls) != 1 || calls[0] == "2 append" {
+				t.Errorf("got %q after the given node has stopped", calls)
+			}
+		})
+	}
+}
+
+func TestAnOwnServiceConfigGetsALearntNodeThatStartsLater(t *testing.T) {
 	clusterTest(t, func(t *testing.T, c *fakeCluster) {
-		client := c.connect("node2:1",
-			grpc.WithDefaultServiceConfig(own), grpc.WithDisableServiceConfig())
+		c.node(1).server.Stop()
+		c.node(3).server.Stop()
+		client := c.connect("node2:1", grpc.WithDefaultServiceConfig(ServiceConfig))
 		w := writerFor(t, client, false, nil)
+		c.node(2).server.Stop()
+		c.start(1, ours)
 		put(t, w)
-		put(t, w)
-		if calls := c.calls.take(); !slices.Equal(calls, []string{"2 append", "2 append"}) {
-			t.Errorf("got %q", calls)
-		}
-		method := client.Conn().GetMethodConfig(pb.LogService_Read_FullMethodName)
-		if timeout := orZero(method.Timeout); timeout != 7*time.Second {
-			t.Errorf("the timeout is %v", timeout)
-		}
+		c.calls.expect(t, "1 append")
 	})
 }
 

@@ -90,7 +90,6 @@ func (list nodeList) follow(ctx context.Context, failed <-chan struct{}, to reso
 		state := list.resolve(ctx, known)
 		if list.pool != nil {
 			state.Attributes = attributes.New(poolKey{}, list.pool)
-			state.ServiceConfig = to.ParseServiceConfig(balancedConfig())
 		}
 		// gRPC asks again if it cannot use the addresses.
 		_ = to.UpdateState(state)
