@@ -16,6 +16,8 @@ from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
+import grpc
+
 from ._attempts import ENDLESS_SECONDS
 from ._errors import QuorumError
 from ._feeds import Feeds
@@ -43,10 +45,15 @@ _ADDRESS_BYTES_MAX = 1024
 _OF_WHOLE_TOPIC = {
     "ACCESS_DENIED",
     "INCONSISTENT_CLUSTER_ID",
+    "RESTORING",
     "TOPIC_REPLACED",
     "UNAUTHENTICATED",
     "UNKNOWN_TOPIC_OR_PARTITION",
 }
+
+
+def _concerns_whole_topic(error: QuorumError) -> bool:
+    return error.reason in _OF_WHOLE_TOPIC or error.code is grpc.StatusCode.UNIMPLEMENTED
 
 
 @dataclass(frozen=True)
@@ -438,7 +445,7 @@ class Member:
 
     def _on_news(self, partition: int, error: QuorumError | None) -> None:
         replica = self._replicas.get(partition)
-        if error is not None and (error.reason in _OF_WHOLE_TOPIC or self._nodes.closed):
+        if error is not None and (_concerns_whole_topic(error) or self._nodes.closed):
             self.stop(error)
         elif error is not None:
             # After RECORDS_LOST, the rows hold records that a recovery has given up.

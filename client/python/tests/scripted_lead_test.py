@@ -179,6 +179,20 @@ class GrantTest(Scripted):
         self.assertRaises(FencedError, shard.put, "k", "twice")
         self.assertEqual(pairs(talk.hear().release.partitions), [(0, 9)])
 
+    def expect_that_the_member_ends(self, end: dict[str, Any]) -> None:
+        member = self.lead(table=True, restart_on_error=True)
+        talk = self.admit()
+        talk.say(standby={"add": [0]})
+        many = self.node.manys.get(timeout=WAIT)
+        many.say(entries=[{"id": added(many)[0].id, "end": end}])
+        self.assertRaises(RefusedError, member.result, WAIT)
+
+    def test_a_topic_that_is_being_restored_ends_a_member_that_restarts(self) -> None:
+        self.expect_that_the_member_ends(ending("RESTORING"))
+
+    def test_an_unimplemented_table_ends_a_member_that_restarts(self) -> None:
+        self.expect_that_the_member_ends({"code": 12})
+
     def test_rows_that_a_recovery_has_lost_are_read_again(self) -> None:
         self.lead(table=True)
         talk = self.admit()
