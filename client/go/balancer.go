@@ -70,6 +70,7 @@ func (b *nodeBalancer) UpdateClientConnState(state balancer.ClientConnState) err
 			p.links = append(p.links, l)
 			b.connect(l)
 		}
+		//lint:ignore SA1019 The resolver sends no endpoints, so only the address can carry this.
 		p.links[slices.IndexFunc(p.links, same)].given = address.BalancerAttributes == nil
 	}
 	for _, l := range old {
@@ -86,6 +87,7 @@ func (b *nodeBalancer) connect(l *link) {
 	listener := func(state balancer.SubConnState) {
 		b.change(l, own, func() { b.onState(l, state) })
 	}
+	//lint:ignore SA1019 gRPC deprecates several addresses for one SubConn, and this has one.
 	own, l.problem = b.channel.NewSubConn(
 		[]resolver.Address{l.address}, balancer.NewSubConnOptions{StateListener: listener})
 	if l.subConn = own; own != nil {

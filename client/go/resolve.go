@@ -142,6 +142,7 @@ func (list nodeList) resolve(ctx context.Context, known map[string][]string) res
 		same := func(address resolver.Address) bool { return address.Addr == node }
 		if !slices.ContainsFunc(state.Addresses, same) {
 			add(node, node)
+			//lint:ignore SA1019 Attributes would be part of the identity of the address.
 			state.Addresses[len(state.Addresses)-1].BalancerAttributes = attributes.New(learntKey{}, true)
 		}
 	}
