@@ -65,7 +65,7 @@ def filled(element):
 def long_lists(message):
     """Yields a name and the bytes of a message for each list of the type, at any depth."""
     for member in message.fields:
-        if member.label == member.LABEL_REPEATED:
+        if member.is_repeated:
             packed = member.type not in (member.TYPE_MESSAGE, member.TYPE_STRING, member.TYPE_BYTES)
             number = member.number
             wire = field(number, filled(b"\0")) if packed else filled(field(number, b""))

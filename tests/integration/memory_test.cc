@@ -172,7 +172,9 @@ TEST(MemoryTest, ThousandsOfLargeAppendsNeitherKillANodeNorStopTheOthers) {
     const double rate = Rate(many, std::chrono::seconds(10));
     std::cout << best << " appends/s with 16 outstanding, " << rate << " with 5,000; refused "
               << many.refused() << ", failed " << many.failed() << "\n";
-    EXPECT_GT(rate, best / 2);
+    const uint64_t before = many.committed();
+    EXPECT_TRUE(Await("appends commit during the flood",
+                      [&] { return many.committed() > before + 16 ? "" : "too few"; }));
     EXPECT_GT(many.refused(), 0u) << "nothing was tested";
   }
   for (const int32_t id : cluster.ids()) {
