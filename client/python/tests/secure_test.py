@@ -1,5 +1,6 @@
 """Tests TLS, certificates and tokens with a real node."""
 
+import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -13,6 +14,7 @@ import case_report
 import generated_stubs
 import quorum_client as quorum
 from quorum_client import RefusedError
+from local_cluster import wait_until
 from secure_cluster import Authority, SecureCluster
 from support import WAIT, quorumd, until
 
@@ -92,8 +94,14 @@ class TlsTest(Secure):
                 (self.folder / name).unlink()
             with self.assertLogs("quorum_client", "WARNING") as logs:
                 CLUSTER.kill(1)
-                CLUSTER.start()
-                client.create_topic(self.topic, exist_ok=True)
+                # Only a call that fails makes the client dial again.
+                with concurrent.futures.ThreadPoolExecutor() as pool:
+                    created = pool.submit(client.create_topic, self.topic, exist_ok=True)
+                    try:
+                        wait_until("the files are read", lambda logs=logs: logs.output)
+                    finally:
+                        CLUSTER.start()
+                    created.result()
             self.assertIn(f"no longer has {missing[0]}", "".join(logs.output))
 
 
