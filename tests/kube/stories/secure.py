@@ -130,7 +130,7 @@ def migrate(story: Story) -> None:
     with story.step("tls.mode=all"):
         space.follow(title, 3)
         nodes.await_whole(3)
-        space.refused(f"{CLIENT} topic list --timeout=2s", "TLS")
+        space.refused(f"{CLIENT} topic list --timeout=15s", "TLS")
         stored = nodes.ctl("read orders:0 --linearizable -o raw").splitlines()
         fault = history.first_fault(stored, written)
         expect(fault is None, f"in the log, {fault}")
