@@ -59,6 +59,9 @@ def setUpModule():
 
 def run(command, folder=ROOT, **environment):
     """Runs a command and returns its output. If the command fails, the test fails."""
+    if command.startswith("cmake "):
+        # CMake searches PATH for protoc and Abseil, and must find those of the distribution.
+        environment["PATH"] = os.environ["QUORUM_SYSTEM_PATH"]
     done = subprocess.run(
         ["bash", "-euc", command], cwd=folder, env=dict(os.environ, **environment), check=False,
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
