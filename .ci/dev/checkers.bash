@@ -93,7 +93,7 @@ clang_tidy_run() {
   shift
   # The build reports the compiler's warnings, which are wrong for a header that is read alone.
   local flags=(--quiet -p . --config-file=.clang-tidy --extra-arg=-w --extra-arg=-iquote.
-    "--header-filter=(^|/)($(tr ' ,' '||' <<<"$*"))\$")
+    "--extra-arg=-resource-dir=${CLANG_RESOURCE_DIR}" "--header-filter=(^|/)($(tr ' ,' '||' <<<"$*"))\$")
   # A header or a unit gets the command of any source nearby, which may use no schema.
   while read -r generated; do
     flags+=("--extra-arg=-isystem${generated}")
@@ -135,7 +135,9 @@ check_clang_tidy() {
   local file subject group
   local -A groups=()
   CLANG_TIDY_VERSION="$(clang-tidy --version)"
-  export QUORUM_TOOLS CLANG_TIDY_VERSION
+  # The package of clang-tidy lacks the compiler's builtin headers, such as stddef.h.
+  CLANG_RESOURCE_DIR="$("$(toolchain cxx)/bin/clang" -print-resource-dir)" || return 1
+  export QUORUM_TOOLS CLANG_TIDY_VERSION CLANG_RESOURCE_DIR
   export -f clang_tidy_stamp clang_tidy_run clang_tidy_subjects
   mkdir -p "${QUORUM_TOOLS}/clang-tidy-passed"
   for file in "$@"; do

@@ -41,6 +41,7 @@ class CheckersTest(TreeCase):
     def setUp(self):
         super().setUp()
         shutil.copytree(ROOT / ".ci", self.tree / ".ci")
+        shutil.copytree(ROOT / "third_party/toolchain", self.tree / "third_party/toolchain")
         for name in ("ruff.toml", ".clang-tidy"):
             shutil.copy(ROOT / name, self.tree)
 
@@ -87,6 +88,12 @@ class CheckersTest(TreeCase):
             (self.tree / "a.cc").write_text(f"// {self.tree} {name}\n")
             self.check(f"echo // >>a.cc; check_clang_tidy a.cc {name}", name, "int* F();\n",
                        "inline int* F() { return 0; }\n", f"{name}:1:", "modernize-use-nullptr")
+
+    def test_clang_tidy_finds_the_builtin_headers(self):
+        self.fake_compile_commands()
+        start = f"// {self.tree}\n#include <stddef.h>\n"
+        self.check("check_clang_tidy a.cc", "a.cc", f"{start}size_t* F();\n",
+                   f"{start}size_t* F() {{ return 0; }}\n", "modernize-use-nullptr")
 
     def test_clang_tidy_reads_a_header_with_its_source_and_alone(self):
         self.fake_compile_commands()
