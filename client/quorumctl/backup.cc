@@ -31,7 +31,7 @@
 #include "client/read.h"
 #include "service/base/crc32c.h"
 #include "service/base/digest.h"
-#include "service/base/record_image.h"
+#include "service/base/log/record_image.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {

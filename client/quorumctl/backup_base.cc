@@ -15,7 +15,7 @@
 #include "client/quorumctl/messages.h"
 #include "client/read.h"
 #include "service/base/digest.h"
-#include "service/base/record_image.h"
+#include "service/base/log/record_image.h"
 
 namespace quorum::client::quorumctl {
 

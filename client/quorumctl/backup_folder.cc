@@ -15,7 +15,7 @@
 #include "client/quorumctl/file.h"
 #include "client/quorumctl/json.h"
 #include "client/quorumctl/manifest.h"
-#include "service/base/record_image.h"
+#include "service/base/log/record_image.h"
 
 namespace quorum::client::quorumctl {
 

@@ -23,7 +23,7 @@
 #include "client/quorumctl/session.h"
 #include "client/upload.h"
 #include "service/base/digest.h"
-#include "service/base/record_image.h"
+#include "service/base/log/record_image.h"
 
 namespace quorum::client::quorumctl {
 

@@ -14,7 +14,7 @@
 #include "absl/time/time.h"
 #include "client/quorumctl/backup_folder.h"
 #include "client/quorumctl/messages.h"
-#include "service/base/founding_number.h"
+#include "service/base/cluster/founding_number.h"
 
 namespace quorum::client::quorumctl {
 namespace {

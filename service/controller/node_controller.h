@@ -27,7 +27,7 @@
 #include <memory>
 #include <vector>
 
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
 #include "service/base/generation.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"

@@ -22,11 +22,11 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/control_record.h"
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
+#include "service/base/log/control_record.h"
 #include "service/base/time.h"
-#include "service/base/voter_set.h"
 #include "service/raft/event.h"
 #include "service/raft/messages.h"
 #include "service/raft/trace.h"

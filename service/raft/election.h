@@ -13,9 +13,9 @@
 #include <cstdint>
 #include <vector>
 
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
-#include "service/base/voter_set.h"
 
 namespace quorum::raft {
 

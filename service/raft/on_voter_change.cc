@@ -17,7 +17,7 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/control_record.h"
+#include "service/base/log/control_record.h"
 #include "service/base/plant.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/transitions.h"

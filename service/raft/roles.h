@@ -1,6 +1,6 @@
 // The six roles of a replica as data (docs/internals/protocol.md, "The six roles"). The data of a
 // role disappears when the replica leaves the role. The epoch, its leader and the vote outlive a
-// role, so they are in ElectionState (service/base/election_state.h).
+// role, so they are in ElectionState (service/base/cluster/election_state.h).
 //
 // Thread: plain values.
 

@@ -25,7 +25,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
+#include "service/base/log/log_start.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
 #include "service/raft/soundness.h"

@@ -11,7 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "service/base/ids.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/record_batch.h"
 
 namespace quorum::storage {
 

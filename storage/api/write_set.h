@@ -11,14 +11,14 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/generation.h"
 #include "service/base/ids.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/producer.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/log_point.h"
-#include "service/base/log_start.h"
-#include "service/base/producer.h"
-#include "service/base/record_batch.h"
-#include "service/base/voter_set.h"
 
 namespace quorum::storage {
 
@@ -164,7 +164,8 @@ struct WriteSet {
   // (docs/internals/architecture.md, "The acked floor").
   bool exact_floor = false;
   // True if the set must be synced even without `writes`. Each synced write stores the changes of
-  // KnownStarts (service/base/known_starts.h), and some of them cannot wait for the next one.
+  // KnownStarts (service/base/cluster/known_starts.h), and some of them cannot wait for the next
+  // one.
   bool stores_starts = false;
 
   bool empty() const { return writes.empty() && !stores_starts; }

@@ -34,8 +34,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "service/base/cluster/known_starts.h"
 #include "service/base/ids.h"
-#include "service/base/known_starts.h"
 #include "service/base/meters/histogram.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"

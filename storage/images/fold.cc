@@ -28,8 +28,8 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
+#include "service/base/log/record_image.h"
 #include "service/base/plant.h"
-#include "service/base/record_image.h"
 
 namespace quorum::storage {
 

@@ -30,8 +30,8 @@ using LineSink = std::function<void(const std::string&)>;
 std::optional<FatalError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink);
 
 // Returns the partition that a person means who names a topic by the short form of its id
-// (service/base/founding_number.h). Returns `asked` if the directory has a topic with exactly that
-// id, or if not exactly one of its topics has that short form.
+// (service/base/cluster/founding_number.h). Returns `asked` if the directory has a topic with
+// exactly that id, or if not exactly one of its topics has that short form.
 PartitionId ExpandShortForm(const Image& image, PartitionId asked);
 
 // The quorum state of the replica `only`, or of all replicas, one line for each.

@@ -4,7 +4,7 @@
 #include <limits>
 
 #include "service/base/check.h"
-#include "service/base/snapshot_codec.h"
+#include "service/base/log/snapshot_codec.h"
 
 namespace quorum::storage {
 namespace {

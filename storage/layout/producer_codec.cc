@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <limits>
 
-#include "service/base/snapshot_codec.h"
+#include "service/base/log/snapshot_codec.h"
 #include "service/base/wire.h"
 
 namespace quorum::storage {

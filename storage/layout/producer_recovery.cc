@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/snapshot_codec.h"
+#include "service/base/log/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/read_batches.h"

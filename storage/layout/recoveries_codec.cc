@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "service/base/field_sequence.h"
-#include "service/base/voter_codec.h"
+#include "service/base/log/field_sequence.h"
+#include "service/base/log/voter_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"
 

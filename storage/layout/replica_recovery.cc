@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/control_record.h"
+#include "service/base/log/control_record.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_recovery.h"
 #include "storage/layout/read_batches.h"

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/field_sequence.h"
-#include "service/base/voter_codec.h"
+#include "service/base/log/field_sequence.h"
+#include "service/base/log/voter_codec.h"
 #include "service/base/wire.h"
 #include "storage/layout/key_codec.h"
 

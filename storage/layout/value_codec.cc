@@ -9,7 +9,7 @@
 #include "service/base/crc32c.h"
 #include "service/base/format_level.h"
 #include "service/base/little_endian.h"
-#include "service/base/snapshot_codec.h"
+#include "service/base/log/snapshot_codec.h"
 
 namespace quorum::storage {
 namespace {

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "service/base/check.h"
-#include "service/base/snapshot_codec.h"
+#include "service/base/log/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/recoveries_codec.h"

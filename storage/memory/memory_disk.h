@@ -33,8 +33,8 @@
 #include <string>
 #include <vector>
 
+#include "service/base/cluster/known_starts.h"
 #include "service/base/ids.h"
-#include "service/base/known_starts.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
 #include "storage/api/image_store.h"

@@ -15,7 +15,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "service/base/digest.h"
-#include "service/base/record_image.h"
+#include "service/base/log/record_image.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl_fixture.h"
 

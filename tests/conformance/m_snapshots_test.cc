@@ -8,8 +8,8 @@
 #include <optional>
 
 #include "gtest/gtest.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/voter_set.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
 #include "service/raft/messages.h"

@@ -25,7 +25,7 @@
 #include "service/base/cleanup_policy.h"
 #include "service/base/format_level.h"
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
+#include "service/base/log/log_start.h"
 #include "service/base/time.h"
 #include "service/raft/replica.h"
 #include "service/shard/api/client_calls.h"

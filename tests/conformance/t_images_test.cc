@@ -7,8 +7,8 @@
 
 #include "gtest/gtest.h"
 #include "service/base/digest.h"
-#include "service/base/producer.h"
-#include "service/base/record_image.h"
+#include "service/base/log/producer.h"
+#include "service/base/log/record_image.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {

@@ -13,8 +13,8 @@
 
 #include "gtest/gtest.h"
 #include "service/base/digest.h"
+#include "service/base/log/snapshot_codec.h"
 #include "service/base/prng.h"
-#include "service/base/snapshot_codec.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "service/base/producer.h"
+#include "service/base/log/producer.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {

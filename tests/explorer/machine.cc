@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "service/base/check.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/overloaded.h"
-#include "service/base/voter_set.h"
 #include "service/raft/config.h"
 
 namespace quorum::explorer {

@@ -20,7 +20,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"

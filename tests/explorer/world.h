@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <string>
 
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/voter_set.h"
 
 namespace quorum::explorer {
 

@@ -16,7 +16,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "service/base/check.h"
-#include "service/base/record_check.h"
+#include "service/base/log/record_check.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"

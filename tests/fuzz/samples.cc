@@ -5,11 +5,11 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/batch_fields.h"
-#include "service/base/control_record.h"
 #include "service/base/crc32c.h"
 #include "service/base/digest.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/batch_fields.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/wire.h"
 #include "storage/layout/key_codec.h"
 #include "tests/storage/store_fixtures.h"

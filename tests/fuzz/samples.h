@@ -10,8 +10,8 @@
 
 #include "absl/strings/string_view.h"
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/record_batch.h"
 
 namespace quorum::fuzz {
 

@@ -35,9 +35,9 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/cluster/process_start.h"
 #include "service/base/ids.h"
 #include "service/base/prng.h"
-#include "service/base/process_start.h"
 #include "service/base/recovery_plan.h"
 #include "storage/memory/memory_disk.h"
 #include "tests/sim/producers.h"

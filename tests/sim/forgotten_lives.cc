@@ -14,7 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/base/known_starts.h"
+#include "service/base/cluster/known_starts.h"
 #include "storage/layout/recover.h"
 #include "tests/sim/faults.h"
 

@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/log/record_batch.h"
 #include "service/base/prng.h"
-#include "service/base/record_batch.h"
 #include "tests/sim/lead_desks.h"
 #include "tests/sim/open_calls.h"
 #include "tests/sim/oracle_lead.h"

@@ -14,8 +14,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/base/control_record.h"
-#include "service/base/record_image.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/record_image.h"
 
 namespace quorum::sim {
 

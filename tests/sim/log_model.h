@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/log_start.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/time.h"
 #include "tests/sim/replica_log.h"
 

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/generation.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/recovery_plan.h"
 #include "service/controller/catalog/catalog.h"
 #include "storage/layout/read_batches.h"

@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/overloaded.h"
-#include "service/base/record_codec.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "storage/layout/key_codec.h"
 

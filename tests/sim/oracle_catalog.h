@@ -35,8 +35,8 @@
 #include <vector>
 
 #include "service/base/cleanup_policy.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/voter_set.h"
 #include "service/controller/catalog/catalog.h"
 #include "storage/api/write_set.h"
 #include "storage/memory/memory_image.h"

@@ -5,7 +5,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/record_codec.h"
 
 namespace quorum::sim {
 namespace {

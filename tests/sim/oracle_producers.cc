@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/generation.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/record_codec.h"
 #include "tests/sim/oracle_clients.h"
 
 namespace quorum::sim {

@@ -34,10 +34,10 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/control_record.h"
 #include "service/base/ids.h"
-#include "service/base/producer.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/producer.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/conditions.h"

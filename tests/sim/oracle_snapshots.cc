@@ -14,8 +14,8 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/digest.h"
 #include "service/base/format_level.h"
+#include "service/base/log/producer.h"
 #include "service/base/overloaded.h"
-#include "service/base/producer.h"
 
 namespace quorum::sim {
 

@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
-#include "service/base/record_batch.h"
-#include "service/base/voter_set.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/record_batch.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/replica_log.h"
 

@@ -24,8 +24,8 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/prng.h"
-#include "service/base/record_batch.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/conditions.h"

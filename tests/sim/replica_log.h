@@ -13,9 +13,9 @@
 #include <cstddef>
 #include <vector>
 
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/record_batch.h"
-#include "service/base/voter_set.h"
+#include "service/base/log/record_batch.h"
 
 namespace quorum::sim {
 

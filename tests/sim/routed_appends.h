@@ -1,5 +1,5 @@
 // RoutedAppends: carries the appends of clients that send them to any node. That node routes each
-// append to the leader by the same rules as a real one (service/transport/routing/call_route.h). A
+// append to the leader by the same rules as a real one (service/frontend/routing/call_route.h). A
 // real node uses gRPC for this, and here every step is an event of the simulation.
 //
 // An append without a producer must never be sent again after it may have been executed. Otherwise
@@ -20,8 +20,8 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
+#include "service/frontend/routing/call_route.h"
 #include "service/shard/api/client_calls.h"
-#include "service/transport/routing/call_route.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/world.h"
 

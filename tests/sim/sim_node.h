@@ -23,17 +23,17 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
 #include "service/base/prng.h"
-#include "service/base/voter_set.h"
 #include "service/controller/api/controller_link.h"
 #include "service/controller/node_controller.h"
+#include "service/rpc/address_book.h"
 #include "service/shard/api/peer_transport.h"
 #include "service/shard/api/shard_api.h"
 #include "service/shard/api/shard_config.h"
 #include "service/shard/shard.h"
-#include "service/transport/common/address_book.h"
 #include "storage/api/log_writer.h"
 #include "storage/memory/memory_disk.h"
 #include "tests/sim/sim_clock.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/time.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/replica_log.h"

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/record_codec.h"
+#include "service/base/log/record_codec.h"
 
 namespace quorum::sim {
 

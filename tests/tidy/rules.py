@@ -11,13 +11,13 @@ FILE_LINES_MAX = 600
 FUNCTION_LINES_MAX = 70
 FILE_BYTES_MAX = 256 * 1024
 
-# What each part of service/transport may see beside itself.
-_COMMON = [
+# What the parts of the frontend and of the transport may see beside themselves.
+_RPC = [
     "service/base/", "service/raft/", "service/shard/api/", "service/controller/api/",
-    "service/access/", "service/transport/runtime/", "service/transport/common/", "quorum/v1/",
+    "service/access/", "service/rpc/", "quorum/v1/",
 ]
-_TRANSPORT = _COMMON + ["service/transport/entrance/"]
-_ROUTING = _TRANSPORT + ["service/transport/routing/"]
+_RUNTIME = _RPC + ["service/transport/runtime/"]
+_TRANSPORT = _RUNTIME + ["service/transport/entrance/"]
 
 # Layer -> prefixes of the includes of ours that it may see (docs/internals/architecture.md,
 # "Layers").
@@ -46,16 +46,11 @@ LAYERS = {
         "service/base/", "service/raft/", "service/shard/api/", "service/controller/", "quorum/",
         "service/access/",
     ],
-    "service/transport/runtime/": ["service/base/", "service/transport/runtime/"],
-    "service/transport/common/": _COMMON,
+    "service/rpc/": _RPC,
+    "service/frontend/": _TRANSPORT + ["service/frontend/", "service/lead/"],
+    "service/transport/runtime/": _RUNTIME,
     "service/transport/entrance/": _TRANSPORT,
     "service/transport/gate/": _TRANSPORT + ["service/transport/gate/"],
-    "service/transport/routing/": _ROUTING,
-    "service/transport/log/": _ROUTING + ["service/transport/log/"],
-    "service/transport/admin/": _ROUTING + ["service/transport/log/", "service/transport/admin/"],
-    "service/transport/lead/": _ROUTING + [
-        "service/lead/", "service/transport/log/", "service/transport/lead/",
-    ],
     "service/transport/peers/": _TRANSPORT + ["service/transport/peers/"],
     "service/transport/listener/": _TRANSPORT + ["service/transport/listener/"],
     "service/server/": ["service/", "storage/", "quorum/"],
@@ -66,6 +61,7 @@ LAYERS = {
 FOLDERS = {
     "service/shard/": ["api", "state", "peers", "calls", "snapshots", ""],
     "service/controller/": ["api", "catalog", "follower", "local", "leader", ""],
+    "service/frontend/": ["routing", "write", "read", "lead", "admin", ""],
     "service/server/": ["process", "health", "founding", "node", "cli", ""],
 }
 
@@ -83,12 +79,13 @@ _OURS = re.compile(r"^(service|storage|client|tests|quorum|proto)/")
 # Library -> layers that may include it. tests/ may include all of them.
 LIBRARIES = {
     re.compile(r"^(grpcpp|grpc|grpc\+\+)/"): [
-        "service/base/grpc_version/", "service/transport/", "service/server/", "client/",
+        "service/base/grpc_version/", "service/rpc/", "service/frontend/", "service/transport/",
+        "service/server/", "client/",
     ],
     re.compile(r"^google/(protobuf|rpc)/|\.pb\.h$"): [
         "service/base/grpc_version/",
         "storage/layout/", "storage/rocksdb/", "storage/memory/", "service/controller/",
-        "service/transport/", "service/server/", "client/",
+        "service/rpc/", "service/frontend/", "service/transport/", "service/server/", "client/",
     ],
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],
     re.compile(r"^(prometheus/|microhttpd)"): ["service/server/"],

@@ -97,9 +97,9 @@ class RulesTest(unittest.TestCase):
             ("service/controller/a.cc", "grpcpp/grpcpp.h", "quorum/v1/record.pb.h"),
             ("service/transport/peers/a.cc", "storage/api/b.h", "grpcpp/grpcpp.h"),
             ("service/transport/peers/a.cc", "service/shard/b.h", "service/shard/api/b.h"),
-            ("service/transport/peers/a.cc", "service/transport/routing/b.h", "absl/b.h"),
-            ("service/transport/log/a.cc", "service/transport/peers/b.h", "absl/b.h"),
-            ("service/transport/common/a.cc", "service/transport/peers/b.h", "service/base/b.h"),
+            ("service/transport/peers/a.cc", "service/frontend/routing/b.h", "absl/b.h"),
+            ("service/frontend/read/a.cc", "service/transport/peers/b.h", "absl/b.h"),
+            ("service/rpc/a.cc", "service/transport/peers/b.h", "service/base/b.h"),
             ("service/server/a.cc", "tests/sim/b.h", "storage/rocksdb/b.h"),
             ("client/a.cc", "service/raft/b.h", "quorum/v1/log.grpc.pb.h"),
         ]:
@@ -117,7 +117,7 @@ class RulesTest(unittest.TestCase):
             ["#include <mutex>\n", "Mutex mutex_;", '#include "service/base/mutex.h"\n'],
             ["// A mutex.\n", "int x;"],
         )
-        self.assertNotIn("lock_free", found("service/transport/common/a.cc", "Mutex mutex_;"))
+        self.assertNotIn("lock_free", found("service/rpc/a.cc", "Mutex mutex_;"))
 
     def test_pure_core(self):
         self.check("pure_core", "service/raft/a.cc", ["#include <thread>\n"], ["#include <map>\n"])

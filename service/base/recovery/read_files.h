@@ -1,6 +1,6 @@
-// Reads inspections and plans (service/base/recovery_files.h) after they have passed through
-// terminals, editors and chats. Line ends, a byte order mark, blank lines and blanks at the ends of
-// a line do not count for the digest.
+// Reads inspections and plans (service/base/cluster/recovery_files.h) after they have passed
+// through terminals, editors and chats. Line ends, a byte order mark, blank lines and blanks at the
+// ends of a line do not count for the digest.
 //
 // Reading stops at the first line that has no place in the file, so a wrong file costs little.
 // UNAVAILABLE has the reason why the source cannot be read. Other errors say what is wrong with the

@@ -19,9 +19,9 @@
 #include "service/access/current_table.h"
 #include "service/access/entries.h"
 #include "service/base/cleanup_policy.h"
+#include "service/base/cluster/process_start.h"
 #include "service/base/generation.h"
 #include "service/base/ids.h"
-#include "service/base/process_start.h"
 #include "service/base/time.h"
 #include "service/base/topics/topic_config.h"
 #include "service/controller/api/move_reason.h"
@@ -140,7 +140,8 @@ class CatalogView {
 
   // The committed format level of the cluster (service/base/format_level.h). It never falls.
   virtual uint32_t FormatLevel() const = 0;
-  // 0 if the cluster has none (service/base/founding_number.h), or this copy has not read it yet.
+  // 0 if the cluster has none (service/base/cluster/founding_number.h), or this copy has not read
+  // it yet.
   virtual uint32_t FoundingNumber() const = 0;
 
   // The grants, tokens and quotas. There is no table while CaughtUp is false. A table shows at

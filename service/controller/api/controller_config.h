@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "service/access/entries.h"
+#include "service/base/cluster/known_starts.h"
 #include "service/base/format_level.h"
 #include "service/base/ids.h"
-#include "service/base/known_starts.h"
 #include "service/base/time.h"
 #include "service/base/topics/topic_config.h"
 #include "service/controller/api/catalog_api.h"

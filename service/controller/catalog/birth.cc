@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <vector>
 
+#include "service/base/cluster/founding_number.h"
 #include "service/base/format_level.h"
-#include "service/base/founding_number.h"
 #include "service/base/prng.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"

@@ -27,9 +27,9 @@
 
 #include "service/access/entries.h"
 #include "service/base/cleanup_policy.h"
+#include "service/base/cluster/process_start.h"
 #include "service/base/format_level.h"
 #include "service/base/ids.h"
-#include "service/base/process_start.h"
 #include "service/controller/api/move_reason.h"
 
 namespace quorum::controller {
@@ -70,7 +70,7 @@ struct Retirement {
 };
 
 // A data directory that has registered or was given a node id, and which of its starts count
-// (service/base/process_start.h). The record is never deleted.
+// (service/base/cluster/process_start.h). The record is never deleted.
 struct Directory {
   DirectoryId id;
   NodeId node;
@@ -168,7 +168,7 @@ struct ClusterLevel {
   uint32_t level = 0;
 };
 
-// The founding number of the cluster (service/base/founding_number.h). It never changes.
+// The founding number of the cluster (service/base/cluster/founding_number.h). It never changes.
 struct FoundingMark {
   uint32_t number = 0;
 };

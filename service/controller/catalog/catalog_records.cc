@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "quorum/storage/v1/storage.pb.h"
-#include "service/base/founding_number.h"
+#include "service/base/cluster/founding_number.h"
 #include "service/base/generation.h"
 #include "service/base/overloaded.h"
 #include "service/controller/catalog/access_records.h"

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "service/base/record_batch.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/record_batch.h"
+#include "service/base/log/record_codec.h"
 #include "service/controller/catalog/catalog.h"
 
 namespace quorum::controller {

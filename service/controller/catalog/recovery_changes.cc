@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/cluster/founding_number.h"
 #include "service/base/format_level.h"
-#include "service/base/founding_number.h"
 #include "service/base/generation.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"

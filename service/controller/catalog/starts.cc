@@ -1,5 +1,5 @@
 // Decides which starts of data directories count for the whole cluster
-// (service/base/process_start.h).
+// (service/base/cluster/process_start.h).
 //
 // A directory that was copied, or restored from an older image, has forgotten votes and
 // acknowledgements. It must not take part again, but nothing in the directory shows the loss. So

@@ -6,7 +6,7 @@
 #include <variant>
 
 #include "service/base/little_endian.h"
-#include "service/base/snapshot_codec.h"
+#include "service/base/log/snapshot_codec.h"
 
 namespace quorum::controller {
 namespace {

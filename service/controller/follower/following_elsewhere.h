@@ -22,7 +22,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/log_start.h"
+#include "service/base/log/log_start.h"
 #include "service/controller/follower/loop.h"
 
 namespace quorum::controller {

@@ -17,8 +17,8 @@
 
 #include "absl/status/statusor.h"
 #include "service/base/digest.h"
-#include "service/base/record_codec.h"
-#include "service/base/record_image.h"
+#include "service/base/log/record_codec.h"
+#include "service/base/log/record_image.h"
 #include "service/controller/api/controller_config.h"
 #include "service/controller/catalog/catalog.h"
 

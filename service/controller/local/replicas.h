@@ -30,7 +30,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
 #include "service/controller/local/registration.h"
 
 namespace quorum::controller {

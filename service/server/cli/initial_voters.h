@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "service/base/voter_set.h"
+#include "service/base/cluster/voter_set.h"
 
 namespace quorum::server {
 

@@ -15,12 +15,12 @@
 
 #include "service/base/ids.h"
 #include "service/base/time.h"
+#include "service/rpc/lead_stats.h"
 #include "service/server/health/credential_stats.h"
 #include "service/server/health/node_meters.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
 #include "service/shard/api/disk_room.h"
-#include "service/transport/common/lead_stats.h"
 #include "service/transport/peers/margin_answers.h"
 #include "service/transport/peers/voter_margin.h"
 #include "service/transport/runtime/call_meter.h"

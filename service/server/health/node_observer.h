@@ -24,11 +24,11 @@
 #include "service/base/time.h"
 #include "service/raft/trace.h"
 #include "service/raft/voter_plan.h"
+#include "service/rpc/leader_hints.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/shard_stats.h"
 #include "service/server/process/trace_file.h"
 #include "service/shard/api/shard_config.h"
-#include "service/transport/common/leader_hints.h"
 
 namespace quorum::server {
 

@@ -13,9 +13,9 @@
 
 #include "service/raft/errors.h"
 #include "service/raft/trace.h"
+#include "service/rpc/plan_waits.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/shard_config.h"
-#include "service/transport/common/plan_waits.h"
 
 namespace quorum::server {
 

@@ -1,5 +1,5 @@
 // How the server reacts if this start of its data directory does not count
-// (service/base/known_starts.h).
+// (service/base/cluster/known_starts.h).
 //
 // Thread: EndOfFenced any; a FencedNotice belongs to one.
 
@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "service/base/known_starts.h"
+#include "service/base/cluster/known_starts.h"
 #include "service/base/time.h"
 
 namespace quorum::server {

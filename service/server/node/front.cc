@@ -5,6 +5,13 @@
 #include <utility>
 #include <vector>
 
+#include "service/frontend/admin/admin_service.h"
+#include "service/frontend/lead/bindings.h"
+#include "service/frontend/lead/lead_service.h"
+#include "service/frontend/log_service.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/rpc/connection_ages.h"
+#include "service/rpc/receiver.h"
 #include "service/server/health/node_health.h"
 #include "service/server/health/node_report.h"
 #include "service/server/node/kube_keys.h"
@@ -13,23 +20,16 @@
 #include "service/server/process/last_warnings.h"
 #include "service/server/process/loop_thread.h"
 #include "service/server/process/memory_limit.h"
-#include "service/transport/admin/admin_service.h"
-#include "service/transport/common/connection_ages.h"
-#include "service/transport/common/outstanding_calls.h"
-#include "service/transport/common/receiver.h"
 #include "service/transport/entrance/methods.h"
-#include "service/transport/lead/lead_service.h"
 #include "service/transport/listener/error_counts.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
 #include "service/transport/listener/reflection_service.h"
-#include "service/transport/log/bindings.h"
-#include "service/transport/log/log_service.h"
 #include "service/transport/peers/node_service.h"
 #include "service/transport/peers/observer_service.h"
 #include "service/transport/peers/voter_service.h"
-#include "service/transport/routing/client_parts.h"
 #include "service/transport/runtime/call_meter.h"
+#include "service/transport/runtime/outstanding_calls.h"
 #include "storage/directory/worker_thread.h"
 
 namespace quorum::server {

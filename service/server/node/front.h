@@ -14,15 +14,15 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/rpc/founding.h"
+#include "service/rpc/leader_hints.h"
 #include "service/server/health/metrics.h"
 #include "service/server/health/stop_notice.h"
 #include "service/server/node/node_security.h"
 #include "service/server/node/server_config.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/common/founding.h"
-#include "service/transport/common/leader_hints.h"
-#include "service/transport/common/peer_channels.h"
 #include "service/transport/peers/margin_report.h"
+#include "service/transport/runtime/peer_channels.h"
 #include "storage/api/recovery.h"
 
 namespace quorum::server {

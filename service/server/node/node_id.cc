@@ -15,10 +15,10 @@
 #include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/process/exit.h"
-#include "service/transport/common/peer_channels.h"
-#include "service/transport/common/principal_header.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/registration_codec.h"
+#include "service/transport/runtime/peer_channels.h"
+#include "service/transport/runtime/principal_header.h"
 
 namespace quorum::server {
 namespace {

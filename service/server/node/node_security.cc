@@ -13,7 +13,7 @@
 #include "service/server/node/security_file.h"
 #include "service/server/process/address.h"
 #include "service/server/process/exit.h"
-#include "service/transport/common/peer_dialer.h"
+#include "service/transport/runtime/peer_dialer.h"
 
 namespace quorum::server {
 namespace {

@@ -21,11 +21,11 @@
 #include "service/base/time.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/tls_files.h"
+#include "service/rpc/security_config.h"
 #include "service/server/health/credential_stats.h"
 #include "service/server/node/reloaded_set.h"
 #include "service/server/node/server_config.h"
 #include "service/server/process/loop_thread.h"
-#include "service/transport/common/security_config.h"
 #include "service/transport/listener/port_certificates.h"
 
 namespace quorum::server {

@@ -3,7 +3,7 @@
 //
 // A node that restarts without a bootstrap list needs the addresses, because voter sets hold none,
 // and it may be unable to read its copy of the catalog before it has found a leader. It needs the
-// founders to refuse nodes of another cluster (transport/common/founding.h), and its log no longer
+// founders to refuse nodes of another cluster (rpc/founding.h), and its log no longer
 // names them once the voters have changed and the log was trimmed.
 //
 // Other nodes can tell both again, so a missing or damaged file is no error.
@@ -16,8 +16,8 @@
 #include <utility>
 
 #include "service/base/ids.h"
-#include "service/transport/common/address_book.h"
-#include "service/transport/common/founding.h"
+#include "service/rpc/address_book.h"
+#include "service/rpc/founding.h"
 
 namespace quorum::server {
 

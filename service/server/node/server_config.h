@@ -16,9 +16,9 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/raft/config.h"
+#include "service/rpc/security_config.h"
 #include "service/server/node/security_file.h"
 #include "service/server/process/address.h"
-#include "service/transport/common/security_config.h"
 #include "storage/directory/format.h"
 #include "storage/layout/dump.h"
 

@@ -1,5 +1,5 @@
 // The file `stray` of a data directory says that the node was found to be a stray
-// (service/transport/common/founding.h). A node that is alone elects itself at once. So without the
+// (service/rpc/founding.h). A node that is alone elects itself at once. So without the
 // file, each start would acknowledge records until the other founding calls again.
 //
 // Only the existence of the file counts. An operator deletes it if the other founding was the
@@ -11,7 +11,7 @@
 
 #include <string>
 
-#include "service/transport/common/founding.h"
+#include "service/rpc/founding.h"
 
 namespace quorum::server {
 

@@ -17,13 +17,13 @@
 #include <vector>
 
 #include "service/base/cleanup_policy.h"
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/grant.h"
 #include "service/base/ids.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/log_point.h"
-#include "service/base/record_batch.h"
 #include "service/base/time.h"
-#include "service/base/voter_set.h"
 #include "service/raft/errors.h"
 #include "service/raft/replica.h"
 #include "service/raft/voter_plan.h"

@@ -14,13 +14,13 @@
 #include <variant>
 #include <vector>
 
+#include "service/base/cluster/known_address.h"
+#include "service/base/cluster/process_start.h"
 #include "service/base/digest.h"
 #include "service/base/ids.h"
-#include "service/base/known_address.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/log_point.h"
 #include "service/base/peer_lines.h"
-#include "service/base/process_start.h"
-#include "service/base/record_batch.h"
 #include "service/base/time.h"
 #include "service/raft/messages.h"
 #include "service/shard/api/disk_room.h"
@@ -39,7 +39,8 @@ struct PeerIdentity {
   std::optional<Incarnation> incarnation;
   // Set only for the sender or the responder: the nonce of its start, the number of its newest
   // synced write, and its earlier starts. The earlier starts are left out within a fetch session,
-  // because both ends have exchanged them when it was opened (service/base/process_start.h).
+  // because both ends have exchanged them when it was opened
+  // (service/base/cluster/process_start.h).
   uint64_t nonce = 0;
   uint64_t write = 0;
   std::vector<PastStart> past = {};
@@ -145,8 +146,8 @@ struct FetchBatch {
   std::vector<FetchEntry> entries;
 };
 
-// Asks for a piece of a snapshot (service/base/snapshot_codec.h), or of an image alone. Any replica
-// that holds the bytes answers, because they are equal everywhere.
+// Asks for a piece of a snapshot (service/base/log/snapshot_codec.h), or of an image alone. Any
+// replica that holds the bytes answers, because they are equal everywhere.
 struct SnapshotEntry {
   PartitionId partition;
   // The start whose snapshot is wanted, or the image.

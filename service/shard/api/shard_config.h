@@ -10,9 +10,9 @@
 #include <cstdint>
 #include <string>
 
+#include "service/base/cluster/known_starts.h"
 #include "service/base/ids.h"
-#include "service/base/known_starts.h"
-#include "service/base/log_start.h"
+#include "service/base/log/log_start.h"
 #include "service/base/peer_lines.h"
 #include "service/base/peer_pulse.h"
 #include "service/base/time.h"

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "service/base/check.h"
-#include "service/base/control_record.h"
 #include "service/base/generation.h"
+#include "service/base/log/control_record.h"
 #include "service/base/plant.h"
 #include "service/shard/state/caller.h"
 

@@ -8,10 +8,10 @@
 #include <string>
 #include <utility>
 
-#include "service/base/control_record.h"
 #include "service/base/format_level.h"
 #include "service/base/generation.h"
 #include "service/base/grant.h"
+#include "service/base/log/control_record.h"
 #include "service/base/plant.h"
 #include "service/base/prng.h"
 #include "service/shard/calls/appends.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "service/base/check.h"
-#include "service/base/record_check.h"
+#include "service/base/log/record_check.h"
 
 namespace quorum::shard {
 namespace {

@@ -48,7 +48,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"

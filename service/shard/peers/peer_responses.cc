@@ -5,7 +5,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/control_record.h"
+#include "service/base/log/control_record.h"
 #include "service/base/overloaded.h"
 
 namespace quorum::shard {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/known_starts.h"
+#include "service/base/cluster/known_starts.h"
 #include "service/base/plant.h"
 #include "service/shard/state/incarnations.h"
 

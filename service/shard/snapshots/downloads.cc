@@ -12,8 +12,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/little_endian.h"
+#include "service/base/log/snapshot_codec.h"
 #include "service/base/plant.h"
-#include "service/base/snapshot_codec.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {

@@ -25,7 +25,7 @@
 
 #include "service/base/digest.h"
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
+#include "service/base/log/log_start.h"
 #include "service/base/time.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/peer_transport.h"

@@ -6,8 +6,8 @@
 #include <optional>
 #include <variant>
 
-#include "service/base/control_record.h"
 #include "service/base/format_level.h"
+#include "service/base/log/control_record.h"
 #include "service/shard/peers/agreement.h"
 
 namespace quorum::shard {

@@ -16,7 +16,7 @@
 
 #include "service/base/digest.h"
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
+#include "service/base/log/log_start.h"
 #include "service/base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"

@@ -9,8 +9,8 @@
 #include <cstdint>
 
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
-#include "service/base/producer.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/producer.h"
 #include "service/shard/api/producer_limits.h"
 #include "service/shard/state/log_points.h"
 #include "service/shard/state/producer_states.h"

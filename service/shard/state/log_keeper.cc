@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "service/base/check.h"
-#include "service/base/control_record.h"
 #include "service/base/format_level.h"
+#include "service/base/log/control_record.h"
 
 namespace quorum::shard {
 namespace {

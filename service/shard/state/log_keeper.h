@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/record_batch.h"
 #include "service/raft/effect.h"
 #include "service/shard/state/deadline_set.h"
 #include "service/shard/state/hosted_replica.h"

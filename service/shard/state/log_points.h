@@ -11,10 +11,10 @@
 #include <cstddef>
 #include <vector>
 
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
-#include "service/base/producer.h"
-#include "service/base/voter_set.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/producer.h"
 #include "service/raft/leader_epochs.h"
 #include "service/shard/state/producer_states.h"
 #include "storage/api/write_set.h"

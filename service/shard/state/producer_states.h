@@ -44,8 +44,8 @@
 #include <vector>
 
 #include "service/base/ids.h"
-#include "service/base/producer.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/producer.h"
+#include "service/base/log/record_batch.h"
 #include "service/shard/api/producer_limits.h"
 
 namespace quorum::shard {

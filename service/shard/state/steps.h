@@ -22,8 +22,8 @@
 #include "absl/status/status.h"
 #include "service/base/check.h"
 #include "service/base/ids.h"
-#include "service/base/log_start.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/time.h"
 #include "service/raft/event.h"
 

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 
 namespace quorum::v1 {
 class DescribeCallerResponse;
@@ -52,7 +52,7 @@ inline bool IsShown(const Caller* caller, absl::string_view topic) {
   return caller == nullptr || caller->Sees(topic);
 }
 
-// The principal for whom a call is forwarded (common/principal_header.h).
+// The principal for whom a call is forwarded (runtime/principal_header.h).
 inline absl::string_view PrincipalOf(const Caller* caller) {
   return caller == nullptr ? absl::string_view() : caller->principal();
 }

@@ -4,7 +4,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 
 namespace quorum::transport {
 namespace {

@@ -11,7 +11,7 @@
 #include <functional>
 #include <memory>
 
-#include "service/transport/runtime/server_call.h"
+#include "service/rpc/server_call.h"
 
 namespace quorum::transport {
 

@@ -15,7 +15,7 @@ constexpr RequestBudget kName{size_t{16} << 10, false};
 constexpr RequestBudget kPlain{size_t{4} << 20, false};
 // A request with an entry for each of many partitions. An entry takes some 300 bytes.
 constexpr RequestBudget kLists{size_t{64} << 20, false};
-// As kLists, with records in the entries. Records are not parsed (log/wire_records.h).
+// As kLists, with records in the entries. Records are not parsed (write/wire_records.h).
 constexpr RequestBudget kRecords{kLists.parsed_bytes_max, true};
 
 // A field may be excused for these reasons:

@@ -14,7 +14,7 @@
 #include <optional>
 
 #include "absl/strings/string_view.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/entrance/methods.h"
 #include "service/transport/entrance/parsed_size.h"
 

@@ -13,7 +13,7 @@
 #include <optional>
 
 #include "absl/strings/string_view.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/entrance/caller.h"
 #include "service/transport/entrance/request_parser.h"
 

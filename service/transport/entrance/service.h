@@ -32,13 +32,13 @@
 #include <type_traits>
 #include <utility>
 
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/messages.h"
+#include "service/rpc/server_call.h"
 #include "service/transport/entrance/exchange.h"
 #include "service/transport/entrance/methods.h"
 #include "service/transport/entrance/request_parser.h"
 #include "service/transport/entrance/request_reader.h"
-#include "service/transport/runtime/messages.h"
-#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 

@@ -16,7 +16,7 @@
 #include "google/rpc/code.pb.h"
 #include "service/access/entries.h"
 #include "service/access/static_token.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 
 namespace quorum::transport {
 namespace {

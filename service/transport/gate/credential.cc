@@ -5,7 +5,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "service/access/bearer.h"
-#include "service/transport/common/principal_header.h"
+#include "service/transport/runtime/principal_header.h"
 
 namespace quorum::transport {
 namespace {

@@ -12,9 +12,9 @@
 #include "service/access/jwt.h"
 #include "service/access/principal.h"
 #include "service/access/table.h"
-#include "service/transport/common/security_config.h"
+#include "service/rpc/security_config.h"
+#include "service/rpc/server_call.h"
 #include "service/transport/entrance/rights.h"
-#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "service/access/table.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/gate/method_rules.h"
 
 namespace quorum::transport {

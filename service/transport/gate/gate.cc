@@ -6,9 +6,9 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/string_view.h"
 #include "service/base/mutex.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/common/run_after.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/gate/judged_caller.h"
+#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 namespace {

@@ -14,12 +14,12 @@
 #include <utility>
 
 #include "service/access/jwt.h"
+#include "service/rpc/server_call.h"
 #include "service/transport/entrance/service.h"
 #include "service/transport/gate/gate_state.h"
 #include "service/transport/gate/guarded_call.h"
 #include "service/transport/gate/method_rules.h"
 #include "service/transport/runtime/poller.h"
-#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 

@@ -20,7 +20,7 @@
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/base/tls/certificate.h"
-#include "service/transport/common/security_config.h"
+#include "service/rpc/security_config.h"
 #include "service/transport/gate/audit_log.h"
 #include "service/transport/gate/quota_ledger.h"
 #include "service/transport/gate/recent_refusals.h"

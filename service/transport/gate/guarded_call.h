@@ -29,10 +29,10 @@
 #include "absl/base/thread_annotations.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/server_call.h"
 #include "service/transport/gate/judged_caller.h"
 #include "service/transport/runtime/poller.h"
-#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 

@@ -27,12 +27,12 @@
 #include "service/access/table.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/server_call.h"
 #include "service/transport/entrance/caller.h"
 #include "service/transport/gate/credential.h"
 #include "service/transport/gate/gate_state.h"
 #include "service/transport/gate/method_rules.h"
-#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 

@@ -8,7 +8,7 @@
 #include "absl/strings/str_split.h"
 #include "quorum/v1/error.pb.h"
 #include "service/base/check.h"
-#include "service/base/control_record.h"
+#include "service/base/log/control_record.h"
 
 namespace quorum::transport {
 namespace {

@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/entrance/methods.h"
 
 namespace quorum::transport {

@@ -18,7 +18,7 @@
 #include <utility>
 
 #include "service/base/check.h"
-#include "service/transport/common/wire_limits.h"
+#include "service/rpc/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
 
 namespace quorum::transport {

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "google/rpc/code.pb.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 
 namespace quorum::transport {
 namespace {

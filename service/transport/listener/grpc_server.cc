@@ -9,7 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "service/transport/common/wire_limits.h"
+#include "service/rpc/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
 #include "service/transport/listener/acceptor.h"
 #include "service/transport/listener/listening_sockets.h"

@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/common/unary_client.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/peers/envelope_codec.h"
+#include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
 namespace {

@@ -24,11 +24,11 @@
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
+#include "service/rpc/address_book.h"
 #include "service/shard/api/peer_messages.h"
-#include "service/transport/common/address_book.h"
-#include "service/transport/common/outstanding_calls.h"
-#include "service/transport/common/peer_channels.h"
 #include "service/transport/entrance/service.h"
+#include "service/transport/runtime/outstanding_calls.h"
+#include "service/transport/runtime/peer_channels.h"
 
 namespace quorum::transport {
 

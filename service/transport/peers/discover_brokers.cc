@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "service/rpc/entry_countdown.h"
 #include "service/shard/api/client_calls.h"
-#include "service/transport/common/entry_countdown.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/error_code.h"
 

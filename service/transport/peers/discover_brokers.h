@@ -14,11 +14,11 @@
 
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
-#include "service/base/known_address.h"
-#include "service/base/voter_set.h"
+#include "service/base/cluster/known_address.h"
+#include "service/base/cluster/voter_set.h"
+#include "service/rpc/address_book.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/common/address_book.h"
 #include "service/transport/entrance/service.h"
 
 namespace quorum::transport {

@@ -10,11 +10,11 @@
 #include <utility>
 
 #include "service/base/check.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/common/peer_channels.h"
-#include "service/transport/common/unary_client.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/envelope_codec.h"
+#include "service/transport/runtime/peer_channels.h"
+#include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
 namespace {

@@ -30,16 +30,16 @@
 
 #include "absl/base/thread_annotations.h"
 #include "quorum/v1/observer.pb.h"
+#include "service/base/cluster/known_address.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/known_address.h"
 #include "service/base/mutex.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
-#include "service/base/voter_set.h"
+#include "service/rpc/address_book.h"
+#include "service/rpc/founding.h"
 #include "service/shard/api/client_calls.h"
-#include "service/transport/common/address_book.h"
-#include "service/transport/common/founding.h"
-#include "service/transport/common/outstanding_calls.h"
+#include "service/transport/runtime/outstanding_calls.h"
 
 namespace quorum::transport {
 

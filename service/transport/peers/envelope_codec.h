@@ -15,10 +15,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "quorum/v1/common.pb.h"
+#include "service/base/cluster/known_address.h"
 #include "service/base/ids.h"
-#include "service/base/known_address.h"
+#include "service/rpc/receiver.h"
 #include "service/shard/api/peer_messages.h"
-#include "service/transport/common/receiver.h"
 
 namespace quorum::transport {
 

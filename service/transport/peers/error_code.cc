@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "service/transport/common/enum_table.h"
+#include "service/rpc/enum_table.h"
 
 namespace quorum::transport {
 namespace {

@@ -19,10 +19,10 @@
 #include <vector>
 
 #include "quorum/v1/observer.pb.h"
-#include "service/base/record_batch.h"
-#include "service/base/record_check.h"
+#include "service/base/log/record_batch.h"
+#include "service/base/log/record_check.h"
 #include "service/base/wire.h"
-#include "service/transport/common/wire_rope.h"
+#include "service/rpc/wire_rope.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/error_code.h"
 #include "service/transport/peers/point_codec.h"

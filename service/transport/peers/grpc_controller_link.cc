@@ -5,9 +5,9 @@
 #include "quorum/v1/log.pb.h"
 #include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
-#include "service/transport/common/unary_client.h"
 #include "service/transport/peers/plan_report_codec.h"
 #include "service/transport/peers/registration_codec.h"
+#include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
 namespace {

@@ -12,10 +12,10 @@
 
 #include "service/base/check.h"
 #include "service/controller/api/controller_link.h"
-#include "service/transport/common/address_book.h"
-#include "service/transport/common/outstanding_calls.h"
-#include "service/transport/common/peer_channels.h"
+#include "service/rpc/address_book.h"
 #include "service/transport/peers/envelope_codec.h"
+#include "service/transport/runtime/outstanding_calls.h"
+#include "service/transport/runtime/peer_channels.h"
 
 namespace quorum::transport {
 

@@ -12,14 +12,14 @@
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
 #include "service/base/overloaded.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/messages.h"
 #include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/fetch_answer_codec.h"
 #include "service/transport/peers/refusal_probe.h"
 #include "service/transport/peers/request_codec.h"
-#include "service/transport/runtime/messages.h"
 
 namespace quorum::transport {
 namespace {

@@ -22,17 +22,17 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "service/base/cluster/known_address.h"
+#include "service/base/cluster/known_starts.h"
 #include "service/base/ids.h"
-#include "service/base/known_address.h"
-#include "service/base/known_starts.h"
 #include "service/base/mutex.h"
+#include "service/rpc/founding.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/peer_transport.h"
-#include "service/transport/common/founding.h"
-#include "service/transport/common/outstanding_calls.h"
-#include "service/transport/common/peer_channels.h"
-#include "service/transport/common/unary_client.h"
 #include "service/transport/peers/dial_back.h"
+#include "service/transport/runtime/outstanding_calls.h"
+#include "service/transport/runtime/peer_channels.h"
+#include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
 

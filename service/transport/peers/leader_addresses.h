@@ -7,9 +7,9 @@
 
 #include <vector>
 
-#include "service/base/known_address.h"
+#include "service/base/cluster/known_address.h"
+#include "service/rpc/address_book.h"
 #include "service/shard/api/peer_messages.h"
-#include "service/transport/common/address_book.h"
 
 namespace quorum::transport {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "quorum/v1/node.pb.h"
-#include "service/transport/common/unary_client.h"
+#include "service/transport/runtime/unary_client.h"
 
 namespace quorum::transport {
 namespace {

@@ -16,9 +16,9 @@
 #include "service/base/ids.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
-#include "service/transport/common/outstanding_calls.h"
-#include "service/transport/common/peer_channels.h"
 #include "service/transport/peers/margin_answers.h"
+#include "service/transport/runtime/outstanding_calls.h"
+#include "service/transport/runtime/peer_channels.h"
 
 namespace quorum::transport {
 

@@ -1,6 +1,6 @@
 #include "service/transport/peers/node_service.h"
 
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/peers/plan_report_codec.h"
 
 namespace quorum::transport {

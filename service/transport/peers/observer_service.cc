@@ -11,9 +11,9 @@
 
 #include "absl/status/statusor.h"
 #include "service/base/check.h"
-#include "service/transport/common/call_deadline.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/common/endpoint_codec.h"
+#include "service/rpc/call_deadline.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/endpoint_codec.h"
 #include "service/transport/entrance/caller.h"
 #include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/discover_brokers.h"

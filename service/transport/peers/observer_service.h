@@ -13,14 +13,14 @@
 #include "quorum/v1/observer.pb.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/rpc/address_book.h"
+#include "service/rpc/leader_hints.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/common/address_book.h"
-#include "service/transport/common/leader_hints.h"
-#include "service/transport/common/workers.h"
 #include "service/transport/entrance/service.h"
 #include "service/transport/peers/dial_back.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/voter_margin.h"
+#include "service/transport/runtime/workers.h"
 
 namespace quorum::transport {
 

@@ -10,12 +10,12 @@
 #include <variant>
 
 #include "absl/status/status.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/receiver.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/common/receiver.h"
-#include "service/transport/common/workers.h"
 #include "service/transport/entrance/exchange.h"
+#include "service/transport/runtime/workers.h"
 
 namespace quorum::transport {
 

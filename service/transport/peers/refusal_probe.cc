@@ -23,7 +23,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "service/base/time.h"
-#include "service/transport/common/run_after.h"
+#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 namespace {

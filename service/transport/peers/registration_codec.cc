@@ -5,8 +5,8 @@
 #include <variant>
 
 #include "absl/status/status.h"
-#include "service/transport/common/endpoint_codec.h"
-#include "service/transport/common/enum_table.h"
+#include "service/rpc/endpoint_codec.h"
+#include "service/rpc/enum_table.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/old_forms.h"
 

@@ -9,7 +9,7 @@
 #include "quorum/v1/error.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "service/controller/api/catalog_api.h"
-#include "service/transport/common/receiver.h"
+#include "service/rpc/receiver.h"
 
 namespace quorum::transport {
 

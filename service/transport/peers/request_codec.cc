@@ -7,8 +7,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "service/rpc/image_id_codec.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/common/image_id_codec.h"
 #include "service/transport/peers/old_forms.h"
 #include "service/transport/peers/point_codec.h"
 

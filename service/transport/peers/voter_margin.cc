@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "service/transport/common/soundness_codec.h"
+#include "service/rpc/soundness_codec.h"
 
 namespace quorum::transport {
 

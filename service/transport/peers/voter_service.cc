@@ -8,7 +8,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/leader_addresses.h"

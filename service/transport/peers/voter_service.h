@@ -9,11 +9,11 @@
 #include <cstddef>
 
 #include "quorum/v1/voter.pb.h"
+#include "service/rpc/address_book.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/common/address_book.h"
-#include "service/transport/common/workers.h"
 #include "service/transport/entrance/service.h"
 #include "service/transport/peers/envelope_codec.h"
+#include "service/transport/runtime/workers.h"
 
 namespace quorum::transport {
 

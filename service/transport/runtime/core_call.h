@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "service/base/tls/peer_names.h"
+#include "service/rpc/server_call.h"
 #include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
-#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 

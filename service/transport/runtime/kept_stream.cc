@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "service/base/check.h"
-#include "service/transport/runtime/messages.h"
+#include "service/rpc/messages.h"
 
 namespace quorum::transport {
 

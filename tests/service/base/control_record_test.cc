@@ -1,7 +1,7 @@
 // Tests how control records are read back, and which ones a replica refuses to read.
 // proto_agreement_test.cc shows that the bytes are those of quorum.v1.ControlRecord.
 
-#include "service/base/control_record.h"
+#include "service/base/log/control_record.h"
 
 #include <gtest/gtest.h>
 

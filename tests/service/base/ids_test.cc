@@ -6,7 +6,7 @@
 #include <sstream>
 #include <string>
 
-#include "service/base/election_state.h"
+#include "service/base/cluster/election_state.h"
 
 namespace quorum {
 namespace {

@@ -1,6 +1,6 @@
 // Tests which starts of another data directory count for a node.
 
-#include "service/base/known_starts.h"
+#include "service/base/cluster/known_starts.h"
 
 #include <gtest/gtest.h>
 

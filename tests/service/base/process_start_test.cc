@@ -1,4 +1,4 @@
-#include "service/base/process_start.h"
+#include "service/base/cluster/process_start.h"
 
 #include <gtest/gtest.h>
 

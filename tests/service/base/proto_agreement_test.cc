@@ -17,14 +17,14 @@
 #include "absl/status/statusor.h"
 #include "quorum/v1/common.pb.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/control_record.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/record_batch.h"
+#include "service/base/log/record_check.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/overloaded.h"
 #include "service/base/prng.h"
-#include "service/base/record_batch.h"
-#include "service/base/record_check.h"
-#include "service/base/record_codec.h"
-#include "service/base/voter_set.h"
 
 namespace quorum {
 namespace {

@@ -2,7 +2,7 @@
 // matching crc. Each batch is then refused for the reason that the test names, and not because of
 // its crc.
 
-#include "service/base/record_batch.h"
+#include "service/base/log/record_batch.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,14 +1,14 @@
 // IsRecord: which bytes every reader can parse. record_codec_test.cc has the malformed records, and
 // proto_agreement_test.cc compares the check with protobuf.
 
-#include "service/base/record_check.h"
+#include "service/base/log/record_check.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "service/base/record_batch.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/record_batch.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/wire.h"
 
 namespace quorum {

@@ -1,7 +1,7 @@
 // Tests how records are read back. proto_agreement_test.cc shows that the bytes are those of
 // quorum.v1.Record.
 
-#include "service/base/record_codec.h"
+#include "service/base/log/record_codec.h"
 
 #include <gtest/gtest.h>
 
@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "service/base/control_record.h"
+#include "service/base/log/control_record.h"
 #include "service/base/prng.h"
 #include "tests/service/base/wire_fields.h"
 

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/cluster/recovery_files.h"
 #include "service/base/digest.h"
 #include "service/base/generation.h"
-#include "service/base/recovery_files.h"
 
 namespace quorum {
 namespace {

@@ -13,12 +13,12 @@
 #include "gtest/gtest.h"
 #include "quorum/storage/v1/snapshot.pb.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/control_record.h"
 #include "service/base/digest.h"
 #include "service/base/little_endian.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/record_image.h"
+#include "service/base/log/snapshot_codec.h"
 #include "service/base/prng.h"
-#include "service/base/record_image.h"
-#include "service/base/snapshot_codec.h"
 
 namespace quorum {
 

@@ -2,7 +2,7 @@
 // (tests/conformance/CASES.md, "Cases"). The overlap function is compared with all majorities of
 // all small sets.
 
-#include "service/base/voter_set.h"
+#include "service/base/cluster/voter_set.h"
 
 #include <gtest/gtest.h>
 

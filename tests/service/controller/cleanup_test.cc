@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/founding_number.h"
+#include "service/base/cluster/founding_number.h"
+#include "service/base/log/producer.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/prng.h"
-#include "service/base/producer.h"
-#include "service/base/record_codec.h"
 #include "storage/memory/simulated_images.h"
 #include "tests/service/controller/mini_cluster.h"
 

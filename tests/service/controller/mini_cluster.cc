@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "service/base/check.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/record_codec.h"
 
 namespace quorum::controller {
 namespace {

@@ -13,9 +13,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "service/rpc/wire_limits.h"
 #include "service/server/cli/command_line.h"
 #include "service/server/process/exit.h"
-#include "service/transport/common/wire_limits.h"
 
 namespace quorum::server {
 namespace {

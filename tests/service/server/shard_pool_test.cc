@@ -1,6 +1,6 @@
 // The threads of the shards. Here the shards have no replicas; other tests check their work.
 
-#include "service/server/health/shard_pool.h"
+#include "service/server/node/shard_pool.h"
 
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 #include <set>
 #include <utility>
 
-#include "service/base/known_starts.h"
+#include "service/base/cluster/known_starts.h"
 #include "service/base/system_clock.h"
 #include "service/server/process/loop_thread.h"
 #include "storage/memory/memory_disk.h"

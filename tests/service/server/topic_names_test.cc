@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "service/base/record_codec.h"
-#include "service/base/record_image.h"
+#include "service/base/log/record_codec.h"
+#include "service/base/log/record_image.h"
 #include "service/base/system_clock.h"
 #include "service/controller/catalog/catalog_records.h"
 

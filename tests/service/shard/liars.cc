@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "service/base/control_record.h"
-#include "service/base/producer.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/producer.h"
 
 namespace quorum::shard {
 namespace {

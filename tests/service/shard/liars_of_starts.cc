@@ -8,11 +8,11 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/control_record.h"
 #include "service/base/digest.h"
 #include "service/base/format_level.h"
-#include "service/base/log_start.h"
-#include "service/base/snapshot_codec.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/snapshot_codec.h"
 #include "tests/service/shard/liars.h"
 
 namespace quorum::shard {

@@ -14,8 +14,8 @@
 #include <functional>
 #include <vector>
 
+#include "service/base/cluster/known_starts.h"
 #include "service/base/ids.h"
-#include "service/base/known_starts.h"
 #include "service/base/mailbox.h"
 #include "service/base/peer_pulse.h"
 #include "service/base/time.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/service/shard/shard_fixtures.h"

@@ -8,10 +8,10 @@
 #include <cstdint>
 #include <string>
 
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/time.h"
-#include "service/base/voter_set.h"
 
 namespace quorum::shard {
 

@@ -24,10 +24,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "service/base/cluster/voter_set.h"
 #include "service/base/ids.h"
 #include "service/base/peer_lines.h"
 #include "service/base/time.h"
-#include "service/base/voter_set.h"
 #include "service/raft/replica.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"

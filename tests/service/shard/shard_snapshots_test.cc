@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "service/base/control_record.h"
 #include "service/base/digest.h"
-#include "service/base/log_start.h"
-#include "service/base/snapshot_codec.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/log_start.h"
+#include "service/base/log/snapshot_codec.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"

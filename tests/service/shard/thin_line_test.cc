@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "service/base/check.h"
-#include "service/base/record_check.h"
+#include "service/base/log/record_check.h"
 #include "service/base/wire.h"
 #include "tests/service/shard/shard_cluster.h"
 #include "tests/service/shard/shard_fixtures.h"

@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/cluster_node.h"
 
 namespace quorum::transport {

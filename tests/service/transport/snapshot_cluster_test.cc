@@ -16,8 +16,8 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/digest.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/log/restore_checks.h"
+#include "service/frontend/write/restore_checks.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/cluster_node.h"
 
 namespace quorum::transport {

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/base/voter_set.h"
+#include "service/base/cluster/voter_set.h"
 
 namespace quorum::sim {
 namespace {

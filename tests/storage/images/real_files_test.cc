@@ -15,7 +15,7 @@
 #include "gtest/gtest.h"
 #include "service/base/digest.h"
 #include "service/base/format_level.h"
-#include "service/base/record_codec.h"
+#include "service/base/log/record_codec.h"
 #include "storage/directory/read_only_store.h"
 #include "storage/rocksdb/rocks_engine.h"
 #include "storage/rocksdb/rocks_store.h"

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/control_record.h"
-#include "service/base/producer.h"
-#include "service/base/record_batch.h"
+#include "service/base/log/control_record.h"
+#include "service/base/log/producer.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/wire.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"

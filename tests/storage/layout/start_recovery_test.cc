@@ -9,8 +9,8 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "service/base/control_record.h"
 #include "service/base/format_level.h"
+#include "service/base/log/control_record.h"
 #include "storage/layout/dump.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/read_batches.h"

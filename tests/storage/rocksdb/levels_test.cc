@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/control_record.h"
+#include "service/base/log/control_record.h"
 #include "service/base/prng.h"
 #include "storage/layout/dump.h"
 #include "storage/layout/key_codec.h"

@@ -9,7 +9,7 @@
 #include <thread>
 #include <vector>
 
-#include "service/base/known_starts.h"
+#include "service/base/cluster/known_starts.h"
 #include "service/base/mutex.h"
 #include "storage/layout/dump.h"
 #include "storage/memory/memory_image.h"

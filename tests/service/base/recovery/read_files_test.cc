@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_replace.h"
-#include "service/base/recovery_files.h"
+#include "service/base/cluster/recovery_files.h"
 
 namespace quorum {
 namespace {

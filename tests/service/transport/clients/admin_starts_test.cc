@@ -11,7 +11,7 @@
 #include <variant>
 
 #include "quorum/v1/admin.grpc.pb.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

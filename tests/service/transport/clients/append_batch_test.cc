@@ -16,7 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/mutex.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

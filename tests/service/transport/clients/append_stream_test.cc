@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/routing/memory_budget.h"
+#include "service/rpc/call_error.h"
+#include "service/transport/entrance/memory_budget.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/record_codec.h"
-#include "service/transport/common/call_deadline.h"
-#include "service/transport/common/call_error.h"
+#include "service/base/log/record_codec.h"
+#include "service/rpc/call_deadline.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

@@ -1,7 +1,7 @@
 // ExchangeBindings takes each wish and question to the leader of its partition, in one call for
 // each node, and tells an unknown outcome from a refusal.
 
-#include "service/transport/log/bindings.h"
+#include "service/frontend/lead/bindings.h"
 
 #include <gtest/gtest.h>
 
@@ -17,9 +17,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/control_record.h"
+#include "service/base/log/control_record.h"
 #include "service/base/mutex.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

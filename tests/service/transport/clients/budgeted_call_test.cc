@@ -13,8 +13,8 @@
 
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/mutex.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/routing/memory_budget.h"
+#include "service/rpc/call_error.h"
+#include "service/transport/entrance/memory_budget.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

@@ -15,7 +15,7 @@
 
 #include "service/base/plant.h"
 #include "service/base/prng.h"
-#include "service/transport/routing/call_route.h"
+#include "service/frontend/routing/call_route.h"
 
 namespace quorum::transport {
 namespace {

@@ -2,7 +2,7 @@
 // other call before the deadline. These tests check single steps, and call_route_model_test checks
 // whole calls.
 
-#include "service/transport/routing/call_route.h"
+#include "service/frontend/routing/call_route.h"
 
 #include <gtest/gtest.h>
 

@@ -11,8 +11,8 @@
 
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/control_record.h"
-#include "service/transport/common/call_error.h"
+#include "service/base/log/control_record.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

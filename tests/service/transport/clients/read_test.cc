@@ -11,7 +11,7 @@
 
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/overloaded.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/clients/client_node.h"
 #include "tests/service/transport/common/random_messages.h"
 

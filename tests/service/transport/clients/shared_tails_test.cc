@@ -16,9 +16,9 @@
 #include "quorum/v1/log.pb.h"
 #include "service/base/check.h"
 #include "service/base/mutex.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/log/partition_tail.h"
-#include "service/transport/log/tail_feeds.h"
+#include "service/frontend/read/partition_tail.h"
+#include "service/frontend/read/tail_feeds.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/clients/client_node.h"
 #include "tests/service/transport/common/random_messages.h"
 

@@ -12,9 +12,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/record_codec.h"
-#include "service/transport/common/call_error.h"
-#include "service/transport/common/run_after.h"
+#include "service/base/log/record_codec.h"
+#include "service/rpc/call_error.h"
+#include "service/transport/runtime/run_after.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

@@ -1,6 +1,6 @@
 // TailPacer: who pauses, and for how long.
 
-#include "service/transport/log/tail_pacer.h"
+#include "service/frontend/read/tail_pacer.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // TailPlan: which records a Tail sends, how it cuts batches, and when it sends progress.
 
-#include "service/transport/log/tail_plan.h"
+#include "service/frontend/read/tail_plan.h"
 
 #include <gtest/gtest.h>
 
@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "quorum/v1/record.pb.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/prng.h"
-#include "service/base/record_codec.h"
 #include "tests/service/transport/common/random_messages.h"
 
 namespace quorum::transport {

@@ -1,6 +1,6 @@
 // TailTurns: which tail of a stream may read, and when.
 
-#include "service/transport/log/tail_turns.h"
+#include "service/frontend/read/tail_turns.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // Records as text over a real connection: the records that the log and a reader get, and the
 // warning for a tool that sends text where base64 is expected.
 
-#include "service/transport/log/text_records.h"
+#include "service/frontend/read/text_records.h"
 
 #include <grpcpp/create_channel.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 #include <variant>
 
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/transport/clients/client_node.h"
 
 namespace quorum::transport {

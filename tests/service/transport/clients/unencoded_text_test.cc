@@ -1,7 +1,7 @@
 // Text that was taken for base64 must be recognized, and other bytes must rarely be mistaken for
 // it.
 
-#include "service/transport/log/unencoded_text.h"
+#include "service/frontend/write/unencoded_text.h"
 
 #include <gtest/gtest.h>
 

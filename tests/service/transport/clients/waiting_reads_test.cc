@@ -1,6 +1,6 @@
 // WaitingReads: which reads share a call, when they go out, and who gets an answer.
 
-#include "service/transport/log/waiting_reads.h"
+#include "service/frontend/read/waiting_reads.h"
 
 #include <gtest/gtest.h>
 

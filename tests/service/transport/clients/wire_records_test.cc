@@ -1,6 +1,6 @@
 // Records that are decoded from the bytes of a request equal those that protobuf would parse.
 
-#include "service/transport/log/wire_records.h"
+#include "service/frontend/write/wire_records.h"
 
 #include <gtest/gtest.h>
 

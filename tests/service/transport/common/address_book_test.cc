@@ -1,4 +1,4 @@
-#include "service/transport/common/address_book.h"
+#include "service/rpc/address_book.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

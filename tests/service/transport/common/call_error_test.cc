@@ -1,14 +1,14 @@
 // An error is the same in a gRPC status and in an entry of a response, and stays small even if it
 // quotes a long text.
 
-#include "service/transport/common/call_error.h"
+#include "service/rpc/call_error.h"
 
 #include <google/protobuf/util/message_differencer.h>
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "service/transport/common/call_deadline.h"
+#include "service/rpc/call_deadline.h"
 
 namespace quorum::transport {
 namespace {

@@ -1,4 +1,4 @@
-#include "service/transport/common/connection_ages.h"
+#include "service/rpc/connection_ages.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 #include "tests/service/transport/common/fakes.h"
 
-#include "service/transport/common/run_after.h"
+#include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
 

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "service/base/cluster/known_address.h"
 #include "service/base/ids.h"
-#include "service/base/known_address.h"
 #include "service/base/mutex.h"
 #include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"

@@ -1,4 +1,4 @@
-#include "service/transport/common/founding.h"
+#include "service/rpc/founding.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

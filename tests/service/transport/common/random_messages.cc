@@ -8,8 +8,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/digest.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/overloaded.h"
-#include "service/base/record_codec.h"
 #include "service/base/wire.h"
 
 namespace quorum::transport {

@@ -6,10 +6,10 @@
 #include <string>
 
 #include "service/base/ids.h"
+#include "service/base/log/record_batch.h"
 #include "service/base/prng.h"
-#include "service/base/record_batch.h"
+#include "service/rpc/receiver.h"
 #include "service/shard/api/peer_messages.h"
-#include "service/transport/common/receiver.h"
 
 namespace quorum::transport {
 

@@ -22,12 +22,12 @@
 #include "service/access/static_token.h"
 #include "service/access/table.h"
 #include "service/base/digest.h"
+#include "service/rpc/messages.h"
 #include "service/transport/entrance/service.h"
 #include "service/transport/gate/audit_log.h"
 #include "service/transport/gate/guarded_call.h"
 #include "service/transport/gate/judged_caller.h"
 #include "service/transport/gate/quota_ledger.h"
-#include "service/transport/runtime/messages.h"
 #include "tests/service/access/signer.h"
 
 namespace quorum::transport {

@@ -16,10 +16,10 @@
 #include "grpc/reflection/v1/reflection.grpc.pb.h"
 #include "grpc/reflection/v1alpha/reflection.grpc.pb.h"
 #include "quorum/v1/log.pb.h"
+#include "service/rpc/server_call.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
 #include "service/transport/listener/reflection_service.h"
-#include "service/transport/runtime/server_call.h"
 
 namespace quorum::transport {
 namespace {

@@ -1,6 +1,6 @@
 // KeptStreams against scripted nodes: it keeps its streams, and each failure is that of one call.
 
-#include "service/transport/common/kept_streams.h"
+#include "service/transport/runtime/kept_streams.h"
 
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
@@ -12,8 +12,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/observer.grpc.pb.h"
-#include "service/transport/common/peer_channels.h"
-#include "service/transport/runtime/messages.h"
+#include "service/rpc/messages.h"
+#include "service/transport/runtime/peer_channels.h"
 #include "tests/service/transport/common/fakes.h"
 
 namespace quorum::transport {

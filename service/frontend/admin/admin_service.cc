@@ -1,0 +1,308 @@
+#include "service/frontend/admin/admin_service.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "quorum/v1/admin.pb.h"
+#include "service/access/principal.h"
+#include "service/base/format_level.h"
+#include "service/base/topics/topic_config.h"
+#include "service/frontend/admin/describe_quorum.h"
+#include "service/frontend/admin/handlers.h"
+#include "service/frontend/routing/await_catalog.h"
+#include "service/frontend/routing/call_options.h"
+#include "service/frontend/routing/catalog_change.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/write/init_producer.h"
+
+namespace quorum::transport {
+namespace {
+
+constexpr int32_t kPageSizeDefault = 100;
+constexpr int32_t kPageSizeMax = 1000;
+// The controller checks the content of a change. These limits bound what is copied for it before.
+constexpr size_t kSettingsMax = 100;
+constexpr uint32_t kOriginsMax = 10'000;
+constexpr int kLostNodesMax = 1000;
+
+void EncodeTopic(const controller::TopicView& view, v1::TopicDescription* topic) {
+  topic->set_topic_id(view.id.value());
+  topic->set_name(view.name);
+  topic->set_partition_count(static_cast<uint32_t>(view.partitions.size()));
+  topic->set_replica_count(view.replica_count);
+  topic->set_internal(view.internal);
+  const topics::TopicConfig config = topics::FormatTopicConfig(view.policy);
+  topic->mutable_config()->insert(config.begin(), config.end());
+}
+
+void EncodePartitions(const controller::TopicView& view, const LeaderHints& hints,
+                      v1::TopicDescription* topic) {
+  for (uint32_t index = 0; index < view.partitions.size(); ++index) {
+    const controller::PartitionView& from = view.partitions[index];
+    v1::TopicDescription::Partition* partition = topic->add_partitions();
+    partition->set_partition(index);
+    partition->set_state(from.created ? v1::PARTITION_STATE_CREATED : v1::PARTITION_STATE_CREATING);
+    const shard::LeaderHint hint = hints.Find(PartitionId{view.id, index});
+    if (hint.leader.has_value()) partition->set_leader_id(hint.leader->id.value());
+    if (hint.epoch > Epoch(0)) partition->set_leader_epoch(hint.epoch.value());
+    for (const ReplicaKey& key : from.assignment) EncodeName(key, partition->add_replicas());
+    if (!from.origin.has_value()) continue;
+    v1::PartitionOrigin* origin = topic->add_origins();
+    origin->set_partition(index);
+    origin->set_offset(from.origin->offset.value());
+    origin->set_epoch(from.origin->epoch.value());
+  }
+}
+
+CallError TooManySettings() {
+  return InvalidField("config", absl::StrCat("at most ", kSettingsMax, " settings"));
+}
+
+std::optional<CallError> DecodeCreation(const v1::CreateTopicRequest& request,
+                                        controller::TopicCreation* creation) {
+  creation->name = request.name();
+  if (request.has_partitions()) creation->partitions = request.partitions();
+  if (request.has_replicas()) creation->replicas = request.replicas();
+  if (request.has_replace_topic_id()) creation->replaces = TopicId(request.replace_topic_id());
+  if (request.config().size() > kSettingsMax) return TooManySettings();
+  for (const auto& [name, value] : request.config()) creation->config[name] = value;
+  if (request.origins().empty()) return std::nullopt;
+  if (creation->partitions > kOriginsMax) {
+    return InvalidField("partitions", absl::StrCat("at most ", kOriginsMax));
+  }
+  creation->origins.resize(creation->partitions);
+  for (const v1::PartitionOrigin& origin : request.origins()) {
+    if (!origin.has_partition() || origin.partition() >= creation->partitions ||
+        creation->origins[origin.partition()].has_value()) {
+      return InvalidField("origins", "each must name a partition of the topic, and none twice");
+    }
+    creation->origins[origin.partition()] =
+        OffsetAndEpoch{Offset(origin.offset()), Epoch(origin.epoch())};
+  }
+  return std::nullopt;
+}
+
+std::optional<CallError> DecodeAlteration(const v1::AlterTopicRequest& request,
+                                          controller::TopicAlteration* alteration) {
+  alteration->name = request.name();
+  if (request.has_topic_id()) alteration->id = TopicId(request.topic_id());
+  if (request.config().size() + static_cast<size_t>(request.remove_config_size()) > kSettingsMax) {
+    return TooManySettings();
+  }
+  for (const auto& [name, value] : request.config()) alteration->config[name] = value;
+  for (const std::string& name : request.remove_config()) {
+    if (request.config().contains(name)) {
+      return InvalidField("remove_config", absl::StrCat(name, " is also in config: name it once"));
+    }
+    alteration->config[name] = "";
+  }
+  return std::nullopt;
+}
+
+// The page token is the last name of the page before.
+void ListPage(const controller::CatalogView& catalog, const Caller* caller,
+              const v1::ListTopicsRequest& request, v1::ListTopicsResponse* response) {
+  const int32_t size =
+      request.page_size() == 0 ? kPageSizeDefault : std::min(request.page_size(), kPageSizeMax);
+  std::string after = request.page_token();
+  // One more than a page shows whether there is another one.
+  const size_t wanted = static_cast<size_t>(size) + 1;
+  while (static_cast<int32_t>(response->topics_size()) <= size) {
+    const auto topics = catalog.ListTopics(after, wanted);
+    for (const auto& topic : topics) {
+      after = topic->name;
+      if (topic->internal && !request.include_internal()) continue;
+      if (IsShown(caller, topic->name)) EncodeTopic(*topic, response->add_topics());
+    }
+    if (topics.size() < wanted) break;
+  }
+  if (response->topics_size() > size) {
+    response->mutable_topics()->DeleteSubrange(size, response->topics_size() - size);
+    response->set_next_page_token(response->topics(size - 1).name());
+  }
+}
+
+// Fills the response of a change with the topic as it is now. A response without a topic means that
+// the topic was deleted before it could be described.
+template <typename Response>
+auto TopicEncoder(const LeaderHints& hints) {
+  return [&hints](const controller::ControllerResult& result, Response* made) {
+    if (result.topic == nullptr) return;
+    EncodeTopic(*result.topic, made->mutable_topic());
+    EncodePartitions(*result.topic, hints, made->mutable_topic());
+  };
+}
+
+void ServeCreateTopic(const ClientCall<v1::CreateTopicRequest, v1::CreateTopicResponse>& call) {
+  controller::TopicCreation creation;
+  if (const auto error = DecodeCreation(call.request, &creation)) return call.Fail(*error);
+  creation.deadline = call.options.deadline;
+  ChangeSteps<v1::CreateTopicResponse> steps;
+  steps.topic = call.request.name();
+  if (!creation.config.empty() || !creation.origins.empty() || creation.replaces.has_value()) {
+    steps.level = kLevelOfPoints;
+  }
+  steps.ask = Asking(call.parts, &controller::ControllerApi::CreateTopic, creation);
+  steps.encode = TopicEncoder<v1::CreateTopicResponse>(call.parts.hints);
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+}
+
+void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicResponse>& call) {
+  controller::TopicRemoval removal;
+  removal.name = call.request.name();
+  if (call.request.has_topic_id()) removal.id = TopicId(call.request.topic_id());
+  removal.deadline = call.options.deadline;
+  ChangeSteps<v1::DeleteTopicResponse> steps;
+  steps.topic = call.request.name();
+  steps.ask = Asking(call.parts, &controller::ControllerApi::DeleteTopic, removal);
+  steps.encode = [](const controller::ControllerResult& result, v1::DeleteTopicResponse* made) {
+    made->set_topic_id(result.deleted.value());
+  };
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+}
+
+void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicResponse>& call) {
+  controller::TopicAlteration alteration;
+  if (const auto error = DecodeAlteration(call.request, &alteration)) return call.Fail(*error);
+  alteration.deadline = call.options.deadline;
+  ChangeSteps<v1::AlterTopicResponse> steps;
+  steps.topic = call.request.name();
+  steps.level = kLevelOfPoints;
+  steps.ask = Asking(call.parts, &controller::ControllerApi::AlterTopic, alteration);
+  steps.encode = TopicEncoder<v1::AlterTopicResponse>(call.parts.hints);
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+}
+
+void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsResponse>& call) {
+  if (call.request.page_size() < 0) {
+    return call.Fail(InvalidField("page_size", "must not be negative"));
+  }
+  // A list that lacks some topics would say that they do not exist, so this waits for the catalog.
+  AwaitCatalog(
+      call.parts, call.options, [] { return false; },
+      [call] {
+        if (!call.parts.catalog.CaughtUp()) return call.Fail(CatalogNotRead());
+        ListPage(call.parts.catalog, call.options.caller.get(), call.request, call.response);
+        call.Finish(grpc::Status::OK);
+      });
+}
+
+void ServeDescribeTopic(
+    const ClientCall<v1::DescribeTopicRequest, v1::DescribeTopicResponse>& call) {
+  AwaitCatalog(
+      call.parts, call.options,
+      [call] { return call.parts.catalog.FindTopic(call.request.name()) != nullptr; },
+      [call] {
+        const std::shared_ptr<const controller::TopicView> view =
+            call.parts.catalog.FindTopic(call.request.name());
+        if (view == nullptr) return call.Fail(UnknownTopic(call.parts, call.request.name()));
+        EncodeTopic(*view, call.response->mutable_topic());
+        EncodePartitions(*view, call.parts.hints, call.response->mutable_topic());
+        call.Finish(grpc::Status::OK);
+      });
+}
+
+void ServeUpgradeCluster(
+    const ClientCall<v1::UpgradeClusterRequest, v1::UpgradeClusterResponse>& call) {
+  const v1::UpgradeClusterRequest& request = call.request;
+  if (request.without_node_ids_size() > kLostNodesMax) {
+    return call.Fail(
+        InvalidField("without_node_ids", absl::StrCat("at most ", kLostNodesMax, " nodes")));
+  }
+  controller::ClusterUpgrade upgrade;
+  if (request.has_format_level()) upgrade.level = request.format_level();
+  for (const int32_t node : request.without_node_ids()) upgrade.without.emplace_back(node);
+  upgrade.deadline = call.options.deadline;
+
+  ChangeSteps<v1::UpgradeClusterResponse> steps;
+  steps.level = kLevelOfPoints;
+  steps.ask = Asking(call.parts, &controller::ControllerApi::UpgradeCluster, upgrade);
+  steps.encode = [](const controller::ControllerResult& result, v1::UpgradeClusterResponse* made) {
+    made->set_format_level(result.format_level);
+    made->set_previous_format_level(result.previous_format_level);
+  };
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, request, call.options, std::move(steps));
+}
+
+v1::DescribeCallerResponse DescribeCaller(const ClientParts& parts, const Caller* caller) {
+  v1::DescribeCallerResponse response;
+  response.set_principal(access::kAnonymous);
+  response.set_node_id(parts.self.self.id.value());
+  response.set_tls_mode("off");
+  response.set_access_mode("off");
+  // Read before the grants, so that those are at least as new.
+  if (parts.catalog.CaughtUp()) response.set_catalog_position(parts.catalog.Position().value());
+  if (caller != nullptr) caller->Describe(&response);
+  return response;
+}
+
+}  // namespace
+
+AdminService::AdminService(ClientParts& parts) : ClientService("quorum.v1.AdminService", parts) {
+  Add("CreateTopic", ServeCreateTopic);
+  Add("DeleteTopic", ServeDeleteTopic);
+  Add("AlterTopic", ServeAlterTopic);
+  Add("TrimTopic", ServeTrimTopic);
+  Add("ListTopics", ServeListTopics);
+  Add("DescribeTopic", ServeDescribeTopic);
+  Add("DescribeQuorum", ServeDescribeQuorum);
+  Add("AlterQuorum", ServeAlterQuorum);
+  Add("AddVoter", ServeAddVoter);
+  Add("RemoveVoter", ServeRemoveVoter);
+  Add("DrainNode", ServeDrainNode);
+  Add("RemoveNode", ServeRemoveNode);
+  Add("ElectLeader", ServeElectLeader);
+  Add("DescribeCluster", ServeDescribeCluster);
+  Add("UpgradeCluster", ServeUpgradeCluster);
+  Add("RefillReplica", ServeRefillReplica);
+  Add("AlterAccess", ServeAlterAccess);
+  Add("DescribeAccess", ServeDescribeAccess);
+  Add("AllocateProducerIds", AllocateProducerIds);
+  AddUnread<v1::DescribeCallerRequest>("DescribeCaller", [&parts](const ServerCall& call) {
+    return DescribeCaller(parts, call.caller().get());
+  });
+}
+
+// Not a ClientCall, because a node that stops or is a stray refuses those, and must still say why.
+void AdminService::AddDescribeNode(std::function<v1::DescribeNodeResponse(bool)> report) {
+  using Call = ServedCall<v1::DescribeNodeRequest, v1::DescribeNodeResponse>;
+  AddUnary<v1::DescribeNodeRequest, v1::DescribeNodeResponse>(
+      "DescribeNode", [this, report = std::move(report)](const Call& call, size_t) {
+        const std::string& meant = call.request.cluster_id();
+        if (!meant.empty() && meant != parts_.self.cluster_id) {
+          return call.Fail(OtherCluster(parts_.self.cluster_id));
+        }
+        parts_.workers.Post([call, report] {
+          *call.response = report(call.request.with_details());
+          call.Finish(grpc::Status::OK);
+        });
+      });
+}
+
+void AdminService::AddSetStopNotice(std::function<void(v1::SetStopNoticeRequest::Stage)> set) {
+  using Request = v1::SetStopNoticeRequest;
+  using Call = ServedCall<Request, v1::SetStopNoticeResponse>;
+  AddUnary<Request, v1::SetStopNoticeResponse>(
+      "SetStopNotice", [this, set = std::move(set)](const Call& call, size_t) {
+        const int32_t self = parts_.self.self.id.value();
+        if (call.request.node_id() != self) {
+          return call.Fail(InvalidField("node_id", absl::StrCat("must be this node's, ", self)));
+        }
+        const Request::Stage stage = call.request.stage();
+        if (stage == Request::STAGE_UNSPECIFIED || !Request::Stage_IsValid(stage)) {
+          return call.Fail(InvalidField("stage", "must be NONE, WANTED or BEGUN"));
+        }
+        set(stage);
+        call.Finish(grpc::Status::OK);
+      });
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,28 @@
+// AdminService: operators manage topics, quorums and the cluster with it. The controller makes the
+// changes, the leader of a partition answers questions about it, and this node's catalog answers
+// the rest.
+//
+// Thread: gRPC's; answers are sent from the shard threads, the controller's and gRPC's.
+
+#pragma once
+
+#include <functional>
+
+#include "quorum/v1/admin.pb.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/client_service.h"
+
+namespace quorum::transport {
+
+class AdminService : public ClientService {
+ public:
+  // `parts` must outlive the gRPC server.
+  explicit AdminService(ClientParts& parts);
+
+  // Adds DescribeNode, whose facts only the layer above knows. `report` runs on a worker.
+  void AddDescribeNode(std::function<v1::DescribeNodeResponse(bool with_details)> report);
+  // The same for SetStopNotice. `set` runs on a poller.
+  void AddSetStopNotice(std::function<void(v1::SetStopNoticeRequest::Stage)> set);
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,116 @@
+// AlterAccess: translates the request for the controller, which judges it
+// (service/controller/catalog/access_changes.cc).
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "quorum/v1/admin.pb.h"
+#include "service/access/entries.h"
+#include "service/access/principal.h"
+#include "service/access/role.h"
+#include "service/base/digest.h"
+#include "service/base/format_level.h"
+#include "service/frontend/admin/handlers.h"
+#include "service/frontend/routing/catalog_change.h"
+#include "service/transport/entrance/caller.h"
+
+namespace quorum::transport {
+namespace {
+
+// An unknown role stays one, and access::FindFault names it.
+access::Grant DecodeGrant(const v1::AccessGrant& grant) {
+  static_assert(static_cast<int>(access::Role::kAdmin) == v1::AccessRole_MAX);
+  const int role = v1::AccessRole_IsValid(grant.role()) ? grant.role() : 0;
+  return access::Grant{grant.principal(), static_cast<access::Role>(role), grant.topic()};
+}
+
+std::optional<CallError> DecodeToken(const v1::StaticToken& message, int index,
+                                     access::Token* token) {
+  const std::string field = absl::StrCat("put_tokens[", index, "]");
+  const std::optional<Digest> digest = Digest::FromBytes(message.sha256());
+  if (!digest.has_value()) {
+    return InvalidField(absl::StrCat(field, ".sha256"),
+                        "must be the 32 bytes of the SHA-256 of the token's text");
+  }
+  *token = access::Token{message.name(), *digest};
+  if (!message.has_expire_time()) return std::nullopt;
+  const int64_t seconds = message.expire_time().seconds();
+  const int32_t nanos = message.expire_time().nanos();
+  if (seconds < 0 || seconds > access::kExpiryMsMax / 1000 || nanos < 0 || nanos > 999'999'999) {
+    return InvalidField(absl::StrCat(field, ".expire_time"),
+                        "must be a valid time in the years 1970 to 9999");
+  }
+  token->expires_ms = std::min(seconds * 1000 + nanos / 1'000'000, access::kExpiryMsMax);
+  return std::nullopt;
+}
+
+access::Quota DecodeQuota(const v1::PrincipalQuota& message) {
+  access::Quota quota{message.principal()};
+  if (message.has_write_bytes_per_second()) {
+    quota.write_bytes_per_second = message.write_bytes_per_second();
+  }
+  if (message.has_read_bytes_per_second()) {
+    quota.read_bytes_per_second = message.read_bytes_per_second();
+  }
+  if (message.has_calls_max()) quota.calls_max = message.calls_max();
+  return quota;
+}
+
+// The request's budget (entrance/methods.cc) bounds what is copied here.
+std::optional<CallError> DecodeChange(const v1::AlterAccessRequest& request,
+                                      access::Change* change) {
+  for (const auto& grant : request.put_grants()) change->put_grants.push_back(DecodeGrant(grant));
+  for (const auto& grant : request.delete_grants()) {
+    change->delete_grants.push_back(DecodeGrant(grant));
+  }
+  for (int i = 0; i < request.put_tokens_size(); ++i) {
+    access::Token& token = change->put_tokens.emplace_back();
+    if (auto error = DecodeToken(request.put_tokens(i), i, &token)) return error;
+  }
+  change->delete_tokens.assign(request.delete_tokens().begin(), request.delete_tokens().end());
+  for (const auto& quota : request.put_quotas()) change->put_quotas.push_back(DecodeQuota(quota));
+  change->delete_quotas.assign(request.delete_quotas().begin(), request.delete_quotas().end());
+  for (const auto& quota : request.put_topic_quotas()) {
+    change->put_topic_quotas.push_back({quota.topic(), quota.partitions_max()});
+  }
+  change->delete_topic_quotas.assign(request.delete_topic_quotas().begin(),
+                                     request.delete_topic_quotas().end());
+  const std::optional<access::ChangeFault> fault = access::FindFault(*change);
+  if (!fault.has_value()) return std::nullopt;
+  if (fault->field.empty()) return CallError(v1::ERROR_REASON_INVALID_REQUEST, fault->why);
+  return InvalidField(fault->field, fault->why);
+}
+
+}  // namespace
+
+void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessResponse>& call) {
+  // Otherwise a stranger could prepare a grant for the time after the cluster is secured.
+  if (call.options.caller == nullptr) {
+    return call.Fail(CallError(v1::ERROR_REASON_UNAUTHENTICATED,
+                               "a change of the access needs TLS on every hop, and this node runs "
+                               "without --tls-dir")
+                         .Refused());
+  }
+  controller::AccessAlteration alteration;
+  if (auto error = DecodeChange(call.request, &alteration.change)) return call.Fail(*error);
+  alteration.principal = call.options.caller->principal();
+  alteration.validate_only = call.request.validate_only();
+  alteration.deadline = call.options.deadline;
+  ChangeSteps<v1::AlterAccessResponse> steps;
+  steps.validate_only = alteration.validate_only;
+  steps.level = LevelOf(Feature::kAccess);
+  steps.encode = [&catalog = call.parts.catalog, changes = !alteration.validate_only](
+                     const controller::ControllerResult&, v1::AlterAccessResponse* made) {
+    // The controller answers only after its own copy shows the change.
+    if (changes) made->set_catalog_position(catalog.Position().value());
+  };
+  steps.ask = Asking(call.parts, &controller::ControllerApi::AlterAccess, std::move(alteration));
+  steps.done = call.Reply();
+  ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
+}
+
+}  // namespace quorum::transport

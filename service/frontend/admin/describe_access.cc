@@ -1,0 +1,130 @@
+// DescribeAccess: lists the table of this node, page by page. A page token names the first entry of
+// its page, so a change between two pages neither repeats nor hides an entry that stays.
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "quorum/v1/admin.pb.h"
+#include "service/access/current_table.h"
+#include "service/access/entries.h"
+#include "service/access/role.h"
+#include "service/access/table.h"
+#include "service/frontend/admin/access_codec.h"
+#include "service/frontend/admin/handlers.h"
+#include "service/frontend/routing/await_catalog.h"
+#include "service/frontend/routing/partition_lookup.h"
+
+namespace quorum::transport {
+namespace {
+
+constexpr int32_t kAccessPageDefault = 100;
+constexpr int32_t kAccessPageMax = 1000;
+
+// The lists of a response, in their order. The values stand in page tokens.
+enum class AccessList : char { kGrants = '1', kTokens, kQuotas, kTopicQuotas };
+
+// The first entry of a page. For other lists than the grants, `key.principal` holds the name.
+struct AccessCursor {
+  AccessList list = AccessList::kGrants;
+  access::Grant key;
+};
+
+// No pattern holds a line break.
+std::string EncodeCursor(const AccessCursor& cursor) {
+  const access::Grant& key = cursor.key;
+  return absl::WebSafeBase64Escape(absl::StrCat(std::string(1, static_cast<char>(cursor.list)),
+                                                "\n", key.principal, "\n", access::NameOf(key.role),
+                                                "\n", key.topic));
+}
+
+std::optional<AccessCursor> DecodeCursor(const std::string& token) {
+  if (token.empty()) return AccessCursor();
+  std::string text;
+  if (!absl::WebSafeBase64Unescape(token, &text)) return std::nullopt;
+  const std::vector<std::string> parts = absl::StrSplit(text, absl::MaxSplits('\n', 3));
+  if (parts.size() != 4 || parts[0].size() != 1) return std::nullopt;
+  const auto list = static_cast<AccessList>(parts[0][0]);
+  const std::optional<access::Role> role = access::RoleNamed(parts[2]);
+  if (list < AccessList::kGrants || list > AccessList::kTopicQuotas || !role.has_value()) {
+    return std::nullopt;
+  }
+  return AccessCursor{list, {parts[1], *role, parts[3]}};
+}
+
+// Fills one page. Each Add returns false when the page is full and more follows.
+class AccessPage {
+ public:
+  AccessPage(const AccessCursor& from, int32_t size, v1::DescribeAccessResponse* response)
+      : from_(from), room_(size), response_(response) {}
+
+  bool AddGrants(const std::set<access::Grant>& grants) {
+    if (from_.list != AccessList::kGrants) return true;
+    for (auto next = grants.lower_bound(from_.key); next != grants.end(); ++next) {
+      if (room_-- == 0) return EndBefore({AccessList::kGrants, *next});
+      EncodeAccessEntry(*next, response_->add_grants());
+    }
+    return true;
+  }
+
+  template <typename Entry, typename Messages>
+  bool Add(AccessList list, const std::map<std::string, Entry>& entries, Messages* messages) {
+    if (from_.list > list) return true;
+    auto next = from_.list == list ? entries.lower_bound(from_.key.principal) : entries.begin();
+    for (; next != entries.end(); ++next) {
+      if (room_-- == 0) return EndBefore({list, {next->first}});
+      EncodeAccessEntry(next->second, messages->Add());
+    }
+    return true;
+  }
+
+ private:
+  bool EndBefore(const AccessCursor& next) {
+    response_->set_next_page_token(EncodeCursor(next));
+    return false;
+  }
+
+  const AccessCursor& from_;
+  int32_t room_;
+  v1::DescribeAccessResponse* const response_;
+};
+
+void ListAccess(const access::Entries& entries, const AccessCursor& from, int32_t size,
+                v1::DescribeAccessResponse* response) {
+  AccessPage page(from, size == 0 ? kAccessPageDefault : std::min(size, kAccessPageMax), response);
+  if (!page.AddGrants(entries.grants)) return;
+  if (!page.Add(AccessList::kTokens, entries.tokens, response->mutable_tokens())) return;
+  if (!page.Add(AccessList::kQuotas, entries.quotas, response->mutable_quotas())) return;
+  page.Add(AccessList::kTopicQuotas, entries.topic_quotas, response->mutable_topic_quotas());
+}
+
+}  // namespace
+
+void ServeDescribeAccess(
+    const ClientCall<v1::DescribeAccessRequest, v1::DescribeAccessResponse>& call) {
+  if (call.request.page_size() < 0) {
+    return call.Fail(InvalidField("page_size", "must not be negative"));
+  }
+  const std::optional<AccessCursor> from = DecodeCursor(call.request.page_token());
+  if (!from.has_value()) {
+    return call.Fail(InvalidField("page_token", "must be the next_page_token of an earlier page"));
+  }
+  AwaitCatalog(
+      call.parts, call.options, [] { return false; },
+      [call, from] {
+        const std::shared_ptr<const access::Table> table = call.parts.catalog.Access().Get();
+        if (table == nullptr) return call.Fail(CatalogNotRead());
+        ListAccess(table->entries(), *from, call.request.page_size(), call.response);
+        call.Finish(grpc::Status::OK);
+      });
+}
+
+}  // namespace quorum::transport

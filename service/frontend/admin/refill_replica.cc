@@ -1,0 +1,138 @@
+// RefillReplica passes an operator's command to a quarantined replica. The call goes to the node
+// that the request names, and not to the leader.
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "quorum/v1/admin.pb.h"
+#include "service/frontend/admin/handlers.h"
+#include "service/frontend/routing/forward_call.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/routed_call.h"
+#include "service/rpc/call_error.h"
+#include "service/shard/api/client_calls.h"
+
+namespace quorum::transport {
+
+namespace {
+
+grpc::Status StatusOfVerdict(shard::RefillVerdict verdict,
+                             const v1::RefillReplicaRequest& request) {
+  const auto refuse = [&request](const char* why,
+                                 v1::ErrorReason reason = v1::ERROR_REASON_REFILL_REFUSED) {
+    return CallError(reason,
+                     absl::StrCat(request.topic(), ":", request.partition(),
+                                  " is not refilled on node ", request.node_id(), ": ", why))
+        .ToGrpc();
+  };
+  switch (verdict) {
+    case shard::RefillVerdict::kBegun:
+      break;
+    case shard::RefillVerdict::kUnknownPartition:
+      return refuse(
+          "the node has no replica of it; `quorumctl quorum describe` names the replicas");
+    case shard::RefillVerdict::kNotQuarantined:
+      return refuse("the replica is not quarantined, so it needs no refill");
+    case shard::RefillVerdict::kElectionDamaged:
+      return refuse(
+          "the replica may have forgotten a vote; replace the data directory of the node");
+    case shard::RefillVerdict::kLevelTooLow:
+      return refuse("a refill needs format level 1; run `quorumctl cluster upgrade`",
+                    v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW);
+    case shard::RefillVerdict::kNoPeer:
+      return refuse("there is no other replica to load from; restore the topic from a backup");
+    case shard::RefillVerdict::kNoSource:
+      return refuse(
+          "no leader has answered, and no voter has shown a log that reaches the end of this "
+          "replica; start the missing voters and ask again, or use `quorumctl recover plan`");
+    case shard::RefillVerdict::kEndUnknown:
+      return refuse(
+          "no leader has answered, and the damage hides the voters or the log end of this replica; "
+          "start the missing voters and ask again, or use `quorumctl recover plan`");
+  }
+  return grpc::Status::OK;
+}
+
+class Refill : public RoutedCall {
+ public:
+  explicit Refill(const ClientCall<v1::RefillReplicaRequest, v1::RefillReplicaResponse>& call)
+      : RoutedCall(call.parts, call.options, {/*may_wait=*/call.options.may_forward}),
+        request_(call.request),
+        answer_(*call.answer) {}
+
+ private:
+  NodeId node() const { return NodeId(request_.node_id()); }
+
+  // The result names no partition, so the route knows no leader, and tries only the one node.
+  std::variant<FoundPartition, CallError> Find() const override {
+    if (!request_.has_partition()) {
+      return InvalidField("partition", "is required, also when it is 0");
+    }
+    const auto found = LookUp(parts_, request_.topic(), request_.partition());
+    if (std::holds_alternative<CallError>(found)) return found;
+    if (node() != parts_.self.self.id) {
+      if (!parts_.channels.addresses().Find(node()).has_value()) {
+        return InvalidField("node_id", "is required, and must name a node of the cluster");
+      }
+      if (!options().may_forward) {
+        return InvalidField("node_id",
+                            "names another node: send the call there, or allow forwarding");
+      }
+    }
+    return FoundPartition{PartitionId(), {node()}};
+  }
+
+  void TryHere() override {
+    const auto found = LookUp(parts_, request_.topic(), request_.partition());
+    if (const auto* error = std::get_if<CallError>(&found)) return End(error->ToGrpc());
+    const PartitionId id = std::get<FoundPartition>(found).id;
+    shard::RefillCall call{id, [this, self = shared_from_this()](shard::RefillVerdict verdict) {
+                             End(StatusOfVerdict(verdict, request_));
+                           }};
+    if (parts_.shards.ForPartition(id).Post(std::move(call))) return;
+    End(Throttled("this node has too much to do").ToGrpc());
+  }
+
+  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+    ForwardCall<v1::RefillReplicaResponse>(
+        parts_, options().caller.get(), channel, request_, options().deadline,
+        [this, self = shared_from_this()](const grpc::Status& status,
+                                          const v1::RefillReplicaResponse&) {
+          if (LeaveWrongPort(RpcStatusOf(status))) return Ended(AttemptResult::kNotSent);
+          const bool older = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
+          End(older ? StatusOfVerdict(shard::RefillVerdict::kLevelTooLow, request_) : status);
+        });
+  }
+
+  // Every outcome is final, because no other node can execute the call.
+  void End(const grpc::Status& status) {
+    status_ = status;
+    Ended(AttemptResult::kDone);
+  }
+
+  void Answer() override { answer_.Finish(status_); }
+
+  void Refuse(const CallError& error) override {
+    const bool tried = !partition().replicas.empty();
+    if (!tried || error.reason() != v1::ERROR_REASON_LEADER_NOT_AVAILABLE) {
+      return answer_.Finish(error.ToGrpc());
+    }
+    answer_.Finish(
+        CallError(error.reason(), absl::StrCat("node ", node().value(),
+                                               " was not reached in time: start it, and ask again"))
+            .ToGrpc());
+  }
+
+  const v1::RefillReplicaRequest& request_;
+  UnaryAnswer& answer_;
+};
+
+}  // namespace
+
+void ServeRefillReplica(
+    const ClientCall<v1::RefillReplicaRequest, v1::RefillReplicaResponse>& call) {
+  std::make_shared<Refill>(call)->Start();
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,134 @@
+// TrimTopic has the leaders of partitions delete their oldest records. Each partition is routed by
+// itself. Asking twice is harmless, so an attempt with an unknown outcome is repeated.
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "quorum/v1/admin.pb.h"
+#include "service/frontend/admin/handlers.h"
+#include "service/frontend/admin/partition_change.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/start_error.h"
+#include "service/rpc/call_error.h"
+#include "service/shard/api/client_calls.h"
+
+namespace quorum::transport {
+
+namespace {
+
+CallError OutcomeUnknown() {
+  return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
+                   "the trim is not committed yet, and may still happen: ask again");
+}
+
+class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopicResponse> {
+ public:
+  PartitionTrim(ClientParts& parts, const CallOptions& options, Entry entry)
+      : PartitionChange(parts, options, std::move(entry), /*may_wait=*/!options.forwarded) {}
+
+ private:
+  Offset before() const { return Offset(entry_.asked.before_offset()); }
+
+  std::variant<FoundPartition, CallError> Find() const override {
+    if (!entry_.asked.has_partition()) {
+      return InvalidField("partition", "is required, also when it is 0");
+    }
+    if (!entry_.asked.has_before_offset() || before() < Offset(0) || before() >= kOffsetLimit) {
+      return InvalidField("before_offset", "is required, and must be in [0, 2^62)");
+    }
+    std::variant<FoundPartition, CallError> found =
+        LookUp(parts_, entry_.topic, entry_.asked.partition());
+    const auto* place = std::get_if<FoundPartition>(&found);
+    if (place == nullptr) return found;
+    if (place->id == kMetadataPartition) {
+      return CallError(v1::ERROR_REASON_INTERNAL_TOPIC,
+                       "the catalog compacts itself: clients cannot trim it");
+    }
+    // The first lookup fixes the id, so that no later attempt trims a new topic of the same name.
+    const TopicId meant =
+        entry_.asked.has_topic_id() ? TopicId(entry_.asked.topic_id()) : partition().id.topic;
+    if (meant == place->id.topic || (meant == TopicId() && !entry_.asked.has_topic_id())) {
+      return found;
+    }
+    // Ids rise. So this node's catalog is behind that of the node that has forwarded the call.
+    if (options().forwarded && meant > place->id.topic) return UnknownTopic(parts_, entry_.topic);
+    return CallError(
+               v1::ERROR_REASON_TOPIC_REPLACED,
+               absl::StrCat("the topic ", entry_.topic, " has the id ", place->id.topic.value(),
+                            ", not ", meant.value(), ": look at its offsets before you trim it"))
+        .With("topic", entry_.topic)
+        .With("topic_id", absl::StrCat(place->id.topic.value()));
+  }
+
+  void TryHere() override {
+    shard::TrimCall call{
+        partition().id, before(), options().deadline,
+        [this, self = shared_from_this()](const shard::StartResult& result) { OnResult(result); }};
+    if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
+    FailEntry(Throttled("this node has too much to do"), AttemptResult::kRefused);
+  }
+
+  void OnResult(const shard::StartResult& result) {
+    Note(result.hint);
+    if (const std::optional<CallError> refusal = StartRefusalError(result)) {
+      return FailEntry(*refusal, AttemptResult::kRefused);
+    }
+    if (result.error == raft::RaftError::kThrottled) {
+      return FailEntry(Throttled("too many calls wait for this partition"),
+                       AttemptResult::kRefused);
+    }
+    if (result.error == raft::RaftError::kRequestTimedOut) {
+      return FailEntry(OutcomeUnknown(), AttemptResult::kUnknown);
+    }
+    if (result.error != raft::RaftError::kNone) return Ended(AttemptResult::kElsewhere);
+    if (result.image.kind != ImageKind::kEmpty && before() > Offset(0)) {
+      return FailEntry(
+          InvalidField(
+              "before_offset",
+              absl::StrCat("lies inside an image, which can only be deleted whole: name at least ",
+                           result.image.end.value())),
+          AttemptResult::kRefused);
+    }
+    entry_.outcome.clear_error();
+    entry_.outcome.set_earliest_offset(result.image.end.value());
+    Ended(AttemptResult::kDone);
+  }
+
+  void FailEntry(const CallError& error, AttemptResult result) {
+    *entry_.outcome.mutable_error() = error.ToRpc();
+    Ended(result);
+  }
+
+  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
+    entry_.forwarder->Add(
+        target, channel, entry_.topic,
+        [this](v1::TrimTopicRequest::Topic* topic) {
+          Asked* entry = topic->add_partitions();
+          *entry = entry_.asked;
+          entry->set_topic_id(partition().id.topic.value());
+        },
+        [this, self = shared_from_this()](const google::rpc::Status& status,
+                                          const Outcome& theirs) { OnAnswer(status, theirs); });
+  }
+
+  void OnAnswer(const google::rpc::Status& status, const Outcome& theirs) {
+    if (status.code() == static_cast<int>(grpc::StatusCode::UNIMPLEMENTED)) {
+      return FailEntry(
+          CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                    "the leader runs a program that cannot trim: update all nodes, and run "
+                    "`quorumctl cluster upgrade`"),
+          AttemptResult::kRefused);
+    }
+    OnForwarded(status, theirs);
+  }
+};
+
+}  // namespace
+
+void ServeTrimTopic(const ClientCall<v1::TrimTopicRequest, v1::TrimTopicResponse>& call) {
+  PartitionTrim::ServeAll<PartitionTrim>(call);
+}
+
+}  // namespace quorum::transport

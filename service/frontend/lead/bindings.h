@@ -1,0 +1,67 @@
+// ExchangeBindings makes grants in many partitions of a topic, and asks who is bound there
+// (service/base/grant.h). Each partition is routed to its leader. Those with the same leader travel
+// in one call, which this node makes with its own rights.
+//
+// Thread: any.
+
+#pragma once
+
+#include <google/rpc/status.pb.h>
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/base/grant.h"
+#include "service/base/ids.h"
+#include "service/base/time.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/client_service.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+
+struct BindingsCall {
+  struct Entry {
+    uint32_t partition = 0;
+    // Absent: only ask who is bound.
+    std::optional<GrantWish> wish;
+  };
+  std::string topic;
+  TopicId topic_id;
+  // 1 to kProducerNameMax bytes.
+  std::string name;
+  // No partition twice.
+  std::vector<Entry> entries;
+  // A partition without a leader is tried until then. One whose leader has no majority delays the
+  // others of that leader until then, so a few seconds are best.
+  MonoTime deadline;
+};
+
+struct BindingAnswer {
+  uint32_t partition = 0;
+  BindingReport report;
+  // With kRefused and kUnknown: why, in the form in which clients get errors.
+  google::rpc::Status error;
+};
+
+// Each entry gets exactly one answer. `take` runs once or several times, so that a partition
+// without a leader does not delay the others. It runs on any thread, perhaps on two at a time or
+// before this returns, and must return at once. A wish of unknown outcome is not repeated.
+//
+// `parts.calls.CancelAndWait()` waits for the last answer. After it, all entries are refused.
+void ExchangeBindings(ClientParts& parts, BindingsCall call,
+                      std::function<void(std::vector<BindingAnswer>)> take);
+
+// FORMAT_LEVEL_TOO_LOW if the cluster may not write grants yet.
+std::optional<CallError> RefuseGrants(const ClientParts& parts);
+
+// The other end: the method ExchangeBindings of NodeService.
+class BindingService : public ClientService {
+ public:
+  explicit BindingService(ClientParts& parts);
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,121 @@
+// ClientStream is the stream of a member or a watcher, on the node that has taken it. Its other
+// side, the *upstream*, is a coordinator on this node (lead_driver.h) or a relay to another node
+// (lead_relay.h). A relayed stream is a ClientStream on both nodes.
+//
+// The upstream never waits for a client. Messages queue here, and a member that does not take them
+// is dropped. A watcher only keeps the newest one.
+//
+// Lifecycle: the call keeps it. Thread: the lead thread, unless a function says otherwise.
+
+#pragma once
+
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/status.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "quorum/v1/lead.pb.h"
+#include "service/base/time.h"
+#include "service/frontend/lead/lead_thread.h"
+#include "service/lead/events.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/server_call.h"
+#include "service/transport/entrance/request_reader.h"
+
+namespace quorum::transport {
+
+// A member is dropped if its queue takes more memory, or if one message waits longer for it.
+inline constexpr size_t kLeadQueueBytesMax = size_t{4} << 20;
+inline constexpr Duration kLeadWriteWaitMax = std::chrono::seconds(10);
+inline constexpr Duration kJoinWaitMax = std::chrono::seconds(10);
+
+struct Upstream {
+  using Cause = lead::StreamGone::Cause;
+
+  // Takes a message of a member after its `join`, and calls `next` when it has room for another.
+  std::function<void(const v1::LeadRequest&, const std::function<void()>& next)> pass;
+  // The stream is over, and End was not called.
+  std::function<void(Cause)> drop;
+};
+
+class ClientStream final : public Reactor, public std::enable_shared_from_this<ClientStream> {
+ public:
+  using OnJoin =
+      std::function<void(const std::shared_ptr<ClientStream>&, const v1::LeadRequest::Join&)>;
+
+  // On the call's poller. The node ends the stream at `end` (connection_ages.h).
+  ClientStream(ServerCall& call, std::shared_ptr<LeadThread> thread, const Clock& clock,
+               MonoTime end);
+
+  // One of the two must be called at once, on the call's poller. `on_join` gets the first message,
+  // with its form checked. It runs on that poller, so it may use the call.
+  void StartMember(const RequestReader& reader, OnJoin on_join);
+  void StartWatcher();
+
+  // Replaces the upstream of an earlier attempt. The stream must not be over.
+  void Attach(Upstream upstream);
+  // Tells a relaying node that this node coordinates, before the first real message.
+  void Acknowledge();
+  void Send(grpc::ByteBuffer message);
+  // Ends the stream after its queued messages. The upstream is not called again.
+  void End(const grpc::Status& status);
+  // Ends the stream at once, and tells the upstream that this proves nothing about the member.
+  void Fail(const CallError& error) { Abort(error.ToGrpc(), Upstream::Cause::kInterrupted); }
+
+  // Thread: any.
+  bool is_over() const { return over_; }
+
+ private:
+  void OnReadDone(bool ok) override;
+  void OnWriteDone(bool ok) override;
+  void OnCancel() override;
+  void OnStop() override;
+  void OnDone() override;
+
+  // These run on the poller.
+  void Post(std::function<void()> work);
+  void OnClientGone();
+  std::optional<CallError> CheckKind(const v1::LeadRequest& request) const;
+
+  void Take(const v1::LeadRequest& request);
+  void ReadNext();
+  void Queue(grpc::ByteBuffer message);
+  void WriteNext();
+  void Abort(const grpc::Status& status, Upstream::Cause cause);
+  void Finish(const grpc::Status& status);
+  // Ends the stream if one of its times is over, and sets the alarm otherwise.
+  void KeepTimes();
+
+  const std::shared_ptr<LeadThread> thread_;
+  const Clock& clock_;
+  const MonoTime end_;
+  LeadAlarm alarm_;
+
+  // Only the poller changes these. Absent for a watcher.
+  std::optional<RequestReader> reader_;
+  OnJoin on_join_;
+  grpc::ByteBuffer wire_;
+  MonoTime heard_at_;
+  bool has_joined_ = false;
+  // Another node relays the stream, and holds the member's own connection.
+  bool is_relayed_ = false;
+
+  std::optional<Upstream> upstream_;
+  MonoTime join_due_ = kNever;
+  bool reads_ = false;
+  std::deque<grpc::ByteBuffer> queue_;
+  size_t queue_bytes_ = 0;
+  std::optional<MonoTime> writing_since_;
+  // The status that follows the queue.
+  std::optional<grpc::Status> last_;
+  std::atomic<bool> over_{false};
+  bool finished_ = false;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,247 @@
+#include "service/frontend/lead/coordinator_search.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "service/frontend/lead/bindings.h"
+#include "service/frontend/lead/lead_relay.h"
+#include "service/frontend/lead/lead_requests.h"
+#include "service/frontend/routing/current_catalog.h"
+#include "service/frontend/routing/forward_call.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/routed_call.h"
+#include "service/frontend/routing/start_error.h"
+#include "service/frontend/routing/topic_ids.h"
+#include "service/rpc/messages.h"
+#include "service/transport/runtime/peer_channels.h"
+
+namespace quorum::transport {
+namespace {
+
+// The search for a stream is short, because the client may know a node that is better off.
+constexpr Duration kStreamSearchMax = std::chrono::seconds(5);
+// A node that takes longer to answer DescribeOwners may hang, and another one may lead by then.
+constexpr Duration kOwnersAttemptMax = std::chrono::seconds(2);
+
+class CoordinatorSearch : public RoutedCall {
+ protected:
+  CoordinatorSearch(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers,
+                    const CallOptions& options, std::string topic, std::optional<TopicId> id,
+                    ChannelUse channel_use)
+      : RoutedCall(parts, options,
+                   {/*may_wait=*/options.may_forward, /*may_repeat=*/true, /*any_replica=*/false,
+                    channel_use}),
+        drivers_(std::move(drivers)),
+        topic_(std::move(topic)),
+        topic_id_(id) {}
+
+  // This node coordinates the topic. Runs on the lead thread.
+  virtual void Use(LeadDriver& driver) = 0;
+
+  std::variant<FoundPartition, CallError> Find() const override {
+    return WithTopicId(parts_, options(), topic_, topic_id_, FindToAppend(parts_, topic_, 0));
+  }
+
+  // Runs `work` on the lead thread.
+  void Post(std::function<void()> work) {
+    drivers_->thread()->Post([self = shared_from_this(), work = std::move(work)] { work(); });
+  }
+
+  void OnForwardFailed(const grpc::Status& status) {
+    const google::rpc::Status error = RpcStatusOf(status);
+    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
+      return Fail(CallError(v1::ERROR_REASON_NOT_IMPLEMENTED,
+                            "the leader of partition 0 runs a release without Lead: update it"),
+                  AttemptResult::kRefused);
+    }
+    status_ = ErrorInfoOf(error).has_value() ? status : CoordinatorLost().ToGrpc();
+    Ended(ResultOf(error, ErrorInfoOf(error).has_value()));
+  }
+
+  CallError CoordinatorLost() const {
+    return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                     absl::StrCat("this node has lost its connection to the coordinator of the "
+                                  "topic ",
+                                  topic_, ": call again"));
+  }
+
+  const std::shared_ptr<LeadDrivers> drivers_;
+
+ private:
+  void TryHere() override {
+    PostOrRefuse(shard::DescribeCall{
+        partition().id, [this, self = shared_from_this()](const shard::PartitionDescription& own) {
+          Post([this, own] { OnDescribed(own); });
+        }});
+  }
+
+  void OnDescribed(const shard::PartitionDescription& own) {
+    if (options().cancelled()) return Refuse(Cancelled());
+    Note(own.hint);
+    if (own.leads_since.has_value() && own.image.IsAwaited()) return Refuse(Restoring());
+    const std::shared_ptr<LeadDriver> driver = drivers_->For(own);
+    if (driver == nullptr) return Ended(AttemptResult::kElsewhere);
+    Use(*driver);
+  }
+
+  const std::string topic_;
+  const std::optional<TopicId> topic_id_;
+};
+
+class OwnersQuestion final : public CoordinatorSearch {
+ public:
+  OwnersQuestion(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers,
+                 const v1::DescribeOwnersRequest& request, const CallOptions& options,
+                 OwnersDone done)
+      : CoordinatorSearch(parts, std::move(drivers), options, request.topic(), TopicIdIn(request),
+                          ChannelUse::kForward),
+        request_(request),
+        done_(std::move(done)) {}
+
+ private:
+  void Use(LeadDriver& driver) override {
+    v1::DescribeOwnersResponse response;
+    *response.mutable_owners() = driver.Describe(GroupNamed(request_.name()));
+    done_(grpc::Status::OK, std::move(response));
+  }
+
+  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+    ForwardCall<v1::DescribeOwnersResponse>(
+        parts_, options().caller.get(), channel, request_,
+        std::min(options().deadline, parts_.clock.Now() + kOwnersAttemptMax),
+        [this, self = shared_from_this()](const grpc::Status& status,
+                                          v1::DescribeOwnersResponse response) {
+          status.ok() ? done_(status, std::move(response)) : OnForwardFailed(status);
+        });
+  }
+
+  void Answer() override { done_(status_, {}); }
+  void Refuse(const CallError& error) override { done_(error.ToGrpc(), {}); }
+
+  const v1::DescribeOwnersRequest request_;
+  const OwnersDone done_;
+};
+
+// `Request` is the `join` of a member, or the request of a watcher.
+template <typename Request>
+class StreamSearch final : public CoordinatorSearch {
+ public:
+  StreamSearch(ClientParts& parts, std::shared_ptr<LeadDrivers> drivers, const Request& request,
+               const CallOptions& options, std::shared_ptr<ClientStream> stream)
+      : CoordinatorSearch(parts, std::move(drivers), options, request.topic(), TopicIdIn(request),
+                          kChannelUse),
+        request_(request),
+        stream_(std::move(stream)) {}
+
+ private:
+  static constexpr bool kIsMember = std::is_same_v<Request, v1::LeadRequest::Join>;
+  // Watchers can use all streams of a connection, and members must not wait behind them.
+  static constexpr ChannelUse kChannelUse = kIsMember ? ChannelUse::kForward : ChannelUse::kTails;
+
+  static auto FirstMessage(Request request) {
+    if constexpr (kIsMember) {
+      v1::LeadRequest message;
+      *message.mutable_join() = std::move(request);
+      return message;
+    } else {
+      return request;
+    }
+  }
+
+  // A catalog that is still being read may show a former format level.
+  std::variant<FoundPartition, CallError> Find() const override {
+    std::variant<FoundPartition, CallError> found = CoordinatorSearch::Find();
+    if (!kIsMember || std::holds_alternative<CallError>(found)) return found;
+    const std::optional<CallError> too_low = RefuseGrants(parts_);
+    if (!too_low.has_value()) return found;
+    return parts_.catalog.CaughtUp() ? *too_low : CatalogNotRead();
+  }
+
+  void Use(LeadDriver& driver) override {
+    if (options().forwarded) stream_->Acknowledge();
+    if constexpr (kIsMember) {
+      driver.Join(FirstMessage(std::move(request_)), stream_);
+    } else {
+      driver.Watch(GroupNamed(request_.name()), stream_);
+    }
+  }
+
+  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+    Post([this, channel] { Relay(channel); });
+  }
+
+  void Relay(const std::shared_ptr<grpc::Channel>& channel) {
+    if (stream_->is_over()) return;
+    Request forwarded = request_;
+    forwarded.set_forwarded_by(parts_.self.self.id.value());
+    forwarded.set_cluster_id(parts_.self.cluster_id);
+    const auto on_end = [this, self = shared_from_this()](const grpc::Status& status, bool taken) {
+      if (stream_->is_over()) return;
+      if (!taken && !status.ok()) return OnForwardFailed(status);
+      const bool has_reason = status.ok() || ErrorInfoOf(RpcStatusOf(status)).has_value();
+      stream_->End(has_reason ? status : CoordinatorLost().ToGrpc());
+    };
+    std::make_shared<LeadRelay>(parts_.calls, drivers_->thread(), stream_, on_end)
+        ->Start({channel, kIsMember, Serialized(FirstMessage(std::move(forwarded))),
+                 PrincipalOf(options().caller.get()), FoundingTextOf(parts_)});
+  }
+
+  void Answer() override {
+    Post([this] { stream_->End(status_); });
+  }
+  void Refuse(const CallError& error) override {
+    Post([this, error] { stream_->End(error.ToGrpc()); });
+  }
+
+  Request request_;
+  const std::shared_ptr<ClientStream> stream_;
+};
+
+// Starts a search of this type, when this node's catalog can judge the topic id of the request.
+template <typename Search, typename Request, typename Client>
+void StartSearch(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+                 const Request& request, const CallOptions& options, Client client) {
+  SettleTopicIds(parts, options, IsAheadOfCatalog(parts, request.topic(), TopicIdIn(request)),
+                 [&parts, drivers, request, client](const CallOptions& settled) {
+                   std::make_shared<Search>(parts, drivers, request, settled, client)->Start();
+                 });
+}
+
+// The search may outlive the call of a stream, so its options must not refer to that.
+CallOptions OptionsOfStream(ClientParts& parts, CallOptions options,
+                            const std::shared_ptr<ClientStream>& stream) {
+  options.deadline = std::min(options.deadline, parts.clock.Now() + kStreamSearchMax);
+  options.context = nullptr;
+  options.cancelled = [&parts, stream] { return stream->is_over() || parts.shutting_down.load(); };
+  return options;
+}
+
+}  // namespace
+
+void ConnectMember(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+                   const v1::LeadRequest::Join& join, const CallOptions& options,
+                   const std::shared_ptr<ClientStream>& stream) {
+  StartSearch<StreamSearch<v1::LeadRequest::Join>>(parts, drivers, join,
+                                                   OptionsOfStream(parts, options, stream), stream);
+}
+
+void ConnectWatcher(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+                    const v1::WatchOwnersRequest& request, const CallOptions& options,
+                    const std::shared_ptr<ClientStream>& stream) {
+  StartSearch<StreamSearch<v1::WatchOwnersRequest>>(
+      parts, drivers, request, OptionsOfStream(parts, options, stream), stream);
+}
+
+void AskForOwners(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+                  const v1::DescribeOwnersRequest& request, const CallOptions& options,
+                  OwnersDone done) {
+  StartSearch<OwnersQuestion>(parts, drivers, request, options, std::move(done));
+}
+
+}  // namespace quorum::transport

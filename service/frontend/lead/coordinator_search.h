@@ -1,0 +1,39 @@
+// Finds the coordinator of a topic, which is the leader of its partition 0, and gives it a stream
+// or a question: directly on this node, and through a relay or a forwarded call on another.
+//
+// A stream stays with the first coordinator that takes it. After that one's end the client must
+// call again, because only a member knows its claims.
+//
+// Thread: any. The requests have passed the checks of lead_requests.h.
+
+#pragma once
+
+#include <grpcpp/support/status.h>
+
+#include <functional>
+#include <memory>
+
+#include "quorum/v1/lead.pb.h"
+#include "service/frontend/lead/client_stream.h"
+#include "service/frontend/lead/lead_drivers.h"
+#include "service/frontend/routing/call_options.h"
+#include "service/frontend/routing/client_parts.h"
+
+namespace quorum::transport {
+
+void ConnectMember(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+                   const v1::LeadRequest::Join& join, const CallOptions& options,
+                   const std::shared_ptr<ClientStream>& stream);
+
+void ConnectWatcher(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+                    const v1::WatchOwnersRequest& request, const CallOptions& options,
+                    const std::shared_ptr<ClientStream>& stream);
+
+using OwnersDone = std::function<void(const grpc::Status&, v1::DescribeOwnersResponse)>;
+
+// `done` runs once, on any thread.
+void AskForOwners(ClientParts& parts, const std::shared_ptr<LeadDrivers>& drivers,
+                  const v1::DescribeOwnersRequest& request, const CallOptions& options,
+                  OwnersDone done);
+
+}  // namespace quorum::transport

@@ -1,0 +1,33 @@
+// Checks the requests of LeadService, and turns those of members into events of the coordinator.
+//
+// Thread: any.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "quorum/v1/lead.pb.h"
+#include "service/lead/events.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+
+// Returns the name of a group, which a request may leave empty.
+std::string GroupNamed(const std::string& name);
+
+// These check all that needs no catalog. `prefix` leads to the fields `topic` and `name`.
+std::optional<CallError> CheckGroup(const std::string& prefix, const std::string& topic,
+                                    const std::string& name);
+std::optional<CallError> CheckJoin(const v1::LeadRequest::Join& join);
+
+// Returns the event for a message of a member, or the error that ends its stream. The message is a
+// `join` that has passed CheckJoin, a `heartbeat`, `ready`, `release` or `leave`.
+std::variant<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& request,
+                                                       lead::StreamId stream,
+                                                       const std::string& topic,
+                                                       uint32_t partition_count);
+
+}  // namespace quorum::transport

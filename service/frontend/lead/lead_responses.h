@@ -1,0 +1,37 @@
+// Turns the effects and the views of a coordinator into the messages and errors of LeadService.
+//
+// Thread: any.
+
+#pragma once
+
+#include <grpcpp/support/status.h>
+
+#include <cstdint>
+#include <string>
+
+#include "quorum/v1/lead.pb.h"
+#include "service/base/ids.h"
+#include "service/lead/effects.h"
+#include "service/lead/owners.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+
+// The facts of a topic that never change.
+struct LedTopic {
+  std::string name;
+  TopicId id;
+  uint32_t partition_count = 0;
+};
+
+v1::LeadResponse EncodeLeadResponse(const lead::Message& message, const LedTopic& topic);
+v1::Owners EncodeOwners(const lead::Owners& owners, const LedTopic& topic, NodeId coordinator);
+
+// The status that ends the stream of `member`.
+grpc::Status StatusOfEnd(lead::EndStream::Reason reason, const std::string& member,
+                         const LedTopic& topic);
+
+// The end of all streams of a node that no longer leads partition 0.
+CallError CoordinatorChanged(const LedTopic& topic);
+
+}  // namespace quorum::transport

@@ -1,0 +1,52 @@
+// LeadThread is the one thread that owns the state of this folder: streams, relays and
+// coordinators. Pollers and shards only post to it, so that state needs no lock, and a long plan of
+// a coordinator delays no append.
+//
+// Thread: any, except for LeadAlarm.
+
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+#include "service/transport/runtime/workers.h"
+
+namespace quorum::transport {
+
+class LeadThread : public std::enable_shared_from_this<LeadThread> {
+ public:
+  // Work runs in the order of the calls. Each stream, relay and call has at most a few pieces
+  // queued.
+  void Post(std::function<void()> work);
+  void PostAfter(Duration wait, std::function<void()> work);
+  // Runs the queued work, and ends the thread. Later work is dropped, because timers and shards may
+  // outlive the objects that it would use.
+  void Stop();
+
+ private:
+  Mutex mutex_;
+  std::unique_ptr<Workers> thread_ ABSL_GUARDED_BY(mutex_) = std::make_unique<Workers>(1);
+};
+
+// Calls a function on the lead thread, at a given time or earlier. Thread: the lead thread.
+class LeadAlarm {
+ public:
+  LeadAlarm(std::shared_ptr<LeadThread> thread, const Clock& clock, std::function<void()> ring)
+      : thread_(std::move(thread)), clock_(clock), ring_(std::move(ring)) {}
+
+  // The alarm rings once, by the earliest time that was set. It is a member of `owner`, and stays
+  // silent after the end of that.
+  void SetBy(MonoTime due, std::weak_ptr<void> owner);
+
+ private:
+  const std::shared_ptr<LeadThread> thread_;
+  const Clock& clock_;
+  const std::function<void()> ring_;
+  MonoTime due_ = kNever;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,244 @@
+#include "service/frontend/log_service.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "quorum/v1/log.pb.h"
+#include "service/base/check.h"
+#include "service/frontend/read/list_offsets.h"
+#include "service/frontend/read/range_read.h"
+#include "service/frontend/read/tail_feeds.h"
+#include "service/frontend/read/tail_many.h"
+#include "service/frontend/read/tail_stream.h"
+#include "service/frontend/routing/budgeted_call.h"
+#include "service/frontend/routing/call_options.h"
+#include "service/frontend/routing/current_catalog.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/partition_read.h"
+#include "service/frontend/routing/topic_ids.h"
+#include "service/frontend/write/append_flow.h"
+#include "service/frontend/write/init_producer.h"
+#include "service/frontend/write/unencoded_text.h"
+#include "service/frontend/write/upload_stream.h"
+#include "service/frontend/write/wire_records.h"
+#include "service/rpc/entry_countdown.h"
+
+namespace quorum::transport {
+namespace {
+
+using BatchRequest = v1::AppendBatchRequest;
+using BatchResponse = v1::AppendBatchResponse;
+
+// A request whose records are not parsed.
+template <typename Message>
+struct WithRecords {
+  Message message;
+  // One for each batch, in the order of `message`.
+  std::vector<WireRecords> records;
+};
+
+void EncodeCommitted(const BatchResponse::Committed& from, v1::AppendResponse* response) {
+  response->set_base_offset(from.base_offset());
+  response->set_leader_epoch(from.leader_epoch());
+  if (from.has_leader_id()) response->set_leader_id(from.leader_id());
+  response->set_duplicate(from.duplicate());
+  if (from.has_topic_id()) response->set_topic_id(from.topic_id());
+}
+
+// How often each partition is named.
+std::map<std::pair<std::string, uint32_t>, int> CountNames(const BatchRequest& request) {
+  std::map<std::pair<std::string, uint32_t>, int> named;
+  for (const BatchRequest::Topic& topic : request.topics()) {
+    for (const BatchRequest::Partition& partition : topic.partitions()) {
+      if (partition.has_partition()) ++named[{topic.topic(), partition.partition()}];
+    }
+  }
+  return named;
+}
+
+struct BatchEntry {
+  const BatchRequest::Topic* topic;
+  const BatchRequest::Partition* partition;
+  const WireRecords* records;
+  BatchResponse::Partition* answer;
+};
+
+// Adds an empty entry to the response for each entry of the request.
+std::vector<BatchEntry> MirrorEntries(const WithRecords<BatchRequest>& request,
+                                      BatchResponse* response) {
+  std::vector<BatchEntry> entries;
+  for (const BatchRequest::Topic& asked : request.message.topics()) {
+    BatchResponse::Topic* topic = response->add_topics();
+    topic->set_topic(asked.topic());
+    for (const BatchRequest::Partition& partition : asked.partitions()) {
+      BatchResponse::Partition* answer = topic->add_partitions();
+      if (partition.has_partition()) answer->set_partition(partition.partition());
+      CHECK_LT(entries.size(), request.records.size());
+      entries.push_back({&asked, &partition, &request.records[entries.size()], answer});
+    }
+  }
+  return entries;
+}
+
+using Answer = std::function<void(const grpc::Status&)>;
+
+template <typename Reply>
+void AddWarning(const WireRecords& records, Reply* reply) {
+  const std::optional<std::string> warning = WarnOfUnencodedText(records.ParseIfShort());
+  if (warning.has_value()) reply->set_warning(*warning);
+}
+
+void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& request,
+                 const CallOptions& options, v1::AppendResponse* response, const Answer& answer) {
+  if (WantsWarnings(*options.context)) AddWarning(request.records[0], response);
+  auto done = [answer, response](const AppendOutcome& outcome) {
+    if (outcome.has_refused()) return answer(StatusOf(outcome.refused()));
+    if (!outcome.has_committed()) return answer(StatusOf(outcome.unknown()));
+    EncodeCommitted(outcome.committed(), response);
+    answer(grpc::Status::OK);
+  };
+  const AppendEntry entry = EntryOf(request.message, request.message, request.records[0]);
+  SettleTopicIds(parts, options, IsAheadOfCatalog(parts, entry.topic, entry.topic_id),
+                 [&parts, entry, done = std::move(done)](const CallOptions& settled) {
+                   AppendFlow::Run(parts, entry, settled, /*forwarder=*/nullptr, done);
+                 });
+}
+
+template <typename Request>
+bool IsAnyAheadOfCatalog(const ClientParts& parts, const Request& request) {
+  return std::any_of(request.topics().begin(), request.topics().end(), [&](const auto& topic) {
+    return IsAheadOfCatalog(parts, topic.topic(), TopicIdIn(topic));
+  });
+}
+
+void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,
+                   const CallOptions& options, BatchResponse* response, const Answer& answer) {
+  const std::vector<BatchEntry> entries = MirrorEntries(request, response);
+  const auto named = CountNames(request.message);
+  const bool warns = WantsWarnings(*options.context);
+  const auto forwarder = std::make_shared<AppendForwarder>(parts, options);
+  const auto countdown = std::make_shared<EntryCountdown>([&parts, count = entries.size(), answer] {
+    parts.workers.Run(count, [answer] { answer(grpc::Status::OK); });
+  });
+  for (const BatchEntry& entry : entries) {
+    const auto names = named.find({entry.topic->topic(), entry.partition->partition()});
+    if (entry.partition->has_partition() && names->second > 1) {
+      *entry.answer->mutable_refused() =
+          InvalidField("partition", "is named twice").Refused().ToRpc();
+      continue;
+    }
+    if (warns) AddWarning(*entry.records, entry.answer);
+    countdown->Add();
+    AppendFlow::Run(parts, EntryOf(*entry.topic, *entry.partition, *entry.records), options,
+                    forwarder, [countdown, into = entry.answer](const AppendOutcome& outcome) {
+                      into->MergeFrom(outcome);
+                      countdown->End();
+                    });
+  }
+  forwarder->Flush();
+  countdown->End();
+}
+
+void ServeAppendBatch(ClientParts& parts, const WithRecords<BatchRequest>& request,
+                      const CallOptions& options, BatchResponse* response, const Answer& answer) {
+  std::optional<CallError> error = CheckTopics(parts, request.message);
+  if (error.has_value()) return answer(error->Refused().ToGrpc());
+  SettleTopicIds(parts, options, IsAnyAheadOfCatalog(parts, request.message),
+                 [&parts, &request, response, answer](const CallOptions& settled) {
+                   AppendEntries(parts, request, settled, response, answer);
+                 });
+}
+
+void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsResponse>& call) {
+  const v1::ListOffsetsRequest& request = call.request;
+  std::optional<CallError> error = CheckTopics(call.parts, request);
+  if (!error.has_value() && request.linearizable() && request.stale_ok()) {
+    error = InvalidField("linearizable", "excludes stale_ok: choose one of the two");
+  }
+  if (!error.has_value() && request.timestamp_ms() < 0) {
+    error = InvalidField("timestamp_ms", "must be at least 0");
+  }
+  if (error.has_value()) return call.Fail(error->Refused());
+  SettleTopicIds(call.parts, call.options, IsAnyAheadOfCatalog(call.parts, request),
+                 [call](const CallOptions& settled) {
+                   ReadPartitions<ListOffsetsTraits>(call.parts, call.request, settled,
+                                                     call.response, call.Filled());
+                 });
+}
+
+// For the parts of a request that are not records, such as names and producer stamps.
+constexpr size_t kRequestBesideRecords = 64 << 10;
+// In each second. They take about a twentieth of a core, and a shard stands for two cores.
+constexpr size_t kTailMessagesPerShard = 2'500;
+
+template <typename Request, typename Response,
+          void (*kServe)(ClientParts&, const WithRecords<Request>&, const CallOptions&, Response*,
+                         const Answer&)>
+class AppendCall final : public BudgetedRequest {
+ public:
+  static std::unique_ptr<BudgetedRequest> Make() { return std::make_unique<AppendCall>(); }
+
+  std::optional<CallError> Parse(const RequestReader& reader, absl::string_view wire,
+                                 size_t* parsed_bytes) override {
+    return ParseAppend(reader, wire, &request_.message, &request_.records, parsed_bytes);
+  }
+
+  void Serve(ClientParts& parts, ServerCall& call, const Answer& answer) override {
+    CallOptions options;
+    std::optional<CallError> error = ReadOptions(parts, call, request_.message, &options);
+    if (error.has_value()) return answer(error->Refused().ToGrpc());
+    kServe(parts, request_, options, &response_, answer);
+  }
+
+  google::protobuf::Message& response() override { return response_; }
+
+ private:
+  WithRecords<Request> request_;
+  Response response_;
+};
+
+}  // namespace
+
+template <typename Request>
+void LogService::AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*make)(),
+                           bool kept) {
+  // An AppendBatch may be larger, but most are smaller, above all single appends that another node
+  // has forwarded. If each one held room for the largest, a small node would take one at a time.
+  const BudgetedMethod method{make, parts_.limits.batch_bytes_max + kRequestBesideRecords, kept};
+  AddRequestStream<Request>(name, [this, method](ServerCall& call, const RequestReader& reader) {
+    ServeBudgeted(parts_, call, reader, method);
+  });
+}
+
+LogService::LogService(ClientParts& parts, size_t shards)
+    : ClientService("quorum.v1.LogService", parts),
+      tail_feeds_(std::make_shared<TailFeeds>(parts, shards * kTailMessagesPerShard)) {
+  using Single = AppendCall<v1::AppendRequest, v1::AppendResponse, ServeAppend>;
+  using Batch = AppendCall<BatchRequest, BatchResponse, ServeAppendBatch>;
+  AddAppend<v1::AppendRequest>("Append", Single::Make, /*kept=*/false);
+  AddAppend<BatchRequest>("AppendBatch", Batch::Make, /*kept=*/false);
+  AddAppend<BatchRequest>("AppendStream", Batch::Make, /*kept=*/true);
+  AddStream<v1::TailRequest>("Tail", [this](const auto& request, const CallOptions& options) {
+    TailStream::Start(parts_, *tail_feeds_, request, options);
+  });
+  AddRequestStream<v1::TailManyRequest>("TailMany",
+                                        [this](ServerCall& call, const RequestReader& reader) {
+                                          ServeTailMany(parts_, *tail_feeds_, call, reader);
+                                        });
+  Add("Read", ServeRead);
+  Add("ListOffsets", ServeListOffsets);
+  Add("InitProducer", InitProducer);
+  AddRequestStream<v1::UploadSnapshotRequest>(
+      "UploadSnapshot", [this](ServerCall& call, const RequestReader& reader) {
+        ServeUpload(parts_, restore_checks_, call, reader);
+      });
+}
+
+}  // namespace quorum::transport

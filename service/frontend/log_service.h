@@ -1,0 +1,37 @@
+// LogService: applications append and read with it. Each call is validated, its partition is looked
+// up in this node's catalog, and it is executed here or forwarded to another node.
+//
+// The requests of Append and AppendBatch are large, so they are read only when there is memory for
+// them (budgeted_call.h).
+//
+// Thread: gRPC's; answers are sent from the shard threads, the workers' and gRPC's.
+
+#pragma once
+
+#include <cstddef>
+#include <memory>
+
+#include "service/frontend/routing/budgeted_call.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/client_service.h"
+#include "service/frontend/write/restore_checks.h"
+
+namespace quorum::transport {
+
+class TailFeeds;
+
+class LogService : public ClientService {
+ public:
+  // `parts` must outlive the gRPC server. The budget of the Tails grows with the node's `shards`.
+  explicit LogService(ClientParts& parts, size_t shards = 1);
+
+ private:
+  // Serves a unary method with records as a stream of one message each way.
+  template <typename Request>
+  void AddAppend(const char* name, std::unique_ptr<BudgetedRequest> (*make)(), bool kept);
+
+  RestoreChecks restore_checks_{parts_.limits.memory_max / 8};
+  const std::shared_ptr<TailFeeds> tail_feeds_;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,87 @@
+#include "service/frontend/read/tail_codec.h"
+
+#include <string>
+#include <utility>
+
+#include "service/base/check.h"
+#include "service/rpc/wire_rope.h"
+
+namespace quorum::transport {
+
+grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
+                                   std::optional<Offset> high_watermark) {
+  constexpr uint32_t kRecords = v1::TailResponse::kRecordsFieldNumber;
+  constexpr uint32_t kBatches = v1::TailResponse::Records::kBatchesFieldNumber;
+  v1::TailResponse::Records positions;
+  positions.set_next_offset(records.next.value());
+  if (high_watermark.has_value()) positions.set_high_watermark(high_watermark->value());
+  // The batches come first, because they have the lowest field number.
+  const std::string tail = positions.SerializeAsString();
+  size_t size = tail.size();
+  for (const TailBatch& batch : records.batches) {
+    size += DelimitedSize(batch.whole.has_value() ? batch.whole->size() : batch.cut.size());
+  }
+  WireRope rope;
+  rope.AddPrefix(kRecords, size);
+  for (const TailBatch& batch : records.batches) {
+    if (batch.whole.has_value()) {
+      rope.AddPrefix(kBatches, batch.whole->size());
+      rope.AddBatch(*batch.whole);
+    } else {
+      rope.AddPrefix(kBatches, batch.cut.size());
+      rope.AddBytes(batch.cut);
+    }
+  }
+  rope.AddBytes(tail);
+  if (records.last_epoch > Epoch(0)) {
+    v1::TailResponse rest;
+    rest.set_last_epoch(records.last_epoch.value());
+    rope.AddBytes(rest.SerializeAsString());
+  }
+  return rope.Finish();
+}
+
+grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token) {
+  v1::TailResponse rest;
+  rest.set_resume_token(std::move(resume_token));
+  if (page.piece.has_value()) {
+    rest.mutable_snapshot_piece()->set_data(*std::move(page.piece));
+    return EncodeTailMessage(rest);
+  }
+  size_t size = 0;
+  for (const std::string& batch : page.batches) size += DelimitedSize(batch.size());
+  WireRope rope;
+  rope.AddPrefix(v1::TailResponse::kRecordsFieldNumber, size);
+  for (const std::string& batch : page.batches) {
+    rope.AddPrefix(v1::TailResponse::Records::kBatchesFieldNumber, batch.size());
+    rope.AddBytes(batch);
+  }
+  rope.AddBytes(rest.SerializeAsString());
+  return rope.Finish();
+}
+
+grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message) {
+  WireRope rope;
+  rope.AddBytes(message.SerializeAsString());
+  return rope.Finish();
+}
+
+void AddTailEntry(const v1::TailManyResponse::Entry& entry, const grpc::ByteBuffer* response,
+                  std::vector<grpc::Slice>* message) {
+  const std::string head = entry.SerializeAsString();
+  WireRope rope;
+  rope.AddPrefix(v1::TailManyResponse::kEntriesFieldNumber,
+                 head.size() + (response == nullptr ? 0 : DelimitedSize(response->Length())));
+  rope.AddBytes(head);
+  if (response != nullptr) {
+    rope.AddPrefix(v1::TailManyResponse::Entry::kResponseFieldNumber, response->Length());
+  }
+  const grpc::ByteBuffer prefix = rope.Finish();
+  for (const grpc::ByteBuffer* part : {&prefix, response}) {
+    std::vector<grpc::Slice> slices;
+    if (part != nullptr) CHECK(part->Dump(&slices).ok());
+    message->insert(message->end(), slices.begin(), slices.end());
+  }
+}
+
+}  // namespace quorum::transport

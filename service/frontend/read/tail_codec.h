@@ -1,0 +1,30 @@
+// The messages of a Tail as bytes. Whole batches are sent as they are stored, as in Fetch.
+//
+// Thread: any.
+
+#pragma once
+
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/slice.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "quorum/v1/log.pb.h"
+#include "service/frontend/read/image_cursor.h"
+#include "service/frontend/read/tail_plan.h"
+
+namespace quorum::transport {
+
+grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
+                                   std::optional<Offset> high_watermark);
+grpc::ByteBuffer EncodeImagePage(ImagePage page, std::string resume_token);
+grpc::ByteBuffer EncodeTailMessage(const v1::TailResponse& message);
+
+// Adds an entry to the bytes of a v1::TailManyResponse. `response` is the encoded field of that
+// name, which is not copied; null if `entry` is whole.
+void AddTailEntry(const v1::TailManyResponse::Entry& entry, const grpc::ByteBuffer* response,
+                  std::vector<grpc::Slice>* message);
+
+}  // namespace quorum::transport

@@ -1,0 +1,50 @@
+// TailOutlet takes the messages of one partition's tail to the client. It is all that PartitionTail
+// knows of the call.
+//
+// Thread: any. End and HasEnded may be called at any time.
+
+#pragma once
+
+#include <grpcpp/support/byte_buffer.h>
+#include <grpcpp/support/status.h>
+
+#include <functional>
+#include <memory>
+
+#include "service/transport/entrance/memory_budget.h"
+
+namespace quorum::transport {
+
+// An encoded v1::TailResponse. Its bytes count against the budget until the last owner lets go.
+struct TailMessage {
+  TailMessage(MemoryBudget& memory, const grpc::ByteBuffer& encoded)
+      : bytes(encoded), charge(memory.Hold(MemoryUse::kRecords, encoded.Length())) {}
+
+  const grpc::ByteBuffer bytes;
+  const MemoryBudget::Charge charge;
+};
+
+class TailOutlet {
+ public:
+  virtual ~TailOutlet() = default;
+
+  // Sends one message, and calls PartitionTail::OnSent when the client has taken it. That call does
+  // not come if the tail has ended. One message at a time can be sent.
+  virtual void Send(std::shared_ptr<const TailMessage> message) = 0;
+  // Ends the tail, after the message that is being sent. Only the first call has an effect.
+  virtual void End(const grpc::Status& status) = 0;
+  virtual bool HasEnded() = 0;
+
+  // The tails of one call share its memory, so they take turns (tail_turns.h). A tail that has a
+  // call to itself always has the turn.
+
+  // Runs `read`, which fetches records that exist already, at once or when the tail has its turn.
+  // The turn lasts until the next call of a function that is not HasEnded or TakesRecords.
+  virtual void AwaitTurn(const std::function<void()>& read) { read(); }
+  // The tail waits for records that do not exist yet.
+  virtual void GiveUpTurn() {}
+  // If false, the tail must drop the records that it has read, and await its turn.
+  virtual bool TakesRecords() { return true; }
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,337 @@
+#include "service/frontend/read/tail_plan.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "service/base/log/record_check.h"
+#include "service/frontend/read/message_room.h"
+#include "service/frontend/read/stall_error.h"
+#include "service/rpc/call_deadline.h"
+
+namespace quorum::transport {
+namespace {
+
+constexpr Duration kProgressIntervalMin = std::chrono::milliseconds(100);
+
+std::optional<CallError> CheckToken(const v1::TailRequest& request) {
+  const std::optional<ImagePlace> place = DecodeResumeToken(request.resume_token());
+  if (!place.has_value()) {
+    return InvalidField("resume_token", "is damaged: pass it on unchanged, or start at earliest");
+  }
+  if (place->partition.index != request.partition() ||
+      (request.has_topic_id() && place->partition.topic != TopicId(request.topic_id()))) {
+    return InvalidField("resume_token", "belongs to another partition");
+  }
+  return std::nullopt;
+}
+
+std::optional<CallError> CheckStart(const v1::TailRequest& request) {
+  switch (request.start_case()) {
+    case v1::TailRequest::kOffset:
+      if (request.offset() < 0 || Offset(request.offset()) >= kOffsetLimit) {
+        return InvalidField("offset", "must be in [0, 2^62)");
+      }
+      return std::nullopt;
+    case v1::TailRequest::kEarliest:
+      if (!request.earliest()) return InvalidField("earliest", "must be true");
+      return std::nullopt;
+    case v1::TailRequest::kLatest:
+      if (!request.latest()) return InvalidField("latest", "must be true");
+      return std::nullopt;
+    case v1::TailRequest::kTimestampMs:
+      if (request.timestamp_ms() < 0) return InvalidField("timestamp_ms", "must be at least 0");
+      return std::nullopt;
+    case v1::TailRequest::kResumeToken:
+      return CheckToken(request);
+    case v1::TailRequest::START_NOT_SET:
+      break;
+  }
+  return InvalidField("start",
+                      "one of offset, earliest, latest, timestamp_ms and resume_token is required");
+}
+
+std::optional<CallError> CheckLastEpoch(const v1::TailRequest& request) {
+  if (request.last_epoch() < 0 || Epoch(request.last_epoch()) >= kEpochLimit) {
+    return InvalidField("last_epoch", "must be in [0, 2^62)");
+  }
+  if (request.last_epoch() > 0 && !request.has_offset() && !request.has_resume_token()) {
+    return InvalidField("last_epoch", "needs the offset or the resume_token that it belongs to");
+  }
+  return std::nullopt;
+}
+
+std::optional<CallError> CheckEnd(const v1::TailRequest& request) {
+  if (request.has_max_records() && request.max_records() < 1) {
+    return InvalidField("max_records", "must be at least 1");
+  }
+  if (request.has_until_high_watermark() && !request.until_high_watermark()) {
+    return InvalidField("until_high_watermark", "must be true");
+  }
+  if (request.has_end_offset() &&
+      (request.end_offset() < 0 || Offset(request.end_offset()) >= kOffsetLimit)) {
+    return InvalidField("end_offset", "must be in [0, 2^62)");
+  }
+  if (request.min_offset() < 0 || Offset(request.min_offset()) >= kOffsetLimit) {
+    return InvalidField("min_offset", "must be in [0, 2^62)");
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<TailStart> CheckTail(const v1::TailRequest& request,
+                                   std::optional<CallError>* error) {
+  if (request.topic().empty()) {
+    *error = InvalidField("topic", "is required");
+  } else if (!request.has_partition()) {
+    *error = InvalidField("partition", "is required, also when it is 0");
+  } else {
+    *error = CheckStart(request);
+    if (!error->has_value()) *error = CheckLastEpoch(request);
+    if (!error->has_value()) *error = CheckEnd(request);
+  }
+  TailStart start;
+  if (!error->has_value() && request.has_progress_interval()) {
+    const std::optional<Duration> interval = DecodeDuration(request.progress_interval());
+    if (!interval.has_value() || *interval < kProgressIntervalMin) {
+      *error = InvalidField("progress_interval", "must be at least 0.1s");
+    } else {
+      start.progress_interval = *interval;
+    }
+  }
+  if (error->has_value()) return std::nullopt;
+  if (request.has_offset()) {
+    start.from = TailStart::From::kOffset;
+    start.offset = Offset(request.offset());
+  } else if (request.has_latest()) {
+    start.from = TailStart::From::kLatest;
+  } else if (request.has_timestamp_ms()) {
+    start.from = TailStart::From::kTime;
+    start.timestamp_ms = request.timestamp_ms();
+  } else if (request.has_resume_token()) {
+    start.from = TailStart::From::kToken;
+    start.place = *DecodeResumeToken(request.resume_token());
+    start.topic_id = start.place.partition.topic;
+  }
+  if (request.has_topic_id()) start.topic_id = TopicId(request.topic_id());
+  start.last_epoch = Epoch(request.last_epoch());
+  start.min_offset = Offset(request.min_offset());
+  start.as_text = request.as_text();
+  if (request.has_max_records()) start.records_max = request.max_records();
+  start.until_high_watermark = request.has_until_high_watermark();
+  if (request.has_end_offset()) start.end = Offset(request.end_offset());
+  return start;
+}
+
+bool TailPlan::Begin(const shard::PartitionDescription& replica) {
+  const bool needs_watermark =
+      start_.from == TailStart::From::kLatest || start_.until_high_watermark;
+  if (needs_watermark && !replica.high_watermark.has_value()) return false;
+  if (replica.exposed < start_.min_offset) return false;
+  const Offset committed =
+      std::max({replica.high_watermark.value_or(Offset(0)), replica.exposed, replica.image.end});
+  phase_ = Phase::kLog;
+  switch (start_.from) {
+    case TailStart::From::kOffset:
+      next_ = start_.offset;
+      break;
+    case TailStart::From::kEarliest:
+      next_ = replica.image.end;
+      if (replica.image.kind != ImageKind::kEmpty) NeedReset();
+      break;
+    case TailStart::From::kLatest:
+      next_ = committed;
+      break;
+    case TailStart::From::kTime:
+      next_ = start_.offset;
+      skips_older_ = true;
+      // Only an older batch in the log proves that no record of that time is gone.
+      if (replica.image.end > Offset(0) && next_ <= replica.image.end) NeedReset();
+      break;
+    case TailStart::From::kToken:
+      cursor_.emplace(start_.place);
+      phase_ = Phase::kImage;
+      break;
+  }
+  has_offset_ = phase_ == Phase::kLog;
+  end_ = start_.until_high_watermark ? committed : start_.end;
+  return true;
+}
+
+OffsetAndEpoch TailPlan::position() const {
+  if (phase_ != Phase::kNew) return OffsetAndEpoch{next_, last_epoch_};
+  const bool in_image = start_.from == TailStart::From::kToken;
+  return OffsetAndEpoch{in_image ? start_.place.image.end : start_.offset, last_epoch_};
+}
+
+bool TailPlan::ended() const {
+  if (phase_ == Phase::kImage) return RecordsLeft() <= 0 && !cursor_->done();
+  if (phase_ != Phase::kLog) return false;
+  return RecordsLeft() <= 0 || (end_.has_value() && next_ >= *end_);
+}
+
+bool TailPlan::MustWaitAfter(const shard::ReadResult& read) const {
+  if (ended() || (end_.has_value() && *end_ <= read.exposed)) return false;
+  const auto has_records = [this](const RecordBatch& batch) {
+    return !batch.control() && batch.next_offset() > next_;
+  };
+  if (std::any_of(read.batches.begin(), read.batches.end(), has_records)) return false;
+  return std::max(next_, read.next) >= read.exposed;
+}
+
+v1::TailResponse::Reset TailPlan::Reset(PartitionId partition, const ImageId& image, Epoch epoch) {
+  last_epoch_ = epoch;
+  told_caught_up_ = false;
+  skips_older_ = false;
+  // A whole log has an empty image at 0. A reader that comes from the image of another replica gets
+  // it as a snapshot, because it must discard its state.
+  if (image.kind != ImageKind::kEmpty || image.end == Offset(0)) {
+    cursor_.emplace(ImagePlace{partition, image});
+    phase_ = Phase::kImage;
+    has_offset_ = false;
+    return AnnounceImage(image);
+  }
+  EnterLog(image.end);
+  v1::TailResponse::Reset reset;
+  reset.set_start_offset(image.end.value());
+  return reset;
+}
+
+bool TailPlan::StayIn(const ImageId& adopted) {
+  if (!cursor_.has_value() || cursor_->place().image != adopted) return false;
+  phase_ = Phase::kImage;
+  return true;
+}
+
+ImagePage TailPlan::TakeImage(std::string bytes) {
+  ImagePage page = cursor_->Take(std::move(bytes), RecordsLeft(), MessageRoom(start_.as_text));
+  records_sent_ += page.records;
+  return page;
+}
+
+void TailPlan::LeaveImage() { EnterLog(cursor_->place().image.end); }
+
+void TailPlan::EnterLog(Offset offset) {
+  cursor_.reset();
+  phase_ = Phase::kLog;
+  next_ = offset;
+  has_offset_ = true;
+  continues_ = true;
+}
+
+std::string TailPlan::ResumeToken() const {
+  return cursor_.has_value() ? EncodeResumeToken(cursor_->place()) : "";
+}
+
+TailRecords TailPlan::Take(const shard::ReadResult& read) {
+  TailRecords taken;
+  const Offset end = end_.value_or(kOffsetLimit);
+  MessageRoom room(start_.as_text);
+  continues_ = true;
+  // The replica skips control records that it has deleted.
+  if (read.batches.empty()) next_ = std::max(next_, std::min(read.next, end));
+  for (const RecordBatch& batch : read.batches) {
+    if (ended()) break;
+    if (batch.next_offset() <= next_) continue;
+    if (!IsReadable(batch)) {
+      // The batches before it are sent first.
+      if (taken.batches.empty()) taken.unreadable = batch.base_offset();
+      break;
+    }
+    const Offset first = std::max(batch.base_offset(), next_);
+    const int64_t wanted = RecordsLeft();
+    skips_older_ = skips_older_ && batch.base_timestamp_ms() < start_.timestamp_ms;
+    Offset last = std::min(batch.next_offset(), end);
+    if (!batch.control() && last - first > wanted) last = first + wanted;
+    const bool sends = !batch.control() && !skips_older_ && first < last;
+    if (sends) {
+      last = first + room.TakeRecords(batch.bytes(), first - batch.base_offset(), last - first);
+      if (last == first) break;
+    }
+    next_ = last;
+    last_epoch_ = batch.epoch();
+    if (!sends) continue;
+    records_sent_ += last - first;
+    taken.count += last - first;
+    TailBatch& added = taken.batches.emplace_back();
+    if (first == batch.base_offset() && last == batch.next_offset()) {
+      added.whole = batch;
+    } else {
+      added.cut = CutBatch(batch.bytes(), first - batch.base_offset(), last - first);
+    }
+    if (last < batch.next_offset()) break;
+  }
+  taken.next = next_;
+  taken.last_epoch = last_epoch_;
+  return taken;
+}
+
+bool TailPlan::WantsAllOf(const shard::ReadResult& read) const {
+  if (read.batches.empty() || skips_older_) return false;
+  const Offset last = read.batches.back().next_offset();
+  return last < end_.value_or(kOffsetLimit) && last - next_ < RecordsLeft();
+}
+
+void TailPlan::Follow(const TailRecords& taken) {
+  continues_ = true;
+  next_ = taken.next;
+  last_epoch_ = taken.last_epoch;
+  records_sent_ += taken.count;
+}
+
+void TailPlan::Resume(v1::TailRequest* request) const {
+  if (cursor_.has_value()) {
+    request->set_resume_token(ResumeToken());
+  } else if (has_offset_ && !skips_older_) {
+    request->set_offset(next_.value());
+  }
+  const bool placed = request->has_offset() || request->has_resume_token();
+  request->clear_last_epoch();
+  if (placed && last_epoch_ > Epoch(0)) request->set_last_epoch(last_epoch_.value());
+  request->clear_linearizable();
+  if (start_.min_offset > Offset(0)) request->set_min_offset(start_.min_offset.value());
+  if (start_.records_max.has_value()) {
+    request->set_max_records(*start_.records_max - records_sent_);
+  } else if (end_.has_value()) {
+    // Replaces until_high_watermark by the offset that it stood for on this node. The other node
+    // may know a lower watermark, with which the stream would end too early.
+    request->set_end_offset(end_->value());
+  }
+}
+
+bool TailPlan::IsCaughtUp(const shard::ReadResult& read) const {
+  if (phase_ != Phase::kLog || read.loading || next_ < start_.min_offset) return false;
+  return read.high_watermark.has_value() && next_ >= *read.high_watermark;
+}
+
+bool TailPlan::HasEpochNews(const shard::ReadResult& read) const {
+  return told_epoch_ != read.hint.epoch;
+}
+
+bool TailPlan::HasCaughtUp(const shard::ReadResult& read) const {
+  return IsCaughtUp(read) && !told_caught_up_;
+}
+
+v1::TailResponse::Progress TailPlan::MakeProgress(const shard::ReadResult& read) const {
+  v1::TailResponse::Progress progress;
+  if (read.high_watermark.has_value()) progress.set_high_watermark(read.high_watermark->value());
+  if (read.hint.epoch > Epoch(0)) progress.set_leader_epoch(read.hint.epoch.value());
+  progress.set_caught_up(IsCaughtUp(read));
+  if (has_offset_) progress.set_next_offset(next_.value());
+  if (read.as_of.has_value()) EncodeDuration(*read.as_of, progress.mutable_as_of());
+  if (read.currency.stall != shard::Stall::kNone) {
+    *progress.mutable_stalled() = StallInfo(read.currency.stall);
+  } else if (!read.hint.leader.has_value()) {
+    progress.mutable_stalled()->set_domain(kErrorDomain);
+    progress.mutable_stalled()->set_reason(ReasonName(v1::ERROR_REASON_LEADER_NOT_AVAILABLE));
+  }
+  return progress;
+}
+
+void TailPlan::NoteProgress(const v1::TailResponse::Progress& progress) {
+  told_epoch_ = Epoch(progress.leader_epoch());
+  told_caught_up_ = progress.caught_up();
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,192 @@
+// TailPlan holds the position of one Tail stream, and decides what the stream sends next.
+//
+// A replica is read in whole batches, but a stream may begin and end anywhere. So the plan skips
+// and cuts batches: the client gets exactly the records that it asked for, each of them once.
+//
+// The stream also sends progress messages, from which a client learns the high watermark, the
+// leader's epoch, and whether it has caught up, that is, has read up to the high watermark. They
+// are sent at the beginning, when the epoch changes, when the stream has caught up, and from time
+// to time while no records come.
+//
+// A reader that needs records which are gone is reset. It then gets the whole image, if there is
+// one, and the log from the end of the image. A Read is planned as a stream of a single message.
+//
+// This class uses no gRPC and no shard, so that unit tests can call it directly.
+//
+// Thread: one at a time.
+
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "quorum/v1/log.pb.h"
+#include "service/base/ids.h"
+#include "service/base/log/record_batch.h"
+#include "service/base/time.h"
+#include "service/frontend/read/image_cursor.h"
+#include "service/rpc/call_error.h"
+#include "service/shard/api/client_calls.h"
+
+namespace quorum::transport {
+
+// The beginning and end of a Tail, from a request that CheckTail has accepted.
+struct TailStart {
+  enum class From { kOffset, kEarliest, kLatest, kTime, kToken };
+  From from = From::kEarliest;
+  // Valid with kOffset. With kTime: the result of the search.
+  Offset offset;
+  // Valid with kTime.
+  int64_t timestamp_ms = 0;
+  // Valid with kToken.
+  ImagePlace place;
+  // With kOffset and kToken: the epoch of the reader's position; 0 if the request names none.
+  Epoch last_epoch;
+  // From the request or from its token.
+  std::optional<TopicId> topic_id;
+  // The stream begins only at a replica that has exposed all records below this offset.
+  Offset min_offset;
+  std::optional<int64_t> records_max;
+  bool until_high_watermark = false;
+  // Exclusive.
+  std::optional<Offset> end;
+  Duration progress_interval = std::chrono::seconds(5);
+  // Records take more room in a message as text.
+  bool as_text = false;
+};
+
+// Checks a request. If a field is missing or out of range, sets `error` and returns nothing.
+std::optional<TailStart> CheckTail(const v1::TailRequest& request, std::optional<CallError>* error);
+
+// A batch for the client: either the whole batch as it is stored, or a part of its records.
+struct TailBatch {
+  // Present when the batch is sent whole.
+  std::optional<RecordBatch> whole;
+  // Otherwise, a serialized v1::RecordBatch without the field `crc`.
+  std::string cut;
+};
+
+struct TailRecords {
+  std::vector<TailBatch> batches;
+  // The number of their records.
+  int64_t count = 0;
+  Offset next;
+  // The epoch that belongs to `next`; 0 if it is not known.
+  Epoch last_epoch;
+  // The offset of the next batch, if it holds a record that is malformed. `batches` is empty then,
+  // because the batches before it are sent first.
+  std::optional<Offset> unreadable;
+};
+
+class TailPlan {
+ public:
+  enum class Phase {
+    // The stream has no position yet.
+    kNew,
+    // The reader must be reset before it gets anything else.
+    kResetDue,
+    kImage,
+    kLog,
+  };
+
+  explicit TailPlan(const TailStart& start) : start_(start), last_epoch_(start.last_epoch) {}
+
+  // Both must be called before Begin.
+  void RaiseMinOffset(Offset offset) { start_.min_offset = std::max(start_.min_offset, offset); }
+  void NoteSearch(Offset found) { start_.offset = found; }
+
+  // Sets the first and the last offset of the stream. Returns false if one of them depends on the
+  // high watermark and the replica does not know it yet, or if it has not reached `min_offset`.
+  bool Begin(const shard::PartitionDescription& replica);
+
+  const TailStart& start() const { return start_; }
+  Phase phase() const { return phase_; }
+  // See ReadCall::continues.
+  bool continues() const { return continues_; }
+  // The offset from which to read next.
+  Offset next() const { return next_; }
+  // The epoch that belongs to the offset or the token of the stream; 0 if it is not known.
+  Epoch last_epoch() const { return last_epoch_; }
+  // See ReadCall::position. Valid before Begin, and in kLog.
+  OffsetAndEpoch position() const;
+  // Takes the epoch of the position from a read that has accepted it.
+  void NoteEpoch(const shard::ReadResult& read) {
+    if (read.last_epoch > Epoch(0)) last_epoch_ = read.last_epoch;
+  }
+  // Whether all records that the client asked for have been taken.
+  bool ended() const;
+
+  // Whether the stream will have to wait for the replica, because `read` has nothing more to send.
+  bool MustWaitAfter(const shard::ReadResult& read) const;
+
+  // Selects the records of `read` that belong to the stream and fit into one message, and moves the
+  // position behind them. The result may be empty even if the position has moved, for example after
+  // a batch of control records.
+  TailRecords Take(const shard::ReadResult& read);
+  // Whether `read` has batches, and neither the start time nor the end of the stream touches them.
+  // Take then gives the same to all plans that have this position and the same `as_text`.
+  bool WantsAllOf(const shard::ReadResult& read) const;
+  // Does the work of Take with the result of another such plan.
+  void Follow(const TailRecords& taken);
+  // Changes `request` so that it asks another node for the rest of the stream.
+  void Resume(v1::TailRequest* request) const;
+
+  // The replica lacks the records or the image at the position.
+  void NeedReset() { phase_ = Phase::kResetDue; }
+  // Moves the position into `image`, or behind it if its records were deleted. Returns the message
+  // that says so. `epoch` belongs to the end of the image.
+  v1::TailResponse::Reset Reset(PartitionId partition, const ImageId& image, Epoch epoch);
+  // Takes NeedReset back and returns true if the reader is inside `adopted`. Its replica then has
+  // no other image to offer, and will load this one again.
+  bool StayIn(const ImageId& adopted);
+  // These three are valid in kImage. LeaveImage goes on with the log when the cursor is done.
+  const ImageCursor& cursor() const { return *cursor_; }
+  ImagePage TakeImage(std::string bytes);
+  void LeaveImage();
+  // Empty outside of an image.
+  std::string ResumeToken() const;
+
+  // Whether the stream must send progress before any records. That is the case at the beginning and
+  // after a change of the leader's epoch.
+  bool HasEpochNews(const shard::ReadResult& read) const;
+  // Whether the stream has caught up and the client does not know it yet.
+  bool HasCaughtUp(const shard::ReadResult& read) const;
+  v1::TailResponse::Progress MakeProgress(const shard::ReadResult& read) const;
+  // Remembers what the client learns from a progress message that is sent now.
+  void NoteProgress(const v1::TailResponse::Progress& progress);
+  // Must be called when records are sent. If they do not reach the high watermark, the client is no
+  // longer caught up, and must be told when it is again.
+  void NoteRecords(const shard::ReadResult& read) {
+    told_caught_up_ = told_caught_up_ && IsCaughtUp(read);
+  }
+
+  Duration progress_interval() const { return start_.progress_interval; }
+
+ private:
+  void EnterLog(Offset offset);
+  bool IsCaughtUp(const shard::ReadResult& read) const;
+  int64_t RecordsLeft() const { return start_.records_max.value_or(INT64_MAX) - records_sent_; }
+
+  TailStart start_;
+  Epoch last_epoch_;
+  Phase phase_ = Phase::kNew;
+  // Present while the reader has a part of an image.
+  std::optional<ImageCursor> cursor_;
+  // False while only the start in the client's request describes the position.
+  bool has_offset_ = false;
+  bool continues_ = false;
+  // True while batches before TailStart::timestamp_ms are left out.
+  bool skips_older_ = false;
+  Offset next_;
+  // Exclusive. Empty if the stream does not end at an offset.
+  std::optional<Offset> end_;
+  int64_t records_sent_ = 0;
+  // The epoch in the last progress message; empty before the first one.
+  std::optional<Epoch> told_epoch_;
+  bool told_caught_up_ = false;
+};
+
+}  // namespace quorum::transport

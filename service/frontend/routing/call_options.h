@@ -1,0 +1,130 @@
+// CallOptions: the facts that all calls of clients have in common. ReadOptions reads them, once for
+// each call (client_service.h).
+//
+// Thread: any.
+
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/rpc/call_deadline.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/server_call.h"
+#include "service/transport/entrance/caller.h"
+
+namespace quorum::transport {
+
+struct CallOptions {
+  // False if another node has forwarded the call, or if the client forbids it.
+  bool may_forward = true;
+  // The caller is another node, which has forwarded the call. That node waits and tries again, not
+  // this one. Any client can claim that, so it must never give a right: it only makes this node do
+  // less for the call.
+  bool forwarded = false;
+  // The time by which the call must be answered.
+  MonoTime deadline = kNever;
+  // Returns true once the client has gone or this node stops. Then no further attempt begins.
+  std::function<bool()> cancelled;
+  // This node's catalog has every change that was committed before the call (topic_ids.h).
+  bool catalog_current = false;
+  // The deadline of the gRPC call, without the time-outs of the request and of this node.
+  MonoTime caller_deadline = kNever;
+  // The call with its metadata. Null in options that may outlive their call.
+  ServerCall* context = nullptr;
+  // The principal for whom the call is forwarded. Null on a node without TLS, and for a call that
+  // the node makes with its own rights.
+  std::shared_ptr<const Caller> caller = nullptr;
+};
+
+// Returns the end of a wait that begins now, and that the request's time-out does not limit.
+inline MonoTime LongestWait(const ClientParts& parts, const CallOptions& options) {
+  return std::min(options.caller_deadline, parts.clock.Now() + parts.limits.wait_max);
+}
+
+// A forwarded call names the founding of its sender (founding.h) in this header, because the
+// address of a dead node may lead to another cluster with the same id.
+inline constexpr char kFoundingHeader[] = "quorum-founding";
+
+// The value of that header. Empty while this node does not know its founding.
+inline std::string FoundingTextOf(const ClientParts& parts) {
+  const uint64_t id = parts.self.founding == nullptr ? 0 : parts.self.founding->id();
+  return id == 0 ? "" : absl::StrCat(id);
+}
+
+// Whether the type of request has a field `timeout`.
+template <typename Request, typename = void>
+struct HasTimeout : std::false_type {};
+template <typename Request>
+struct HasTimeout<Request, std::void_t<decltype(std::declval<Request>().timeout())>>
+    : std::true_type {};
+
+// Whether the type of request has the fields `forwarded_by` and `no_forward`.
+template <typename Request, typename = void>
+struct IsForwardable : std::false_type {};
+template <typename Request>
+struct IsForwardable<Request, std::void_t<decltype(std::declval<Request>().forwarded_by())>>
+    : std::true_type {};
+
+// Fills `options`, or returns the error with which the whole call is refused. `parts` and `context`
+// must outlive the options.
+template <typename Request>
+std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& context,
+                                     const Request& request, CallOptions* options) {
+  if (std::optional<CallError> error = RefuseCall(parts, request.cluster_id())) return error;
+  if (const auto theirs = context.Header(kFoundingHeader); theirs.has_value() && !theirs->empty()) {
+    const std::string own = FoundingTextOf(parts);
+    if (!own.empty() && own != *theirs) return OtherCluster(parts.self.cluster_id);
+  }
+  const MonoTime now = parts.clock.Now();
+  const Duration left = TimeLeft(context);
+  options->caller_deadline = left == Duration::max() ? kNever : now + left;
+  options->deadline = LongestWait(parts, *options);
+  if constexpr (HasTimeout<Request>::value) {
+    if (request.has_timeout()) {
+      const std::optional<Duration> timeout = DecodeDuration(request.timeout());
+      if (!timeout.has_value()) return InvalidField("timeout", "must be a duration of at least 0s");
+      options->deadline = std::min(options->deadline, now + *timeout);
+    }
+  }
+  options->may_forward = false;
+  if constexpr (IsForwardable<Request>::value) {
+    options->forwarded = request.has_forwarded_by();
+    options->may_forward = !request.no_forward() && !options->forwarded;
+  }
+  options->context = &context;
+  options->caller = context.caller();
+  options->cancelled = [&parts, &context] {
+    return parts.shutting_down.load() || context.IsCancelled();
+  };
+  return std::nullopt;
+}
+
+// Checks the topics of a call about many partitions: there must be at least one, and not more
+// entries than the limit. A topic without partitions counts with all of its partitions, because
+// some calls mean all of them then.
+template <typename Request>
+std::optional<CallError> CheckTopics(const ClientParts& parts, const Request& request) {
+  if (request.topics().empty()) return InvalidField("topics", "at least one is required");
+  size_t entries = 0;
+  for (const auto& topic : request.topics()) {
+    entries += 1 + static_cast<size_t>(topic.partitions_size());
+    if (topic.partitions_size() > 0) continue;
+    const auto view = parts.catalog.FindTopic(topic.topic());
+    if (view != nullptr) entries += view->partitions.size();
+    if (entries > parts.limits.entries_max) break;
+  }
+  if (entries <= parts.limits.entries_max) return std::nullopt;
+  return InvalidField("topics", absl::StrCat("at most ", parts.limits.entries_max, " entries"));
+}
+
+}  // namespace quorum::transport

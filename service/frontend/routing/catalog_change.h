@@ -1,0 +1,154 @@
+// CatalogChange has the controller change the catalog, for example create a topic. The controller
+// is on this node or on another one. If another node made the change, the client is answered only
+// after this node's own copy of the catalog shows it, so that the client's next call to this node
+// finds the new topic (shown_change.h).
+//
+// Lifecycle: ChangeCatalog makes one, which lives until `done` has run. Thread: as RoutedCall.
+
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/frontend/routing/client_parts.h"
+#include "service/frontend/routing/controller_error.h"
+#include "service/frontend/routing/forward_call.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/routed_call.h"
+#include "service/frontend/routing/shown_change.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+
+template <typename Response>
+struct ChangeSteps {
+  // The name of the topic, for error messages.
+  std::string topic;
+  // The request changes nothing, and only asks whether the change would be made.
+  bool validate_only = false;
+  // The format level that the program of the controller must support. An older one would ignore
+  // the fields that it does not know, and make another change than the client has asked for.
+  uint32_t level = 0;
+  // Asks this node's controller.
+  std::function<void(controller::ControllerDone)> ask;
+  // False for a change that no client can see in the catalog, so that no call waits for it.
+  bool visible = true;
+  // Fills the response after the change was made.
+  std::function<void(const controller::ControllerResult&, Response*)> encode;
+  // Runs once. The response is valid only if the status is OK.
+  std::function<void(const grpc::Status&, Response)> done;
+};
+
+// Returns a ChangeSteps::ask that calls a function of ControllerApi with `change`.
+template <typename Function, typename Change>
+auto Asking(ClientParts& parts, Function function, Change change) {
+  return [&parts, function, change = std::move(change)](controller::ControllerDone done) {
+    (parts.controller.*function)(change, std::move(done));
+  };
+}
+
+template <typename Request, typename Response>
+class CatalogChange : public RoutedCall {
+ public:
+  CatalogChange(ClientParts& parts, Request request, const CallOptions& options,
+                ChangeSteps<Response> steps)
+      : RoutedCall(parts, options,
+                   {/*may_wait=*/!options.forwarded, MayRepeat<Request>(steps.validate_only)}),
+        request_(std::move(request)),
+        steps_(std::move(steps)) {}
+
+ private:
+  // Any node may know the controller, because all nodes replicate the catalog.
+  std::variant<FoundPartition, CallError> Find() const override {
+    FoundPartition catalog{kMetadataPartition, {}};
+    for (const controller::NodeView& node : parts_.catalog.Nodes()) {
+      catalog.replicas.push_back(node.key.id);
+    }
+    return catalog;
+  }
+
+  void TryHere() override {
+    steps_.ask([this, self = shared_from_this()](const controller::ControllerResult& result) {
+      OnResult(result);
+    });
+  }
+
+  void OnResult(const controller::ControllerResult& result) {
+    Note(result.hint);
+    if (result.error == controller::ControllerError::kNone) {
+      status_ = grpc::Status::OK;
+      steps_.encode(result, &response_);
+      if (steps_.visible) TellCatalogPosition(parts_, options());
+      return Ended(AttemptResult::kDone);
+    }
+    status_ = ErrorOf(result, steps_.topic).ToGrpc();
+    if (result.error == controller::ControllerError::kNotController) {
+      return Ended(AttemptResult::kElsewhere);
+    }
+    Ended(result.error == controller::ControllerError::kOutcomeUnknown ? AttemptResult::kUnknown
+                                                                       : AttemptResult::kRefused);
+  }
+
+  bool Understands(NodeId target) const {
+    if (parts_.catalog.FormatLevel() >= steps_.level) return true;
+    const std::vector<controller::NodeView> nodes = parts_.catalog.Nodes();
+    return std::any_of(nodes.begin(), nodes.end(), [&](const controller::NodeView& node) {
+      return node.key.id == target && node.format_level >= steps_.level;
+    });
+  }
+
+  void TryAt(NodeId target, const std::shared_ptr<grpc::Channel>& channel) override {
+    if (!Understands(target)) {
+      const std::optional<ReplicaKey> leader = parts_.hints.Find(kMetadataPartition).leader;
+      const bool certain = parts_.catalog.CaughtUp() && leader.has_value() &&
+                           leader == KeyOfNode(parts_.catalog, target);
+      return certain ? Refuse(OlderController(target)) : Ended(AttemptResult::kNotSent);
+    }
+    const auto context = std::make_shared<grpc::ClientContext>();
+    ForwardCall<Response>(
+        parts_, options().caller.get(), channel, request_, options().deadline,
+        [this, self = shared_from_this(), context](const grpc::Status& status, Response response) {
+          OnForwarded(*context, status, std::move(response));
+        },
+        context);
+  }
+
+  void OnForwarded(const grpc::ClientContext& context, const grpc::Status& status,
+                   Response response) {
+    status_ = status;
+    response_ = std::move(response);
+    if (status.ok()) {
+      if (!steps_.visible || steps_.validate_only) return Ended(AttemptResult::kDone);
+      return AwaitShown(parts_, options(), context,
+                        [this, self = shared_from_this()] { Ended(AttemptResult::kDone); });
+    }
+    const google::rpc::Status error = RpcStatusOf(status);
+    // The controller gives a reason with each change that it did not make. REQUEST_TIMED_OUT is the
+    // exception: that change may have been made.
+    const bool proven =
+        ErrorInfoOf(error).has_value() && !HasReason(error, v1::ERROR_REASON_REQUEST_TIMED_OUT);
+    Ended(ResultOf(error, proven));
+  }
+
+  void Answer() override { steps_.done(status_, std::move(response_)); }
+  void Refuse(const CallError& error) override { steps_.done(error.ToGrpc(), {}); }
+
+  const Request request_;
+  const ChangeSteps<Response> steps_;
+  Response response_;
+};
+
+template <typename Request, typename Response>
+void ChangeCatalog(ClientParts& parts, const Request& request, const CallOptions& options,
+                   ChangeSteps<Response> steps) {
+  std::make_shared<CatalogChange<Request, Response>>(parts, request, options, std::move(steps))
+      ->Start();
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,110 @@
+// ClientService is the base of the services for clients. In addition to the checks of Service, it
+// charges a large request to the memory budget, and reads the options of each call. So a handler
+// only checks the fields of its own request:
+//
+//   void ServeDescribeTopic(const ClientCall<v1::DescribeTopicRequest, ...>& call) {
+//     ...
+//     call.Finish(grpc::Status::OK);
+//   }
+//   Add("DescribeTopic", ServeDescribeTopic);
+//
+// Thread: as Service.
+
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "service/frontend/routing/call_options.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/rpc/call_error.h"
+#include "service/rpc/server_call.h"
+#include "service/transport/entrance/service.h"
+
+namespace quorum::transport {
+
+// A unary call of a client, with its options.
+template <typename Request, typename Response>
+struct ClientCall : ServedCall<Request, Response> {
+  // Returns a completion that finishes the call with its arguments.
+  std::function<void(const grpc::Status&, Response)> Reply() const {
+    return [to = this->answer, into = this->response](const grpc::Status& status, Response result) {
+      *into = std::move(result);
+      to->Finish(status);
+    };
+  }
+
+  ClientParts& parts;
+  CallOptions options;
+};
+
+class ClientService : public Service {
+ protected:
+  // `parts` must outlive the gRPC server.
+  ClientService(std::string name, ClientParts& parts)
+      : Service(std::move(name), parts.limits.memory_max), parts_(parts) {}
+
+  template <typename Request, typename Response>
+  void Add(const char* name, void (*serve)(const ClientCall<Request, Response>&)) {
+    AddCall<Request, Response>(name, serve);
+  }
+
+  // For a handler that returns its response through a completion.
+  template <typename Request, typename Response>
+  void Add(const char* name, void (*serve)(ClientParts&, const Request&, const CallOptions&,
+                                           std::function<void(const grpc::Status&, Response)>)) {
+    AddCall<Request, Response>(name, [serve](const ClientCall<Request, Response>& call) {
+      serve(call.parts, call.request, call.options, call.Reply());
+    });
+  }
+
+  // For a method with a stream of responses. The handler makes a reactor.
+  template <typename Request, typename Serve>
+  void AddStream(const char* name, Serve serve) {
+    AddResponseStream<Request>(
+        name, [this, serve](ServerCall& context, const Arrival<Request>& arrival) {
+          CallOptions options;
+          const std::optional<CallError> error =
+              this->Enter(context, arrival.request, arrival.parsed_bytes, &options);
+          if (error.has_value()) return context.Finish(error->ToGrpc());
+          serve(arrival.request, options);
+        });
+  }
+
+  ClientParts& parts_;
+
+ private:
+  // Smaller requests are not charged, because gRPC holds about as much for each open call.
+  static constexpr size_t kFreeBytesMax = 64 << 10;
+
+  template <typename Request, typename Response, typename Serve>
+  void AddCall(const char* name, Serve serve) {
+    AddUnary<Request, Response>(
+        name, [this, serve](const ServedCall<Request, Response>& served, size_t parsed_bytes) {
+          ClientCall<Request, Response> call{served, parts_, {}};
+          const std::optional<CallError> error =
+              this->Enter(served.context, served.request, parsed_bytes, &call.options);
+          error.has_value() ? served.Fail(*error) : serve(call);
+        });
+  }
+
+  template <typename Request>
+  std::optional<CallError> Enter(ServerCall& context, const Request& request, size_t parsed_bytes,
+                                 CallOptions* options) {
+    std::optional<CallError> error = ReadOptions(parts_, context, request, options);
+    if (error.has_value()) return error->Refused();
+    if (parsed_bytes <= kFreeBytesMax) return std::nullopt;
+    // Not the share of appends, because those queue for it and would leave nothing.
+    MemoryBudget::Charge charge =
+        parts_.memory.Take(MemoryUse::kRecords, kRequestCopies * parsed_bytes);
+    if (!charge) return Throttled("this node has no memory left for long requests").Refused();
+    context.Keep(Share(std::move(charge)));
+    return std::nullopt;
+  }
+};
+
+}  // namespace quorum::transport

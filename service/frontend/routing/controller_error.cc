@@ -1,0 +1,148 @@
+#include "service/frontend/routing/controller_error.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorum::transport {
+namespace {
+
+using controller::ControllerError;
+
+// The controller's own message, or `ours` if it gave none.
+std::string WordsOf(const controller::ControllerResult& result, std::string ours) {
+  return result.message.empty() ? std::move(ours) : result.message;
+}
+
+CallError NotController(const controller::ControllerResult& result) {
+  if (!result.hint.leader.has_value()) {
+    return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                     WordsOf(result, "no controller is known"));
+  }
+  CallError error(v1::ERROR_REASON_NOT_LEADER, WordsOf(result, "this node is not the controller"));
+  error.With("leader_id", result.hint.leader->id.value());
+  error.With("leader_epoch", result.hint.epoch.value());
+  return error;
+}
+
+CallError UpgradeBlocked(const controller::ControllerResult& result) {
+  std::string nodes;
+  for (const NodeId node : result.blocking_nodes) {
+    absl::StrAppend(&nodes, nodes.empty() ? "" : ",", node.value());
+  }
+  return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                   WordsOf(result, absl::StrCat(
+                                       "the nodes ", nodes,
+                                       " do not support the next format level: update them first")))
+      .With("node_ids", nodes);
+}
+
+CallError TopicExists(const controller::ControllerResult& result, const std::string& topic) {
+  CallError error(v1::ERROR_REASON_TOPIC_ALREADY_EXISTS,
+                  WordsOf(result, absl::StrCat("there is already a topic ", topic)));
+  error.With("topic", topic);
+  if (result.topic != nullptr) error.With("topic_id", absl::StrCat(result.topic->id.value()));
+  return error;
+}
+
+CallError NoAdministrator(const controller::ControllerResult& result) {
+  return CallError(v1::ERROR_REASON_ACCESS_DENIED, result.message)
+      .With("principal", result.principal)
+      .With("role", "admin")
+      .Refused();
+}
+
+CallError QuotaExceeded(const controller::ControllerResult& result) {
+  return CallError(v1::ERROR_REASON_QUOTA_EXCEEDED, result.message)
+      .With("quota", result.quota.pattern)
+      .With("limit", result.quota.limit)
+      .With("size", absl::StrCat(result.quota.size));
+}
+
+CallError UnknownRefusal(const controller::ControllerResult& result) {
+  return CallError(v1::ERROR_REASON_INTERNAL,
+                   WordsOf(result,
+                           "the controller did not make the change, for a reason that this node "
+                           "does not know: report it with the server's log"));
+}
+
+}  // namespace
+
+CallError ErrorOf(const controller::ControllerResult& result, const std::string& topic) {
+  switch (result.error) {
+    case ControllerError::kNotController:
+      return NotController(result);
+    case ControllerError::kInvalidRequest:
+      if (!result.field.empty()) return InvalidField(result.field, result.message);
+      return CallError(v1::ERROR_REASON_INVALID_REQUEST,
+                       WordsOf(result, "the request is out of range"));
+    case ControllerError::kTopicAlreadyExists:
+      return TopicExists(result, topic);
+    case ControllerError::kUnknownTopic:
+      return CallError(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION,
+                       WordsOf(result, absl::StrCat("there is no topic ", topic)))
+          .With("topic", topic);
+    case ControllerError::kInternalTopic:
+      return CallError(v1::ERROR_REASON_INTERNAL_TOPIC,
+                       WordsOf(result, absl::StrCat("the topic ", topic,
+                                                    " belongs to the system: clients cannot "
+                                                    "change it")));
+    case ControllerError::kNotEnoughNodes:
+      return CallError(v1::ERROR_REASON_NOT_ENOUGH_NODES,
+                       WordsOf(result, "too few nodes are alive for that many replicas"))
+          .With("live_nodes", result.live_nodes);
+    case ControllerError::kThrottled:
+      return Throttled(WordsOf(result, "the controller has too much to do"));
+    case ControllerError::kShuttingDown:
+      return CallError(v1::ERROR_REASON_SHUTTING_DOWN,
+                       WordsOf(result, "this node is shutting down"));
+    case ControllerError::kOutcomeUnknown:
+      return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
+                       WordsOf(result, "the change may have been made: read it back"));
+    case ControllerError::kLevelTooLow:
+      return CallError(
+          v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+          WordsOf(result,
+                  "the change needs a higher format level: run `quorumctl cluster upgrade`"));
+    case ControllerError::kUpgradeBlocked:
+      return UpgradeBlocked(result);
+      // In these cases, the controller's message names the partition or the node.
+    case ControllerError::kPartitionCreating:
+      return CallError(v1::ERROR_REASON_PARTITION_CREATING, result.message);
+    case ControllerError::kPlanChanged:
+      return CallError(v1::ERROR_REASON_PLAN_CHANGED, result.message);
+    case ControllerError::kDuplicateVoter:
+      return CallError(v1::ERROR_REASON_DUPLICATE_VOTER, result.message);
+    case ControllerError::kVoterNotFound:
+      return CallError(v1::ERROR_REASON_VOTER_NOT_FOUND, result.message);
+    case ControllerError::kUnknownNode:
+      return CallError(v1::ERROR_REASON_UNKNOWN_NODE, result.message);
+    case ControllerError::kNodeUnfit:
+      return CallError(v1::ERROR_REASON_NODE_UNFIT, result.message);
+    case ControllerError::kNodeInUse:
+      return CallError(v1::ERROR_REASON_NODE_IN_USE, result.message);
+    case ControllerError::kUnauthenticated:
+      return CallError(v1::ERROR_REASON_UNAUTHENTICATED, result.message).Refused();
+    case ControllerError::kAccessDenied:
+      return NoAdministrator(result);
+    case ControllerError::kQuotaExceeded:
+      return QuotaExceeded(result);
+    case ControllerError::kNone:
+    case ControllerError::kUnsupportedLevel:
+    case ControllerError::kFencedIncarnation:
+    case ControllerError::kDuplicateRegistration:
+    case ControllerError::kInconsistentLaneCount:
+      break;
+  }
+  return UnknownRefusal(result);
+}
+
+CallError OlderController(NodeId node) {
+  return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                   absl::StrCat("the controller, node ", node.value(),
+                                ", has registered a program that does not know this change: update "
+                                "all nodes, and run `quorumctl cluster upgrade`"))
+      .With("node_ids", node.value());
+}
+
+}  // namespace quorum::transport

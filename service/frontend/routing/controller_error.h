@@ -1,0 +1,20 @@
+// The error that a client gets if the controller did not change the catalog.
+//
+// Thread: any.
+
+#pragma once
+
+#include <string>
+
+#include "service/controller/api/catalog_api.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+
+// `result` must hold an error. `topic` is the name that the client used.
+CallError ErrorOf(const controller::ControllerResult& result, const std::string& topic);
+
+// The error for a change that the program of the controller, `node`, does not know.
+CallError OlderController(NodeId node);
+
+}  // namespace quorum::transport

@@ -1,0 +1,120 @@
+#include "service/frontend/routing/partition_lookup.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "absl/strings/str_cat.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+
+CallError CatalogNotRead() {
+  return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                   "this node has just started and has not read the whole catalog yet, so it "
+                   "cannot say which topics exist: ask again, or ask another node")
+      .WithRetryAfter(std::chrono::milliseconds(100));
+}
+
+CallError UnknownTopic(const ClientParts& parts, const std::string& topic) {
+  if (!parts.catalog.CaughtUp()) return CatalogNotRead().With("topic", topic);
+  return CallError(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION,
+                   topic.empty() ? "the request names no topic"
+                                 : absl::StrCat("there is no topic ", topic))
+      .With("topic", topic);
+}
+
+std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const std::string& topic,
+                                               uint32_t partition) {
+  const std::shared_ptr<const controller::TopicView> view = parts.catalog.FindTopic(topic);
+  if (view == nullptr) return UnknownTopic(parts, topic);
+  if (partition >= view->partitions.size()) {
+    return CallError(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION,
+                     absl::StrCat("the topic ", topic, " has no partition ", partition))
+        .With("topic", topic)
+        .With("partition", partition);
+  }
+  FoundPartition found{PartitionId{view->id, partition}, {}, view->policy.kind};
+  for (const ReplicaKey& key : view->partitions[partition].assignment) {
+    found.replicas.push_back(key.id);
+  }
+  for (const ReplicaKey& key : view->partitions[partition].leaving) {
+    // A replaced disk has the node id of its successor.
+    const bool known = std::count(found.replicas.begin(), found.replicas.end(), key.id) > 0;
+    if (!known) found.replicas.push_back(key.id);
+  }
+  return found;
+}
+
+std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
+                                                     const std::string& topic, uint32_t partition) {
+  std::variant<FoundPartition, CallError> found = LookUp(parts, topic, partition);
+  const auto* place = std::get_if<FoundPartition>(&found);
+  if (place != nullptr && place->id.topic == kMetadataPartition.topic) {
+    return CallError(
+        v1::ERROR_REASON_INTERNAL_TOPIC,
+        absl::StrCat("the topic ", topic, " belongs to the system: clients cannot append to it"));
+  }
+  return found;
+}
+
+bool IsOutsider(const ClientParts& parts, const shard::PartitionDescription& own) {
+  // Every node keeps a current copy of the catalog, as a voter or not.
+  if (own.voters.Contains(parts.self.self) || own.partition == kMetadataPartition) return false;
+  const auto topic = parts.catalog.FindTopic(own.partition.topic);
+  if (topic == nullptr || own.partition.index >= topic->partitions.size()) return false;
+  // A replica of the first assignment may just not have read the first voter set yet.
+  const controller::PartitionView& plan = topic->partitions[own.partition.index];
+  return plan.moving() ||
+         std::count(plan.assignment.begin(), plan.assignment.end(), parts.self.self) == 0;
+}
+
+CallError NotLeader(const ClientParts& parts, const shard::LeaderHint& hint) {
+  if (!hint.leader.has_value()) {
+    return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+                     "no leader of the partition is known, and none appeared in time")
+        .WithRetryAfter(std::chrono::milliseconds(100));
+  }
+  CallError error(v1::ERROR_REASON_NOT_LEADER,
+                  absl::StrCat("node ", hint.leader->id.value(), " leads the partition"));
+  error.With("leader_id", hint.leader->id.value());
+  error.With("leader_epoch", hint.epoch.value());
+  for (const controller::NodeView& node : parts.catalog.Nodes()) {
+    if (node.key.id != hint.leader->id) continue;
+    for (const controller::NodeEndpoint& endpoint : node.endpoints) {
+      if (endpoint.listener == "client" || endpoint.listener.empty()) {
+        return error.With("leader_endpoint", endpoint.address);
+      }
+    }
+    if (!node.endpoints.empty()) error.With("leader_endpoint", node.endpoints.front().address);
+  }
+  return error;
+}
+
+std::optional<ReplicaKey> KeyOfNode(const controller::CatalogView& catalog, NodeId node) {
+  for (const controller::NodeView& view : catalog.Nodes()) {
+    if (view.key.id == node) return view.key;
+  }
+  return std::nullopt;
+}
+
+std::optional<shard::LeaderHint> HintIn(const ClientParts& parts,
+                                        const google::rpc::Status& status) {
+  const std::optional<int64_t> id = MetadataNumber(status, "leader_id");
+  const std::optional<int64_t> epoch = MetadataNumber(status, "leader_epoch");
+  if (!id.has_value() || !epoch.has_value() || *id < 1 || *id > INT32_MAX) return std::nullopt;
+  const std::optional<ReplicaKey> key = KeyOfNode(parts.catalog, NodeId(static_cast<int32_t>(*id)));
+  if (!key.has_value()) return std::nullopt;
+  return shard::LeaderHint{*key, Epoch(*epoch)};
+}
+
+std::optional<CallError> RefuseCall(const ClientParts& parts, const std::string& cluster_id) {
+  if (parts.shutting_down.load()) {
+    return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down");
+  }
+  if (!cluster_id.empty() && cluster_id != parts.self.cluster_id) {
+    return OtherCluster(parts.self.cluster_id);
+  }
+  return RefuseAsStray(parts.self.founding);
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,64 @@
+// Finds the partition that a client names by topic and index, and the nodes that hold its replicas.
+// Makes the errors about partitions and leaders that clients get.
+//
+// Thread: any.
+
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "service/base/cleanup_policy.h"
+#include "service/controller/api/catalog_api.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+
+struct FoundPartition {
+  PartitionId id;
+  // The nodes that the catalog assigns, the preferred leader first. Then the nodes that are leaving
+  // the partition, because one of them may still lead it.
+  std::vector<NodeId> replicas;
+  CleanupPolicy::Kind policy = CleanupPolicy::Kind::kNone;
+};
+
+// The error of a node that has just started, for a question about all topics.
+CallError CatalogNotRead();
+
+// The error for a topic that this node does not know. A node that has just started does not know
+// all topics yet. Its error is LEADER_NOT_AVAILABLE, which asks the client to try again.
+CallError UnknownTopic(const ClientParts& parts, const std::string& topic);
+
+// Returns the partition, or the error for the client if there is none.
+std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const std::string& topic,
+                                               uint32_t partition);
+
+// Returns the partition, or an error if clients must not append to it. Only the controller appends
+// to the catalog's log, because a record there that the nodes cannot read would stop all of them.
+std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
+                                                     const std::string& topic, uint32_t partition);
+
+// Returns true if this node's replica is no voter because the partition has moved. A replica that
+// joins may lack most of the log, and one that leaves is deleted soon, so new readers need another.
+bool IsOutsider(const ClientParts& parts, const shard::PartitionDescription& own);
+
+// NOT_LEADER with the id and address of the leader, or LEADER_NOT_AVAILABLE if `hint` names none.
+CallError NotLeader(const ClientParts& parts, const shard::LeaderHint& hint);
+
+// Returns the leader that a status of another node names. Returns nothing if the status names none,
+// or a node that is not in this node's catalog, because the directory id comes from there.
+std::optional<shard::LeaderHint> HintIn(const ClientParts& parts,
+                                        const google::rpc::Status& status);
+
+// Returns the key under which the node is registered, or nothing if it is not.
+std::optional<ReplicaKey> KeyOfNode(const controller::CatalogView& catalog, NodeId node);
+
+// Returns an error if the call is for another cluster, or if this node is shutting down or a stray.
+std::optional<CallError> RefuseCall(const ClientParts& parts, const std::string& cluster_id);
+
+}  // namespace quorum::transport

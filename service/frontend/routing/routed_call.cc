@@ -1,0 +1,184 @@
+#include "service/frontend/routing/routed_call.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "service/frontend/routing/await_catalog.h"
+
+namespace quorum::transport {
+namespace {
+
+// A relay cancels the stream that its node does not acknowledge in time.
+bool IsUnanswered(const google::rpc::Status& status) {
+  const auto code = static_cast<grpc::StatusCode>(status.code());
+  return (code == grpc::StatusCode::DEADLINE_EXCEEDED || code == grpc::StatusCode::CANCELLED) &&
+         !ErrorInfoOf(status).has_value();
+}
+
+}  // namespace
+
+RoutedCall::RoutedCall(ClientParts& parts, CallOptions options, Rules rules)
+    : parts_(parts),
+      options_(std::move(options)),
+      rules_{parts.self.self.id, options_.may_forward, rules.may_wait, rules.may_repeat,
+             rules.any_replica},
+      channel_use_(rules.channel_use) {}
+
+void RoutedCall::Start() {
+  const auto known = [this] {
+    const std::variant<FoundPartition, CallError> found = Find();
+    const auto* error = std::get_if<CallError>(&found);
+    return error == nullptr || error->reason() != v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
+  };
+  AwaitCatalog(parts_, options_, known, [self = shared_from_this()] { self->Begin(); });
+}
+
+void RoutedCall::Begin() {
+  // Checked first: a Tail that was cancelled may have outlived the gRPC server, and `parts_` with
+  // it.
+  if (options_.cancelled()) return Refuse(Cancelled());
+  // A stream, or a call that has waited, may be older than the verdict.
+  if (const auto stray = RefuseAsStray(parts_.self.founding)) return Refuse(*stray);
+  std::variant<FoundPartition, CallError> found = Find();
+  if (const auto* error = std::get_if<CallError>(&found)) return Refuse(*error);
+  partition_ = std::get<FoundPartition>(std::move(found));
+  if (options_.may_forward) avoided_ = parts_.channels.SilentNodes();
+  std::vector<NodeId> replicas = partition_.replicas;
+  for (const NodeId node : avoided_) {
+    replicas.erase(std::remove(replicas.begin(), replicas.end(), node), replicas.end());
+  }
+  if (replicas.empty()) {
+    avoided_.clear();
+    replicas = partition_.replicas;
+  }
+  if (route_.has_value()) {
+    route_->SetReplicas(std::move(replicas));
+  } else {
+    route_.emplace(rules_, std::move(replicas), options_.deadline);
+  }
+  Do(route_->Begin(Leader(), parts_.clock.Now()));
+}
+
+void RoutedCall::Do(const CallRoute::Next& next) {
+  switch (next.step) {
+    case CallRoute::Step::kHere:
+      way_ = nullptr;
+      return TryHere();
+    case CallRoute::Step::kForward:
+      return Forward(next.target);
+    case CallRoute::Step::kWait:
+      return RunAfter(next.wait, [self = shared_from_this()] { self->Begin(); });
+    case CallRoute::Step::kAnswer:
+      return Answer();
+    case CallRoute::Step::kGiveUp:
+      return Refuse(GivenUp());
+  }
+}
+
+void RoutedCall::Forward(NodeId target) {
+  target_ = target;
+  if (confirmed_ == target) confirmed_.reset();
+  answers_before_ = parts_.channels.addresses().Answers(target);
+  way_ = parts_.channels.Find(target, channel_use_);
+  const std::shared_ptr<grpc::Channel> channel = way_ == nullptr ? nullptr : way_->channel;
+  // A request that is given to a broken connection fails in the same way as one that was lost after
+  // it was sent, and then nobody knows whether it was executed. So nothing is sent until the
+  // connection is ready.
+  if (channel == nullptr || channel->GetState(/*try_to_connect=*/true) != GRPC_CHANNEL_READY) {
+    return Ended(AttemptResult::kNotSent);
+  }
+  TryAt(target, channel);
+}
+
+// Often runs on the thread of a shard. The next attempt encodes or copies the whole request, which
+// would take too long there, so the workers do it.
+void RoutedCall::Ended(AttemptResult result) {
+  if (way_ != nullptr && result == AttemptResult::kDone) parts_.channels.NoteHeard(target_);
+  const CallRoute::Next next = route_->After(result, Leader(), parts_.clock.Now());
+  if (next.step == CallRoute::Step::kHere || next.step == CallRoute::Step::kForward) {
+    parts_.workers.Post([self = shared_from_this(), next] { self->Do(next); });
+  } else {
+    Do(next);
+  }
+}
+
+void RoutedCall::Fail(const CallError& error, AttemptResult result) {
+  status_ = error.ToGrpc();
+  Ended(result);
+}
+
+void RoutedCall::PostOrRefuse(shard::ShardCall call) {
+  if (parts_.shards.ForPartition(partition_.id).Post(std::move(call))) return;
+  Refuse(Throttled("this node has too much to do"));
+}
+
+void RoutedCall::Note(const shard::LeaderHint& hint) {
+  if (hint.epoch > Epoch(0)) parts_.hints.Note(partition_.id, hint);
+  if (hint.leader.has_value()) confirmed_ = hint.leader->id;
+}
+
+void RoutedCall::NoteAnswered(NodeId leader, Epoch epoch) {
+  const shard::LeaderHint known = parts_.hints.Find(partition_.id);
+  if (epoch < known.epoch || (epoch == known.epoch && known.leader.has_value())) return;
+  const std::optional<ReplicaKey> key = KeyOfNode(parts_.catalog, leader);
+  if (key.has_value()) Note({*key, epoch});
+}
+
+bool RoutedCall::LeaveWrongPort(const google::rpc::Status& status) {
+  const bool misled = HasReason(status, v1::ERROR_REASON_WRONG_PORT) ||
+                      HasReason(status, v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID);
+  if (way_ == nullptr || !misled) return false;
+  parts_.channels.addresses().Failed(target_, way_->address, answers_before_);
+  return true;
+}
+
+AttemptResult RoutedCall::ResultOf(const google::rpc::Status& status, bool proven) {
+  if (LeaveWrongPort(status)) return AttemptResult::kNotSent;
+  if (way_ != nullptr && IsUnanswered(status)) parts_.channels.NoteSilent(target_, answers_before_);
+  if (!proven) return AttemptResult::kUnknown;
+  const std::optional<shard::LeaderHint> hint = HintIn(parts_, status);
+  if (hint.has_value()) Note(*hint);
+  for (const v1::ErrorReason reason :
+       {v1::ERROR_REASON_NOT_LEADER, v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
+        v1::ERROR_REASON_SHUTTING_DOWN, v1::ERROR_REASON_STORAGE_FAILED,
+        v1::ERROR_REASON_REPLICA_BEHIND}) {
+    if (HasReason(status, reason)) return AttemptResult::kElsewhere;
+  }
+  // The other node may not know a new topic yet, so the call is tried elsewhere. The controller
+  // knows all topics, so its answer is final.
+  const bool behind = HasReason(status, v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) &&
+                      partition_.id != kMetadataPartition;
+  return behind ? AttemptResult::kElsewhere : AttemptResult::kRefused;
+}
+
+AttemptResult RoutedCall::ResultOfRepeatable(const google::rpc::Status& status) {
+  return ResultOf(
+      status, ErrorInfoOf(status).has_value() && !HasReason(status, v1::ERROR_REASON_THROTTLED));
+}
+
+std::optional<NodeId> RoutedCall::Leader() const {
+  const shard::LeaderHint hint = parts_.hints.Find(partition_.id);
+  if (!hint.leader.has_value()) return std::nullopt;
+  const NodeId leader = hint.leader->id;
+  const bool avoided = std::count(avoided_.begin(), avoided_.end(), leader) > 0;
+  return avoided && confirmed_ != leader ? std::nullopt : std::optional(leader);
+}
+
+CallError RoutedCall::Cancelled() {
+  return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "the call was cancelled");
+}
+
+CallError RoutedCall::GivenUp() const {
+  if (parts_.shutting_down.load()) {
+    return CallError(v1::ERROR_REASON_SHUTTING_DOWN, "this node is shutting down");
+  }
+  shard::LeaderHint hint = parts_.hints.Find(partition_.id);
+  // If this node could forward the call, the hinted leader has refused it or was unreachable until
+  // the deadline, so the client is not sent there. If it could not forward, the client needs the
+  // hint.
+  if (options_.may_forward || hint.leader == parts_.self.self) hint.leader.reset();
+  return NotLeader(parts_, hint);
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,141 @@
+#include "service/frontend/write/append_result.h"
+
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/start_error.h"
+#include "service/rpc/call_error.h"
+
+namespace quorum::transport {
+namespace {
+
+// Somebody has to delete topics or to add disk space, which takes longer than milliseconds.
+constexpr Duration kRoomLookedForAfter = std::chrono::seconds(1);
+
+CallError CommitUnknown(const shard::AppendResult& result, bool deadline_passed) {
+  CallError error(v1::ERROR_REASON_COMMIT_UNKNOWN,
+                  deadline_passed
+                      ? "the append was not committed in time: it may be in the log"
+                      : "the leader changed before the append was committed: it may be in the log");
+  if (!deadline_passed) error.WithCode(grpc::StatusCode::UNAVAILABLE);
+  if (result.epoch > Epoch(0)) error.With("offset", result.base_offset.value());
+  return error;
+}
+
+// The error for a batch that the leader refused because of what its log holds, or because the disks
+// are full. Empty for other refusals.
+std::optional<CallError> RefusalByLog(const shard::AppendResult& result) {
+  switch (result.refusal) {
+    case shard::AppendRefusal::kNone:
+      return std::nullopt;
+    case shard::AppendRefusal::kProducerFenced:
+      return CallError(v1::ERROR_REASON_PRODUCER_FENCED,
+                       absl::StrCat("the producer has a newer epoch, ", result.producer_epoch))
+          .With("producer_epoch", result.producer_epoch);
+    case shard::AppendRefusal::kOutOfOrderSequence:
+      return CallError(
+                 v1::ERROR_REASON_OUT_OF_ORDER_SEQUENCE,
+                 absl::StrCat("the producer's next sequence number is ", result.expected_sequence))
+          .With("expected_sequence", result.expected_sequence);
+    case shard::AppendRefusal::kUnknownProducer:
+      return CallError(v1::ERROR_REASON_UNKNOWN_PRODUCER,
+                       "the partition does not know this producer id with this epoch: get new ones "
+                       "with InitProducer");
+    case shard::AppendRefusal::kOffsetMismatch:
+      return CallError(v1::ERROR_REASON_OFFSET_MISMATCH,
+                       absl::StrCat("expected_offset does not match the log, which is committed "
+                                    "up to offset ",
+                                    result.committed_end.value()))
+          .With("log_end", result.committed_end.value());
+    case shard::AppendRefusal::kStorageFull:
+      return CallError(v1::ERROR_REASON_STORAGE_FULL,
+                       "the disks of most nodes that hold this partition are nearly full; records "
+                       "are taken again when there is room")
+          .WithRetryAfter(kRoomLookedForAfter);
+    case shard::AppendRefusal::kRestoring:
+      return Restoring();
+  }
+  return std::nullopt;
+}
+
+CallError RefusalOf(const ClientParts& parts, const shard::AppendResult& result) {
+  std::optional<CallError> by_log = RefusalByLog(result);
+  if (by_log.has_value()) return *std::move(by_log);
+  switch (result.error) {
+    case raft::RaftError::kFencedLeaderEpoch:
+    case raft::RaftError::kUnknownLeaderEpoch: {
+      CallError error(v1::ERROR_REASON_FENCED_LEADER_EPOCH,
+                      absl::StrCat("leader_epoch is not the current one, which is ",
+                                   result.hint.epoch.value()));
+      if (result.hint.leader.has_value()) {
+        error.With("leader_id", result.hint.leader->id.value());
+      }
+      return error.With("leader_epoch", result.hint.epoch.value());
+    }
+    case raft::RaftError::kThrottled:
+      return Throttled("too many appends wait for this partition");
+    case raft::RaftError::kRequestTimedOut:
+      return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
+                       "the time-out passed before the append reached the log: it is not in the "
+                       "log, and can be sent again");
+    case raft::RaftError::kInvalidRequest:
+      return CallError(v1::ERROR_REASON_INVALID_REQUEST, "the log cannot take these records");
+    case raft::RaftError::kUnknownTopicOrPartition:
+    case raft::RaftError::kNotLeaderOrFollower:
+    case raft::RaftError::kBrokerNotAvailable:
+      return NotLeader(parts, result.hint);
+    case raft::RaftError::kNone:
+    case raft::RaftError::kUnsupportedVersion:
+    case raft::RaftError::kInvalidVoterKey:
+    case raft::RaftError::kInconsistentVoterSet:
+      break;
+  }
+  return CallError(
+      v1::ERROR_REASON_INTERNAL,
+      "the replica refused the append without a reason that this node knows: report it with "
+      "the server's log");
+}
+
+}  // namespace
+
+AttemptResult ResultOf(const shard::AppendResult& result) {
+  switch (result.outcome) {
+    case shard::AppendResult::Outcome::kCommitted:
+      return AttemptResult::kDone;
+    case shard::AppendResult::Outcome::kUnknown:
+      return AttemptResult::kUnknown;
+    case shard::AppendResult::Outcome::kRefused:
+      break;
+  }
+  if (result.refusal != shard::AppendRefusal::kNone) return AttemptResult::kRefused;
+  switch (result.error) {
+    case raft::RaftError::kUnknownTopicOrPartition:
+    case raft::RaftError::kNotLeaderOrFollower:
+    case raft::RaftError::kBrokerNotAvailable:
+      return AttemptResult::kElsewhere;
+    case raft::RaftError::kNone:
+    case raft::RaftError::kUnsupportedVersion:
+    case raft::RaftError::kInvalidRequest:
+    case raft::RaftError::kFencedLeaderEpoch:
+    case raft::RaftError::kUnknownLeaderEpoch:
+    case raft::RaftError::kInvalidVoterKey:
+    case raft::RaftError::kInconsistentVoterSet:
+    case raft::RaftError::kThrottled:
+    case raft::RaftError::kRequestTimedOut:
+      return AttemptResult::kRefused;
+  }
+  return AttemptResult::kUnknown;
+}
+
+google::rpc::Status ErrorOf(const ClientParts& parts, const shard::AppendResult& result,
+                            bool deadline_passed) {
+  if (result.outcome == shard::AppendResult::Outcome::kUnknown) {
+    return CommitUnknown(result, deadline_passed).ToRpc();
+  }
+  return RefusalOf(parts, result).Refused().ToRpc();
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,26 @@
+// The result of an append to this node's own replica, in the two forms that are needed. ResultOf
+// says what the result proves, from which CallRoute decides whether another attempt is allowed.
+// ErrorOf makes the error that the client gets.
+//
+// Both must be exact about one point: an error promises "refused" only if the batch is not in the
+// log and never will be. A client may append a refused batch again, so a wrong promise would put
+// records into the log twice.
+//
+// Thread: any.
+
+#pragma once
+
+#include <google/rpc/status.pb.h>
+
+#include "service/frontend/routing/call_route.h"
+#include "service/frontend/routing/client_parts.h"
+#include "service/shard/api/client_calls.h"
+
+namespace quorum::transport {
+
+AttemptResult ResultOf(const shard::AppendResult& result);
+// `result` must not be kCommitted.
+google::rpc::Status ErrorOf(const ClientParts& parts, const shard::AppendResult& result,
+                            bool deadline_passed);
+
+}  // namespace quorum::transport

@@ -1,0 +1,88 @@
+#include "service/frontend/write/unencoded_text.h"
+
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "service/base/log/record_check.h"
+#include "service/base/text/base64_names.h"
+
+namespace quorum::transport {
+namespace {
+
+// People do not type more records than this.
+constexpr int kRecordsMax = 16;
+// Shorter values are text by chance too often to prove anything.
+constexpr size_t kProofMin = 3;
+// How many of the bytes a warning shows.
+constexpr size_t kShownMax = 16;
+
+bool IsAscii(absl::string_view bytes) {
+  return std::all_of(bytes.begin(), bytes.end(),
+                     [](char c) { return static_cast<unsigned char>(c) < 0x80; });
+}
+
+bool IsShortBinary(const std::string& bytes) {
+  return bytes.size() <= text::kNameBytesMax && !IsAscii(bytes);
+}
+
+bool IsPlainText(const std::string& bytes) {
+  return IsUtf8(bytes) && std::all_of(bytes.begin(), bytes.end(), [](char c) {
+           const auto byte = static_cast<unsigned char>(c);
+           return byte >= 0x20 || absl::ascii_isspace(byte);
+         });
+}
+
+bool ProvesEncoding(const std::string& bytes) {
+  if (bytes.empty()) return false;
+  return IsPlainText(bytes) ? bytes.size() >= kProofMin : !text::EncodeNames(bytes);
+}
+
+// Whether the caller is a tool that takes messages as JSON, according to its user agent.
+bool TakesJson(const ServerCall& context) {
+  const absl::string_view name = context.Header("user-agent").value_or("");
+  return absl::StrContains(name, "grpcurl/") || absl::StrContains(name, "grpcui/") ||
+         absl::StrContains(name, "buf/");
+}
+
+bool SaysBase64(const ServerCall& context) { return context.Header("quorum-bytes") == "base64"; }
+
+}  // namespace
+
+bool LooksUnencoded(absl::string_view bytes) { return !IsUtf8(bytes) && text::EncodeNames(bytes); }
+
+std::optional<UnencodedText> FindUnencodedText(
+    const google::protobuf::RepeatedPtrField<v1::Record>& records) {
+  if (records.size() > kRecordsMax) return std::nullopt;
+  std::optional<UnencodedText> found;
+  // A cheap test comes first. Most appends are ASCII or long, and need no further test.
+  for (const v1::Record& record : records) {
+    if (IsShortBinary(record.key())) found = UnencodedText{"records.key", record.key()};
+    if (!found.has_value() && IsShortBinary(record.value())) {
+      found = UnencodedText{"records.value", record.value()};
+    }
+    if (found.has_value()) break;
+  }
+  if (!found.has_value() || !LooksUnencoded(found->bytes)) return std::nullopt;
+  for (const v1::Record& record : records) {
+    if (ProvesEncoding(record.key()) || ProvesEncoding(record.value())) return std::nullopt;
+  }
+  return found;
+}
+
+bool WantsWarnings(const ServerCall& context) { return TakesJson(context) && !SaysBase64(context); }
+
+std::optional<std::string> WarnOfUnencodedText(
+    const google::protobuf::RepeatedPtrField<v1::Record>& records) {
+  const std::optional<UnencodedText> found = FindUnencodedText(records);
+  if (!found.has_value()) return std::nullopt;
+  return absl::StrCat("text may have been taken for base64: ", found->field, " became the bytes ",
+                      absl::BytesToHexString(found->bytes.substr(0, kShownMax)),
+                      found->bytes.size() > kShownMax ? "..." : "",
+                      ". Use text_records instead of records to append text as it is written. "
+                      "The metadata quorum-bytes: base64 turns this warning off");
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,154 @@
+#include "service/frontend/write/upload_piece.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "service/frontend/routing/routed_call.h"
+#include "service/frontend/routing/start_error.h"
+#include "service/frontend/routing/topic_ids.h"
+#include "service/rpc/call_deadline.h"
+#include "service/transport/runtime/unary_client.h"
+
+namespace quorum::transport {
+
+namespace {
+
+class PieceUpload : public RoutedCall {
+ public:
+  PieceUpload(ClientParts& parts, RestoreChecks& checks, const CallOptions& options,
+              v1::UploadSnapshotRequest piece, PieceDone done)
+      : RoutedCall(parts, options,
+                   {/*may_wait=*/!options.forwarded, MayRepeat<v1::UploadSnapshotRequest>()}),
+        checks_(checks),
+        piece_(std::move(piece)),
+        done_(std::move(done)) {}
+
+ private:
+  const v1::UploadSnapshotRequest::Header& header() const { return piece_.header(); }
+
+  std::variant<FoundPartition, CallError> Find() const override {
+    return WithTopicId(parts_, options(), header().topic(), TopicIdIn(header()),
+                       FindToAppend(parts_, header().topic(), header().partition()));
+  }
+
+  void TryHere() override {
+    shard::UploadCall call;
+    call.partition = partition().id;
+    call.image = {header().restore() ? ImageKind::kRestored : ImageKind::kUpload,
+                  Offset(header().end_offset()), header().size_bytes(),
+                  *Digest::FromBytes(header().sha256())};
+    if (header().restore()) {
+      const std::variant<uint64_t, CallError> checked =
+          checks_.Add(partition(), call.image, header().position(), piece_.data());
+      if (const auto* error = std::get_if<CallError>(&checked)) return Refuse(*error);
+      checked_ = std::get<uint64_t>(checked);
+    } else {
+      call.producer =
+          ProducerStamp{header().producer().producer_id(), header().producer().producer_epoch(), 0};
+    }
+    // Unchecked bytes stay here. The call then only asks for the position.
+    if (header().position() <= checked_) {
+      call.position = header().position();
+      call.bytes = piece_.data();
+    }
+    call.deadline = options().deadline;
+    call.done = [this, self = shared_from_this()](const shard::StartResult& result) {
+      OnStored(result);
+    };
+    Post(std::move(call));
+  }
+
+  void Post(shard::ShardCall call) {
+    if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
+    Fail(Throttled("this node has too much to do"), AttemptResult::kUnknown);
+  }
+
+  void OnStored(const shard::StartResult& result) {
+    Note(result.hint);
+    if (result.refusal == shard::StartRefusal::kAboveWatermark) return ConfirmWatermark(result);
+    if (result.error == raft::RaftError::kThrottled) {
+      return Fail(Throttled("the leader has too much to do"), AttemptResult::kUnknown);
+    }
+    if (result.error == raft::RaftError::kRequestTimedOut) {
+      return Fail(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
+                            "the snapshot was not adopted in time, but may still be: repeat the "
+                            "upload, which goes on where it has stopped"),
+                  AttemptResult::kUnknown);
+    }
+    const std::optional<CallError> refusal = StartRefusalError(result);
+    const bool elsewhere = result.error != raft::RaftError::kNone;
+    if (header().restore() && (refusal.has_value() || elsewhere || result.adopted)) {
+      checks_.Forget(partition().id);
+    }
+    if (refusal.has_value()) return Fail(*refusal, AttemptResult::kRefused);
+    if (elsewhere) return Ended(AttemptResult::kElsewhere);
+    status_ = grpc::Status::OK;
+    response_.set_adopted(result.adopted);
+    response_.set_position(result.adopted ? header().size_bytes()
+                                          : std::min(result.position, checked_));
+    response_.set_topic_id(partition().id.topic.value());
+    Ended(AttemptResult::kDone);
+  }
+
+  // A leader that was replaced has an old watermark, and must not refuse a committed offset.
+  void ConfirmWatermark(shard::StartResult refused) {
+    shard::DescribeCall call;
+    call.partition = partition().id;
+    call.linearizable = true;
+    call.deadline = options().deadline;
+    call.done = [this, self = shared_from_this(),
+                 refused](const shard::PartitionDescription& own) mutable {
+      Note(own.hint);
+      if (own.error != raft::RaftError::kNone || !own.high_watermark.has_value() ||
+          *own.high_watermark >= Offset(header().end_offset())) {
+        return Ended(AttemptResult::kElsewhere);
+      }
+      refused.high_watermark = *own.high_watermark;
+      Fail(*StartRefusalError(refused), AttemptResult::kRefused);
+    };
+    Post(std::move(call));
+  }
+
+  void TryAt(NodeId /*target*/, const std::shared_ptr<grpc::Channel>& channel) override {
+    v1::UploadSnapshotRequest request = piece_;
+    v1::UploadSnapshotRequest::Header& forwarded = *request.mutable_header();
+    forwarded.set_forwarded_by(parts_.self.self.id.value());
+    forwarded.set_cluster_id(parts_.self.cluster_id);
+    forwarded.set_topic_id(partition().id.topic.value());
+    const Duration left = std::max<Duration>(options().deadline - parts_.clock.Now(), Duration(1));
+    EncodeDuration(left, forwarded.mutable_timeout());
+    StartUnary<v1::UploadSnapshotResponse>(
+        parts_.calls, channel, std::move(request), left + kHopSlack,
+        [this, self = shared_from_this()](const grpc::Status& status,
+                                          v1::UploadSnapshotResponse response) {
+          status_ = status;
+          response_ = std::move(response);
+          if (status.ok()) return Ended(AttemptResult::kDone);
+          Ended(ResultOfRepeatable(RpcStatusOf(status)));
+        },
+        std::make_shared<grpc::ClientContext>(), PrincipalOf(options().caller.get()));
+  }
+
+  void Answer() override { done_(status_, response_); }
+  void Refuse(const CallError& error) override { done_(error.ToGrpc(), {}); }
+
+  RestoreChecks& checks_;
+  const v1::UploadSnapshotRequest piece_;
+  const PieceDone done_;
+  // The bytes below this position need no further check.
+  uint64_t checked_ = UINT64_MAX;
+  v1::UploadSnapshotResponse response_;
+};
+
+}  // namespace
+
+void UploadPiece(ClientParts& parts, RestoreChecks& checks, const CallOptions& options,
+                 v1::UploadSnapshotRequest piece, PieceDone done) {
+  std::make_shared<PieceUpload>(parts, checks, options, std::move(piece), std::move(done))->Start();
+}
+
+}  // namespace quorum::transport

@@ -1,0 +1,31 @@
+// The time that a call may take. It is the shortest of three: the time-out in the request, the
+// deadline of the gRPC call, and the limit of the server. A client may leave out the first two.
+//
+// Thread: any.
+
+#pragma once
+
+#include <google/protobuf/duration.pb.h>
+
+#include <chrono>
+#include <optional>
+
+#include "service/base/time.h"
+#include "service/rpc/server_call.h"
+
+namespace quorum::transport {
+
+// A forwarded call has this much more time than the other node takes, so that its answer arrives
+// before this node's time-out.
+inline constexpr Duration kHopSlack = std::chrono::milliseconds(100);
+
+// Returns the value of a Duration message, or nothing if it is negative or malformed.
+std::optional<Duration> DecodeDuration(const google::protobuf::Duration& message);
+void EncodeDuration(Duration duration, google::protobuf::Duration* message);
+
+// Returns how long the client of this call still waits; Duration::max() if it set no deadline. The
+// result is a little shorter than the real time, so that the answer arrives before the client's
+// time-out.
+Duration TimeLeft(const ServerCall& context);
+
+}  // namespace quorum::transport

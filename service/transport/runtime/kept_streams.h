@@ -1,0 +1,41 @@
+// KeptStreams makes the calls of one method to one node, on streams that stay open between calls.
+// It opens a further stream for each call that finds none idle. An older node answers
+// UNIMPLEMENTED, and then gets unary calls until one of them fails, as it does when the node
+// restarts.
+//
+// Thread: any. Completions run as those of StartUnary.
+
+#pragma once
+
+#include <grpcpp/channel.h>
+#include <grpcpp/support/byte_buffer.h>
+
+#include <memory>
+#include <string>
+
+#include "service/base/time.h"
+#include "service/transport/runtime/kept_stream.h"
+#include "service/transport/runtime/outstanding_calls.h"
+
+namespace quorum::transport {
+
+class KeptStreams {
+ public:
+  // `path` is that of the unary method. The stream's method has "Stream" after it.
+  KeptStreams(std::shared_ptr<grpc::Channel> channel, std::string path);
+  // Ends the idle streams. The others end after their call.
+  ~KeptStreams();
+  KeptStreams(const KeptStreams&) = delete;
+  KeptStreams& operator=(const KeptStreams&) = delete;
+
+  // `calls` must outlive the stream, which counts as an outstanding call while it is open.
+  void Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout,
+            KeptStream::Done done);
+
+ private:
+  class Pool;
+
+  const std::shared_ptr<Pool> pool_;
+};
+
+}  // namespace quorum::transport

@@ -1,0 +1,145 @@
+// PeerChannels: this node's connections to the other nodes. There is one connection for each kind
+// of use, so that the messages of an election never wait behind megabytes of records.
+//
+// gRPC repeats a failed look-up of a host name after ever longer pauses, up to two minutes, and no
+// argument changes that. A node that returns at a new IP address would stay out of reach for so
+// long. But a new channel looks the name up at once. So while a channel fails, its use starts a
+// second one, which takes over once it has connected. Calls stay on the old channel until then,
+// because they fail at once there.
+//
+// A channel keeps the certificates with which it was made. New ones replace it only while it is not
+// connected, so that a wrong rotation cuts no connection that works.
+//
+// A frozen machine closes no connection, so its channels stay ready until a keepalive ping fails.
+// Only a call without an answer shows that earlier. Such a node is remembered as *silent*, so that
+// the next call need not lose its own time there.
+//
+// Example:
+//   const std::shared_ptr<PeerRoute> route = channels.Find(node, ChannelUse::kControl);
+//   const uint64_t answers = channels.addresses().Answers(node);
+//   ... a call on route->channel, if there is a route ...
+//   channels.OnDone(node, *route, status, answers);
+//
+// Thread: any. No lock is held while gRPC is called.
+
+#pragma once
+
+#include <grpcpp/channel.h>
+#include <grpcpp/support/status.h>
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "service/base/ids.h"
+#include "service/base/mutex.h"
+#include "service/base/system_clock.h"
+#include "service/base/time.h"
+#include "service/rpc/address_book.h"
+#include "service/transport/runtime/kept_streams.h"
+
+namespace quorum::transport {
+
+enum class ChannelUse {
+  // Vote, BeginQuorumEpoch, EndQuorumEpoch, RegisterBroker: small and urgent.
+  kControl,
+  // Fetch.
+  kFetch,
+  // FetchSnapshot: large, and never urgent.
+  kSnapshot,
+  // Calls of clients that this node forwards.
+  kForward,
+  // Relayed tails. One TailMany can use all streams of a connection, and other calls would wait.
+  kTails,
+};
+
+// A connection to one address of a node.
+struct PeerRoute {
+  PeerRoute(std::string to, std::shared_ptr<grpc::Channel> over)
+      : address(std::move(to)), channel(std::move(over)) {}
+
+  const std::string address;
+  const std::shared_ptr<grpc::Channel> channel;
+  KeptStreams fetches{channel, "/quorum.v1.ObserverService/Fetch"};
+  // The number of calls in a row that did not reach the node.
+  std::atomic<uint64_t> failures{0};
+};
+
+// Returns a channel that shares no connection with any other, so it resolves `target` again. With
+// TLS, the server must prove that it is `callee`. Node 0 stands for any node.
+std::shared_ptr<grpc::Channel> ConnectAgain(const std::string& target, NodeId callee = NodeId(0));
+
+class PeerChannels {
+ public:
+  // `addresses` must outlive this.
+  explicit PeerChannels(AddressBook& addresses) : addresses_(addresses) {}
+
+  AddressBook& addresses() const { return addresses_; }
+
+  // Returns the connection to the node's current address, or null if the address is not known. gRPC
+  // connects later, by itself. Ask again for each call, because the connection may be replaced.
+  std::shared_ptr<PeerRoute> Find(NodeId node, ChannelUse use);
+  std::shared_ptr<grpc::Channel> Get(NodeId node, ChannelUse use);
+  // The same for one data directory of the node (AddressBook::Choose).
+  std::shared_ptr<PeerRoute> Find(const ReplicaKey& key, ChannelUse use);
+  std::shared_ptr<grpc::Channel> Get(const ReplicaKey& key, ChannelUse use);
+
+  // Must be called after each call with its status. If the node could not be reached, or did
+  // not take this process for a node, this is logged, and later calls use the next known address.
+  // `answers_before` is addresses().Answers(node) before the call.
+  void OnDone(NodeId node, PeerRoute& route, const grpc::Status& status, uint64_t answers_before);
+
+  // A call has ended without an answer of the node. OnDone calls this too.
+  void NoteSilent(NodeId node, uint64_t answers_before);
+  // The node has answered a call that AddressBook::Answers does not count.
+  void NoteHeard(NodeId node);
+  // Returns the nodes that have lately left a call unanswered, and have answered none since.
+  std::vector<NodeId> SilentNodes();
+
+  // Must be called if another node answered at this address. The connection is closed, so that gRPC
+  // resolves the host name again.
+  void OnMisrouted(NodeId node, const PeerRoute& route, uint64_t answers_before);
+
+ private:
+  struct Slot {
+    std::shared_ptr<PeerRoute> route;
+    // The channel that is tried beside a failing route; null if there is none.
+    std::shared_ptr<grpc::Channel> successor;
+    // When the newer of the two channels was made.
+    MonoTime made_at;
+    // The route has these certificates or newer ones (PeerFilesVersion).
+    uint64_t files_version = 0;
+  };
+  struct Silence {
+    MonoTime until;
+    uint64_t answers_before = 0;
+  };
+  // By address. There may be several, because AddressBook tries the addresses of a node in turn.
+  using Routes = std::map<std::string, Slot>;
+  using Key = std::pair<NodeId, ChannelUse>;
+
+  std::shared_ptr<PeerRoute> RouteTo(NodeId node, ChannelUse use,
+                                     const std::optional<std::string>& address);
+  // Returns a copy of the slot, which is made if it is missing.
+  Slot SlotOf(const Key& key, const std::string& address);
+  // Returns the next state of a slot whose channel may have failed or recovered; nothing if the
+  // slot stays as it is.
+  std::optional<Slot> Renewed(NodeId node, const Slot& slot) const;
+  Slot NewSlot(NodeId node, const std::string& address) const;
+
+  const SystemClock clock_{};
+  AddressBook& addresses_;
+  Mutex mutex_;
+  // One entry per node and use: bounded by the address book.
+  std::map<Key, Routes> routes_ ABSL_GUARDED_BY(mutex_);
+  // Bounded by the address book.
+  std::map<NodeId, Silence> silent_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorum::transport
