@@ -63,7 +63,7 @@ std::optional<v1::AccessRole> ParseRole(const std::string& text) {
 
 std::string FindGrantFault(const v1::AccessGrant& grant) {
   const auto role = static_cast<access::Role>(grant.role());
-  return access::FindFault(access::Grant{grant.principal(), role, grant.topic()});
+  return access::FindFault(access::AclEntry{grant.principal(), role, grant.topic()});
 }
 
 std::string GrantWords(const v1::AccessGrant& grant) {

@@ -11,7 +11,7 @@
 namespace quorum::access {
 namespace {
 
-const Grant& KeyOfEntry(const Grant& grant) { return grant; }
+const AclEntry& KeyOfEntry(const AclEntry& grant) { return grant; }
 const std::string& KeyOfEntry(const Token& token) { return token.name; }
 const std::string& KeyOfEntry(const Quota& quota) { return quota.principal; }
 const std::string& KeyOfEntry(const TopicQuota& quota) { return quota.topic; }
@@ -45,7 +45,7 @@ std::optional<ChangeFault> FindListFault(const char* kind, const std::vector<Ent
 
 }  // namespace
 
-std::string FindFault(const Grant& grant) {
+std::string FindFault(const AclEntry& grant) {
   if (std::string fault = FindPrincipalPatternFault(grant.principal); !fault.empty()) return fault;
   const char* role = NameOf(grant.role);
   if (!RoleNamed(role).has_value()) {
@@ -97,7 +97,7 @@ std::optional<ChangeFault> FindFault(const Change& change) {
   }
   std::optional<ChangeFault> fault =
       FindListFault("grants", change.put_grants, change.delete_grants,
-                    [](const Grant& grant) { return FindFault(grant); });
+                    [](const AclEntry& grant) { return FindFault(grant); });
   if (fault.has_value()) return fault;
   fault = FindListFault("tokens", change.put_tokens, change.delete_tokens, FindTokenNameFault);
   if (fault.has_value()) return fault;

@@ -25,7 +25,7 @@ namespace quorum::access {
 inline constexpr size_t kEntriesMax = 10'000;
 inline constexpr size_t kChangeEntriesMax = 1'000;
 
-struct Grant {
+struct AclEntry {
   // A pattern (principal.h).
   std::string principal;
   Role role = Role::kRead;
@@ -33,8 +33,8 @@ struct Grant {
   std::string topic = {};
 
   auto fields() const { return std::tie(principal, role, topic); }
-  friend bool operator==(const Grant& a, const Grant& b) { return a.fields() == b.fields(); }
-  friend bool operator<(const Grant& a, const Grant& b) { return a.fields() < b.fields(); }
+  friend bool operator==(const AclEntry& a, const AclEntry& b) { return a.fields() == b.fields(); }
+  friend bool operator<(const AclEntry& a, const AclEntry& b) { return a.fields() < b.fields(); }
 };
 
 // A static token (static_token.h). Its holder is the principal `token:NAME`.
@@ -74,7 +74,7 @@ struct TopicQuota {
 
 // All entries of a cluster. The key of each map is the first field of its value.
 struct Entries {
-  std::set<Grant> grants;
+  std::set<AclEntry> grants;
   std::map<std::string, Token> tokens;
   std::map<std::string, Quota> quotas;
   std::map<std::string, TopicQuota> topic_quotas;
@@ -86,8 +86,8 @@ struct Entries {
 
 // The lists of quorum.v1.AlterAccessRequest.
 struct Change {
-  std::vector<Grant> put_grants;
-  std::vector<Grant> delete_grants;
+  std::vector<AclEntry> put_grants;
+  std::vector<AclEntry> delete_grants;
   std::vector<Token> put_tokens;
   std::vector<std::string> delete_tokens;
   std::vector<Quota> put_quotas;
@@ -103,7 +103,7 @@ struct Change {
 };
 
 // These explain for people what is wrong with an entry, and return an empty text if nothing is.
-std::string FindFault(const Grant& grant);
+std::string FindFault(const AclEntry& grant);
 std::string FindFault(const Token& token);
 std::string FindFault(const Quota& quota);
 std::string FindFault(const TopicQuota& quota);

@@ -41,7 +41,7 @@ absl::StatusOr<Identity> HolderOfToken(const Token* token, int64_t now_ms) {
 }  // namespace
 
 Table::Table(Entries entries) : entries_(std::move(entries)) {
-  for (const Grant& grant : entries_.grants) {
+  for (const AclEntry& grant : entries_.grants) {
     Holder& holder = holders_[IndexedPattern(grant.principal)];
     const Roles roles = BitsIncludedIn(grant.role);
     (IsTopicRole(grant.role) ? holder.topics[grant.topic] : holder.cluster) |= roles;
@@ -84,11 +84,11 @@ bool Table::Shows(absl::string_view principal, absl::string_view topic) const {
   return HasOneOf(principal, kShowing, topic);
 }
 
-std::vector<Grant> Table::GrantsOf(absl::string_view principal) const {
-  std::vector<Grant> grants;
+std::vector<AclEntry> Table::GrantsOf(absl::string_view principal) const {
+  std::vector<AclEntry> grants;
   if (principal == kNode) return grants;
   holders_.FindIf(principal, [&grants](const Holder& holder) {
-    for (const Grant* grant : holder.grants) grants.push_back(*grant);
+    for (const AclEntry* grant : holder.grants) grants.push_back(*grant);
     return false;
   });
   std::sort(grants.begin(), grants.end());

@@ -39,7 +39,7 @@ class Table {
   // Whether the principal may describe the topic: it has any role on it, or `observe`.
   bool Shows(absl::string_view principal, absl::string_view topic) const;
   // The grants that match the principal, sorted.
-  std::vector<Grant> GrantsOf(absl::string_view principal) const;
+  std::vector<AclEntry> GrantsOf(absl::string_view principal) const;
 
   // The quota of the exact principal, else of the longest pattern, else of `anyone`, else null. It
   // lives as long as the table.
@@ -61,7 +61,7 @@ class Table {
     Roles cluster = 0;
     Roles anywhere = 0;
     PatternMap<Roles> topics;
-    std::vector<const Grant*> grants;
+    std::vector<const AclEntry*> grants;
   };
 
   // Whether the principal has one of the `wanted` roles for the cluster or on the topic.

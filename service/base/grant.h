@@ -18,7 +18,7 @@ namespace quorum {
 // A partition remembers the grants of so many names. The one with the lowest token goes first.
 inline constexpr size_t kGrantsMax = 100;
 
-struct Grant {
+struct OwnershipGrant {
   // The offset of the binding. All records of earlier owners lie below it.
   Offset token;
   // The leader epoch of the binding. Offsets can repeat after a recovery, but this pair cannot.
@@ -26,7 +26,7 @@ struct Grant {
   // The member that the grant is for.
   uint64_t instance = 0;
 
-  friend bool operator==(const Grant& a, const Grant& b) {
+  friend bool operator==(const OwnershipGrant& a, const OwnershipGrant& b) {
     return std::tie(a.token, a.leader_epoch, a.instance) ==
            std::tie(b.token, b.leader_epoch, b.instance);
   }
@@ -48,7 +48,7 @@ struct NameHolder {
   BoundProducer producer;
   // Absent if no claim holds: InitProducer has bound the name, or the grant is older than a
   // recovery from a lost majority.
-  std::optional<Grant> grant;
+  std::optional<OwnershipGrant> grant;
 
   friend bool operator==(const NameHolder& a, const NameHolder& b) {
     return a.producer == b.producer && a.grant == b.grant;

@@ -23,8 +23,8 @@ PeerLines::Line& PeerLines::LineOf(const Rules& rules, const ReplicaKey& peer, M
       .first->second;
 }
 
-PeerLines::Grant PeerLines::Ask(const Rules& rules, const ReplicaKey& peer, const Flow& flow,
-                                size_t bytes_max, MonoTime now) {
+PeerLines::Budget PeerLines::Ask(const Rules& rules, const ReplicaKey& peer, const Flow& flow,
+                                 size_t bytes_max, MonoTime now) {
   MutexLock lock(&mutex_);
   Line& line = LineOf(rules, peer, now);
   line.asked_at = now;
@@ -44,10 +44,10 @@ PeerLines::Grant PeerLines::Ask(const Rules& rules, const ReplicaKey& peer, cons
     bytes = 0;
   }
   bytes = std::min(std::max(bytes, rules.limits.grant_min), bytes_max);
-  return Grant{peer, flow, bytes, hungry, now, line.arrived, line.window};
+  return Budget{peer, flow, bytes, hungry, now, line.arrived, line.window};
 }
 
-void PeerLines::End(const Rules& rules, const Grant& grant, const std::optional<Arrival>& arrival,
+void PeerLines::End(const Rules& rules, const Budget& grant, const std::optional<Arrival>& arrival,
                     MonoTime now) {
   const Duration took = std::max(now - grant.at, Duration(1));
   const bool late = took > rules.fetch_timeout / 2;

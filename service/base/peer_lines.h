@@ -48,7 +48,7 @@ class PeerLines {
   };
 
   // The right of one request.
-  struct Grant {
+  struct Budget {
     ReplicaKey peer;
     Flow flow;
     size_t bytes = 0;
@@ -69,10 +69,10 @@ class PeerLines {
   };
 
   // The grant has at most `bytes_max`.
-  Grant Ask(const Rules& rules, const ReplicaKey& peer, const Flow& flow, size_t bytes_max,
-            MonoTime now);
+  Budget Ask(const Rules& rules, const ReplicaKey& peer, const Flow& flow, size_t bytes_max,
+             MonoTime now);
   // Call this once for each grant. `arrival` is absent if the request has failed.
-  void End(const Rules& rules, const Grant& grant, const std::optional<Arrival>& arrival,
+  void End(const Rules& rules, const Budget& grant, const std::optional<Arrival>& arrival,
            MonoTime now);
 
  private:

@@ -20,32 +20,32 @@ class Coordinator::Groups {
   Groups(uint32_t partition_count, const Settings& settings, MonoTime leads_since)
       : partition_count_(partition_count),
         leads_since_(leads_since),
-        commons_{settings, leads_since, ProvedMoment(leads_since + settings.timeout), Proofs()} {
-    if (Planted(Plant::kNewCoordinatorDoesNotWait)) commons_.settling = ProvedMoment(leads_since);
+        topic_{settings, leads_since, ProvedMoment(leads_since + settings.timeout), Proofs()} {
+    if (Planted(Plant::kNewCoordinatorDoesNotWait)) topic_.settling = ProvedMoment(leads_since);
   }
 
   Effects Step(const Event& event, MonoTime now) {
-    CHECK(now >= commons_.now);
+    CHECK(now >= topic_.now);
     // Each wake-up time is computed for the moment of the last step.
     for (auto& [name, group] : groups_) {
       if (now >= group.wake_at()) touched_.emplace(name, &group);
     }
-    commons_.now = now;
+    topic_.now = now;
     std::visit([this](const auto& kind) { On(kind); }, event);
     for (const auto& [name, group] : std::exchange(touched_, {})) {
       group->Finish();
       // Until then the group remembers which partitions were released, and need not wait.
-      if (now >= commons_.settling.at() && group->MayBeForgotten()) groups_.erase(name);
+      if (now >= topic_.settling.at() && group->MayBeForgotten()) groups_.erase(name);
     }
-    if (groups_.empty()) commons_.proofs.Cancel();
-    if (const auto round = commons_.proofs.Begin(now, commons_.settings.timeout)) {
-      commons_.effects.emplace_back(*round);
+    if (groups_.empty()) topic_.proofs.Cancel();
+    if (const auto round = topic_.proofs.Begin(now, topic_.settings.timeout)) {
+      topic_.effects.emplace_back(*round);
     }
-    return std::exchange(commons_.effects, {});
+    return std::exchange(topic_.effects, {});
   }
 
   MonoTime wake_at() const {
-    MonoTime at = commons_.proofs.wake_at();
+    MonoTime at = topic_.proofs.wake_at();
     for (const auto& [name, group] : groups_) at = std::min(at, group.wake_at());
     return at;
   }
@@ -66,7 +66,7 @@ class Coordinator::Groups {
 
   uint64_t VersionOf(const std::string& name) const {
     const auto found = groups_.find(name);
-    return std::max(commons_.names_version, found == groups_.end() ? 0 : found->second.version());
+    return std::max(topic_.names_version, found == groups_.end() ? 0 : found->second.version());
   }
 
   Census Count() const {
@@ -78,11 +78,11 @@ class Coordinator::Groups {
  private:
   void On(const Join& join) {
     if (ended_.has_value()) {
-      commons_.effects.emplace_back(EndStream{join.stream, *ended_});
+      topic_.effects.emplace_back(EndStream{join.stream, *ended_});
     } else if (groups_.count(join.group) == 0 && !MakeRoom()) {
-      commons_.effects.emplace_back(EndStream{join.stream, EndStream::Reason::kTooManyGroups});
+      topic_.effects.emplace_back(EndStream{join.stream, EndStream::Reason::kTooManyGroups});
     } else {
-      groups_.try_emplace(join.group, join.group, partition_count_, &commons_);
+      groups_.try_emplace(join.group, join.group, partition_count_, &topic_);
       Touch(join.group)->On(join);
     }
   }
@@ -90,14 +90,14 @@ class Coordinator::Groups {
   // The other events of a stream.
   template <typename OfStream>
   void On(const OfStream& event) {
-    const auto found = commons_.streams.find(event.stream);
-    if (found == commons_.streams.end()) return;
+    const auto found = topic_.streams.find(event.stream);
+    if (found == topic_.streams.end()) return;
     const auto [group, member] = found->second;
     Touch(group->name())->On(member, event);
   }
 
   void On(const RoundEnded& ended) {
-    if (!commons_.proofs.End(ended.round, ended.proved, commons_.now)) return;
+    if (!topic_.proofs.End(ended.round, ended.proved, topic_.now)) return;
     for (const auto& [name, group] : groups_) Touch(name)->OnRoundProved();
   }
 
@@ -112,11 +112,11 @@ class Coordinator::Groups {
   void On(const TimePassed&) {}
 
   void On(const SettingsChanged& changed) {
-    const Settings before = std::exchange(commons_.settings, changed.settings);
+    const Settings before = std::exchange(topic_.settings, changed.settings);
     // The members may have learned either timeout from an earlier coordinator.
     const MonoTime longer = leads_since_ + changed.settings.timeout;
-    if (commons_.now < commons_.settling.at() && commons_.settling.at() < longer) {
-      commons_.settling = ProvedMoment(longer);
+    if (topic_.now < topic_.settling.at() && topic_.settling.at() < longer) {
+      topic_.settling = ProvedMoment(longer);
     }
     for (const auto& [name, group] : groups_) Touch(name)->OnSettingsChanged(before);
   }
@@ -125,12 +125,12 @@ class Coordinator::Groups {
   void On(const TopicDeleted&) { End(EndStream::Reason::kTopicDeleted); }
 
   void End(EndStream::Reason reason) {
-    for (const auto& [stream, member] : std::exchange(commons_.streams, {})) {
-      commons_.effects.emplace_back(EndStream{stream, reason});
+    for (const auto& [stream, member] : std::exchange(topic_.streams, {})) {
+      topic_.effects.emplace_back(EndStream{stream, reason});
     }
     touched_.clear();
     groups_.clear();
-    commons_.names_version = ++commons_.version;
+    topic_.names_version = ++topic_.version;
     ended_ = reason;
   }
 
@@ -154,7 +154,7 @@ class Coordinator::Groups {
 
   const uint32_t partition_count_;
   const MonoTime leads_since_;
-  Commons commons_;
+  TopicState topic_;
   std::map<std::string, Group> groups_;
   // The groups that the present step must finish.
   std::map<std::string, Group*> touched_;

@@ -30,7 +30,7 @@ struct Standby {
   std::vector<uint32_t> remove;
 };
 
-struct Grant {
+struct Granted {
   struct Partition {
     Holding holding;
     Producer producer;
@@ -51,7 +51,7 @@ struct Alive {
   uint64_t number = 0;
 };
 
-using Message = std::variant<Joined, Standby, Grant, Revoke, Lost, Alive>;
+using Message = std::variant<Joined, Standby, Granted, Revoke, Lost, Alive>;
 
 struct Send {
   StreamId stream = 0;

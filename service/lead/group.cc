@@ -18,8 +18,8 @@ Duration LimitOfCall(Duration timeout, int failures) {
 
 }  // namespace
 
-Group::Group(std::string name, uint32_t partition_count, Commons* commons)
-    : name_(std::move(name)), commons_(commons), slots_(partition_count) {}
+Group::Group(std::string name, uint32_t partition_count, TopicState* topic)
+    : name_(std::move(name)), topic_(topic), slots_(partition_count) {}
 
 Holding Group::HoldingOf(uint32_t partition) const {
   const Binding& binding = slots_[partition].binding.value();
@@ -33,7 +33,7 @@ void Group::OnRoundProved() {
 }
 
 void Group::OnSettingsChanged(const Settings& before) {
-  const Settings& settings = commons_->settings;
+  const Settings& settings = topic_->settings;
   if (settings.standbys != before.standbys) PlanNow();
   if (settings.timeout == before.timeout && settings.grace == before.grace) return;
   if (!empty()) check_at_ = std::min(check_at_, now() + timeout());
@@ -41,7 +41,7 @@ void Group::OnSettingsChanged(const Settings& before) {
 }
 
 void Group::FireTimers() {
-  if (!settled_ && !empty() && commons_->settling.Passed(now(), &commons_->proofs)) Settle();
+  if (!settled_ && !empty() && topic_->settling.Passed(now(), &topic_->proofs)) Settle();
   if (now() >= review_at_) ReviewMembers();
   if (now() >= check_at_) CheckHoldings();
   while (!timers_.empty() && timers_.begin()->first <= now()) {
@@ -71,7 +71,7 @@ void Group::Finish() {
 MonoTime Group::wake_at() const {
   MonoTime at = std::min({plan_at_, review_at_, check_at_});
   if (!timers_.empty()) at = std::min(at, timers_.begin()->first);
-  if (commons_->settling.at() > now()) at = std::min(at, commons_->settling.at());
+  if (topic_->settling.at() > now()) at = std::min(at, topic_->settling.at());
   if (empty() && guarded_until_ > now()) at = std::min(at, guarded_until_);
   return at;
 }
@@ -94,7 +94,7 @@ void Group::Flush(Member* member) {
   // Joined tells a member everything that it has missed before.
   if (!member->greeted) return;
   const auto send = [&](Message message) {
-    commons_->effects.emplace_back(Send{*member->stream, std::move(message)});
+    topic_->effects.emplace_back(Send{*member->stream, std::move(message)});
   };
   if (outbox.joined.has_value()) send(std::move(*outbox.joined));
   if (!outbox.lost.partitions.empty()) send(std::move(outbox.lost));
@@ -115,7 +115,7 @@ void Group::FlushCalls() {
   const auto complete = [&](auto* call, int failures) {
     call->group = name_;
     call->deadline = now() + LimitOfCall(timeout(), failures);
-    commons_->effects.emplace_back(std::exchange(*call, {}));
+    topic_->effects.emplace_back(std::exchange(*call, {}));
   };
   int failures = 0;
   for (const uint32_t partition : ask_.partitions) {

@@ -29,7 +29,7 @@ namespace quorum::lead {
 
 class Group {
  public:
-  Group(std::string name, uint32_t partition_count, Commons* commons);
+  Group(std::string name, uint32_t partition_count, TopicState* topic);
 
   Group(const Group&) = delete;
   Group& operator=(const Group&) = delete;
@@ -60,9 +60,9 @@ class Group {
   void AddTo(Census* census) const;
 
  private:
-  MonoTime now() const { return commons_->now; }
-  Duration timeout() const { return commons_->settings.timeout; }
-  void NoteChange() { version_ = ++commons_->version; }
+  MonoTime now() const { return topic_->now; }
+  Duration timeout() const { return topic_->settings.timeout; }
+  void NoteChange() { version_ = ++topic_->version; }
   Holding HoldingOf(uint32_t partition) const;
 
   // group.cc
@@ -112,7 +112,7 @@ class Group {
   void Settle();
 
   const std::string name_;
-  Commons* const commons_;
+  TopicState* const topic_;
   std::map<std::string, Member> members_;
   std::vector<Slot> slots_;
   // The first timeout of this leadership has passed.

@@ -26,10 +26,10 @@ void Group::On(const Join& join) {
   if (member == nullptr) return;
   member->address = join.address;
   member->stream = join.stream;
-  CHECK(commons_->streams.emplace(join.stream, std::pair(this, member)).second);
+  CHECK(topic_->streams.emplace(join.stream, std::pair(this, member)).second);
   member->leaving = false;
   member->expiry = ProvedMoment(now() + timeout());
-  member->greeting_round = commons_->proofs.Now(now());
+  member->greeting_round = topic_->proofs.Now(now());
   // A member that waits for Joined tries other nodes. That must not prolong its wait.
   member->claims_until = std::min(member->claims_until, now() + timeout() / 2);
   TakeClaims(member, join.claims);
@@ -39,7 +39,7 @@ void Group::On(const Join& join) {
 
 Member* Group::Admit(const Join& join) {
   const auto refuse = [&](EndStream::Reason reason) -> Member* {
-    commons_->effects.emplace_back(EndStream{join.stream, reason});
+    topic_->effects.emplace_back(EndStream{join.stream, reason});
     return nullptr;
   };
   const auto found = members_.find(join.member);
@@ -48,13 +48,13 @@ Member* Group::Admit(const Join& join) {
     if (empty()) {
       MarkAll();
       check_at_ = now() + timeout();
-      commons_->names_version = ++commons_->version;
+      topic_->names_version = ++topic_->version;
     }
     Member* member = &members_[join.member];
     member->id = join.member;
     member->instance = join.instance;
     // An earlier coordinator may have answered its heartbeats.
-    member->acts_until = commons_->settling.at();
+    member->acts_until = topic_->settling.at();
     return member;
   }
   Member* member = &found->second;
@@ -122,17 +122,17 @@ void Group::ReviewMembers() {
     Member* member = &(next++)->second;
     // A coordinator that wakes so late was paused, and heartbeats may wait in its sockets. The
     // round alone gives them no time if partition 0 has one voter.
-    const Duration beat = commons_->settings.heartbeat_interval();
+    const Duration beat = topic_->settings.heartbeat_interval();
     if (!member->expiry.noticed() && now() > member->expiry.at() + beat) {
       member->expiry = ProvedMoment(now() + beat);
     }
-    if (member->expiry.Passed(now(), &commons_->proofs)) {
+    if (member->expiry.Passed(now(), &topic_->proofs)) {
       Remove(member, EndStream::Reason::kExpired);
       continue;
     }
     JudgeClaims(member);
     if (member->stream.has_value() && !member->greeted &&
-        commons_->proofs.Covers(member->greeting_round) &&
+        topic_->proofs.Covers(member->greeting_round) &&
         (member->claims.empty() || now() >= member->claims_until)) {
       Greet(member);
     }
@@ -155,7 +155,7 @@ void Group::Greet(Member* member) {
   member->expiry = ProvedMoment(now() + timeout());
   Outbox& outbox = OutboxOf(member);
   outbox = Outbox();
-  outbox.joined = Joined{{}, commons_->settings};
+  outbox.joined = Joined{{}, topic_->settings};
   for (const uint32_t partition : member->owns) {
     outbox.joined->claims.push_back(HoldingOf(partition));
     if (slots_[partition].phase == Slot::Phase::kRevoked) {
@@ -182,7 +182,7 @@ void Group::On(Member* member, const Heartbeat& heartbeat) {
     return AnswerHeartbeats(member);
   }
   const uint64_t round =
-      commons_->proofs.Soon(commons_->settings.heartbeat_interval() / kRoundsPerHeartbeat);
+      topic_->proofs.Soon(topic_->settings.heartbeat_interval() / kRoundsPerHeartbeat);
   if (!member->beats.empty() && member->beats.back().round == round) member->beats.pop_back();
   member->beats.push_back(Member::Beat{heartbeat.number, round});
   // One waits for the round that is out, and one for the next. Older rounds have failed.
@@ -191,7 +191,7 @@ void Group::On(Member* member, const Heartbeat& heartbeat) {
 
 void Group::AnswerHeartbeats(Member* member) {
   while (member->greeted && !member->beats.empty() &&
-         commons_->proofs.Covers(member->beats.front().round)) {
+         topic_->proofs.Covers(member->beats.front().round)) {
     OutboxOf(member).alive = Alive{member->beats.front().number};
     member->acts_until = std::max(member->acts_until, now() + timeout());
     member->beats.pop_front();
@@ -231,7 +231,7 @@ void Group::On(Member* member, const StreamGone& gone) {
   const bool closed = (gone.cause == StreamGone::Cause::kClosedByMember && !gave_up) ||
                       Planted(Plant::kLostRelayCountsAsClose);
   Detach(member);
-  const MonoTime end_of_grace = now() + commons_->settings.grace;
+  const MonoTime end_of_grace = now() + topic_->settings.grace;
   if (closed && end_of_grace < member->expiry.at()) {
     member->expiry = ProvedMoment(end_of_grace);
     review_at_ = std::min(review_at_, end_of_grace);
@@ -241,12 +241,12 @@ void Group::On(Member* member, const StreamGone& gone) {
 void Group::EndStreamOf(Member* member, EndStream::Reason reason) {
   if (!member->stream.has_value()) return;
   Flush(member);
-  commons_->effects.emplace_back(EndStream{*member->stream, reason});
+  topic_->effects.emplace_back(EndStream{*member->stream, reason});
   Detach(member);
 }
 
 void Group::Detach(Member* member) {
-  commons_->streams.erase(member->stream.value());
+  topic_->streams.erase(member->stream.value());
   member->stream.reset();
   member->greeted = false;
   member->beats.clear();
@@ -268,7 +268,7 @@ void Group::Remove(Member* member, EndStream::Reason reason) {
   NoteChange();
   if (empty()) {
     check_at_ = kNever;
-    commons_->names_version = ++commons_->version;
+    topic_->names_version = ++topic_->version;
   }
 }
 

@@ -15,8 +15,8 @@ constexpr int kFailuresMax = 16;
 
 // All partitions of one step share one call of each kind.
 template <typename Call>
-uint64_t NumberOf(Call* call, Commons* commons) {
-  if (call->call == 0) call->call = ++commons->last_call;
+uint64_t NumberOf(Call* call, TopicState* topic) {
+  if (call->call == 0) call->call = ++topic->last_call;
   return call->call;
 }
 
@@ -56,7 +56,7 @@ void Group::AdvanceFree(uint32_t partition) {
   Slot& slot = slots_[partition];
   if (!slot.known) {
     if (empty() || slot.call != 0 || !HasWaited(partition)) return;
-    slot.call = NumberOf(&ask_, commons_);
+    slot.call = NumberOf(&ask_, topic_);
     ask_.partitions.push_back(partition);
     return;
   }
@@ -69,7 +69,7 @@ void Group::AdvanceFree(uint32_t partition) {
   if (!HasTurn(partition)) return;
   slot.phase = Slot::Phase::kBinding;
   slot.claimable = false;
-  slot.call = NumberOf(&bind_, commons_);
+  slot.call = NumberOf(&bind_, topic_);
   Bind::Entry entry{partition, slot.target->instance, std::nullopt};
   if (slot.binding.has_value()) entry.replaces = slot.binding->producer;
   bind_.entries.push_back(entry);
@@ -89,7 +89,7 @@ void Group::GrantOrFree(uint32_t partition) {
   // The grant itself ends the standby.
   outbox.standby.erase(partition);
   outbox.grant.partitions.push_back(
-      Grant::Partition{HoldingOf(partition), slot.binding->producer, slot.data_end});
+      Granted::Partition{HoldingOf(partition), slot.binding->producer, slot.data_end});
 }
 
 void Group::AdvanceOwned(uint32_t partition) {
@@ -109,7 +109,7 @@ void Group::AdvanceOwned(uint32_t partition) {
 
 bool Group::HasTurn(uint32_t partition) {
   ProvedMoment& turn = slots_[partition].turn;
-  if (turn.Passed(now(), &commons_->proofs)) return true;
+  if (turn.Passed(now(), &topic_->proofs)) return true;
   if (now() < turn.at()) {
     timers_.emplace(turn.at(), partition);
   } else {
@@ -156,7 +156,7 @@ void Group::Take(uint32_t partition) {
   Member* owner = slot.owner;
   OutboxOf(owner).lost.partitions.push_back(HoldingOf(partition));
   Free(partition);
-  slot.turn = ProvedMoment(commons_->settings.leases() ? owner->acts_until : now());
+  slot.turn = ProvedMoment(topic_->settings.leases() ? owner->acts_until : now());
   guarded_until_ = std::max(guarded_until_, slot.turn.at());
 }
 
@@ -187,7 +187,7 @@ void Group::CheckHoldings() {
   for (uint32_t partition = 0; partition < slots_.size(); ++partition) {
     Slot& slot = slots_[partition];
     if (slot.owner == nullptr || slot.call != 0) continue;
-    slot.call = NumberOf(&ask_, commons_);
+    slot.call = NumberOf(&ask_, topic_);
     ask_.partitions.push_back(partition);
   }
 }

@@ -81,7 +81,7 @@ void Group::Plan() {
     }
   }
   if (roster.size() > 0) SpreadOwners(roster.size(), &seats);
-  const bool standbys = commons_->settings.standbys && roster.size() > 1;
+  const bool standbys = topic_->settings.standbys && roster.size() > 1;
   if (standbys) SpreadStandbys(roster.size(), &seats);
   for (size_t i = 0; i < open.size(); ++i) {
     Slot& slot = *open[i];

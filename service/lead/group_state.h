@@ -28,7 +28,7 @@ class Group;
 struct Outbox {
   std::optional<Joined> joined;
   Lost lost;
-  Grant grant;
+  Granted grant;
   // True: the partition enters the member's standby set. False: it leaves.
   std::map<uint32_t, bool> standby;
   Revoke revoke;
@@ -123,7 +123,7 @@ struct Slot {
 };
 
 // Shared by the groups of a topic.
-struct Commons {
+struct TopicState {
   Settings settings;
   MonoTime now;
   // The end of the first timeout of this leadership.

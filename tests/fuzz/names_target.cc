@@ -37,7 +37,7 @@ Rewritten CheckGrants(absl::string_view input) {
   access::Entries entries;
   bool matches = lines[0] == access::kNode;
   for (size_t i = 2; i + 1 < lines.size(); i += 2) {
-    const access::Grant grant{lines[i], access::Role::kRead, lines[i + 1]};
+    const access::AclEntry grant{lines[i], access::Role::kRead, lines[i + 1]};
     if (const std::string fault = access::FindFault(grant); !fault.empty()) {
       CHECK(text::IsPrintableUtf8(fault) && fault.size() < 8 * text::kShownBytesMax);
       return std::nullopt;

@@ -8,7 +8,7 @@ namespace quorum::sim {
 namespace {
 
 lead::Binding ToLeadBinding(const NameHolder& holder) {
-  const Grant grant = holder.grant.value_or(Grant());
+  const OwnershipGrant grant = holder.grant.value_or(OwnershipGrant());
   return lead::Binding{
       {holder.producer.id, holder.producer.epoch}, grant.instance, grant.token, grant.leader_epoch};
 }
@@ -21,7 +21,7 @@ std::string HoldingsText(const std::vector<lead::Holding>& holdings) {
 
 // Empty for a message that is too frequent for the trace.
 std::string MessageText(const lead::Message& message) {
-  const auto grant_text = [](const lead::Grant& grant) {
+  const auto grant_text = [](const lead::Granted& grant) {
     std::vector<lead::Holding> holdings;
     for (const auto& granted : grant.partitions) holdings.push_back(granted.holding);
     return "grant " + HoldingsText(holdings);

@@ -175,8 +175,8 @@ void LeadMember::On(const lead::Standby& standby) {
   AnswerSoon();
 }
 
-void LeadMember::On(const lead::Grant& grant) {
-  for (const lead::Grant::Partition& granted : grant.partitions) {
+void LeadMember::On(const lead::Granted& grant) {
+  for (const lead::Granted::Partition& granted : grant.partitions) {
     const lead::Holding& holding = granted.holding;
     const std::pair token(holding.leader_epoch, holding.token);
     if (std::exchange(newest_[holding.partition], token) >= token) {

@@ -87,7 +87,7 @@ class LeadMember : private LeadClient {
   void OnEnd(lead::StreamId stream, Ending ending) override;
   void On(const lead::Joined& joined);
   void On(const lead::Standby& standby);
-  void On(const lead::Grant& grant);
+  void On(const lead::Granted& grant);
   void On(const lead::Revoke& revoke);
   void On(const lead::Lost& lost);
   void On(const lead::Alive& alive);

@@ -13,7 +13,7 @@
 // the adopted start, and keep no image that nobody needs. At the end, some replica must have
 // trimmed a prefix.
 //
-// In a seed with members of Lead, step 3 is that their groups come to rest (lead_troupe.h).
+// In a seed with members of Lead, step 3 is that their groups come to rest (lead_workload.h).
 
 #include <algorithm>
 #include <chrono>
@@ -301,7 +301,7 @@ Duration SimCluster::UpkeepTime() const {
 void SimCluster::CheckLiveness() {
   tracer_.Note(NodeId(0), "everything is healed");
   faults_->Heal();
-  if (troupe_ != nullptr) troupe_->Heal();
+  if (lead_workload_ != nullptr) lead_workload_->Heal();
   movers_->Stop();
   operator_->Stop();
   applicants_->Stop();
@@ -321,8 +321,8 @@ void SimCluster::CheckLiveness() {
   RunUntil(limit + UpkeepTime() + TransferTime() + options_.workload.deadline_max +
                options_.topics.deadline_max,
            "not up to date", [this] { return WhatMembersMiss(); });
-  if (troupe_ != nullptr) {
-    // The troupe has a tighter limit, which begins again whenever a call of a coordinator fails.
+  if (lead_workload_ != nullptr) {
+    // The workload has a tighter limit, which begins again whenever a call of a coordinator fails.
     // A lost binding may be awaited for 8 s.
     return RunUntil(limit + 10 * options_.lead.settings.timeout + std::chrono::seconds(8),
                     "members not at rest", [this]() -> std::string {
@@ -331,7 +331,8 @@ void SimCluster::CheckLiveness() {
                       const auto oldest = catalog_.partitions().upper_bound(kMetadataPartition);
                       if (oldest == catalog_.partitions().end() || oldest->first.index != 0)
                         return "";
-                      return faults_->IsLost(oldest->first.topic) ? "" : troupe_->WhatIsMissing();
+                      return faults_->IsLost(oldest->first.topic) ? ""
+                                                                  : lead_workload_->WhatIsMissing();
                     });
   }
   if (!failure_.over()) CheckIdle();

@@ -144,7 +144,7 @@ void LogModel::Take(const RecordBatch& batch) {
       producer.name = binding->name;
       producer.grant.reset();
       if (binding->instance.has_value())
-        producer.grant = Grant{offset, batch.epoch(), *binding->instance};
+        producer.grant = OwnershipGrant{offset, batch.epoch(), *binding->instance};
     }
     offset = offset + 1;
   }

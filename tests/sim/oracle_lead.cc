@@ -61,7 +61,8 @@ const std::map<Offset, LeadOracle::Logged>& LeadOracle::BindingsOf(const LeadPla
   return logs_[place.first].bindings[place.second];
 }
 
-void LeadOracle::OnBound(const LeadPlace& place, const GrantWish& wish, const Grant& grant) {
+void LeadOracle::OnBound(const LeadPlace& place, const GrantWish& wish,
+                         const OwnershipGrant& grant) {
   const std::map<Offset, Logged>& bindings = BindingsOf(place);
   const auto own = bindings.find(grant.token);
   if (own == bindings.end() || own == bindings.begin()) return;
@@ -74,7 +75,7 @@ void LeadOracle::OnBound(const LeadPlace& place, const GrantWish& wish, const Gr
 }
 
 void LeadOracle::CheckGrant(const LeadPlace& place, uint64_t instance,
-                            const lead::Grant::Partition& grant) {
+                            const lead::Granted::Partition& grant) {
   world_.statistics.Add(Counter::kGrants);
   const int64_t token = grant.holding.token.value();
   const std::map<Offset, Logged>& bindings = BindingsOf(place);
@@ -126,8 +127,8 @@ void LeadOracle::OnMessage(TopicId topic, const lead::Join& join, const lead::Me
   };
   if (const auto* joined = std::get_if<lead::Joined>(&message)) {
     CheckJoined(topic, join, *joined);
-  } else if (const auto* grant = std::get_if<lead::Grant>(&message)) {
-    for (const lead::Grant::Partition& one : grant->partitions) {
+  } else if (const auto* grant = std::get_if<lead::Granted>(&message)) {
+    for (const lead::Granted::Partition& one : grant->partitions) {
       CheckGrant({{topic, one.holding.partition}, join.group}, join.instance, one);
     }
   } else if (const auto* revoke = std::get_if<lead::Revoke>(&message)) {

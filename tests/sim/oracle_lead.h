@@ -7,7 +7,7 @@
 //       replaces the binding that its coordinator has named.
 //   L4  While the groups are *at rest*, no coordinator takes, revokes or binds a partition.
 //
-// The members say when the groups are at rest, and they check L3 and L5 (lead_troupe.h).
+// The members say when the groups are at rest, and they check L3 and L5 (lead_workload.h).
 //
 // Thread: the simulator's only one.
 
@@ -40,7 +40,7 @@ class LeadOracle {
   explicit LeadOracle(World* world) : world_(*world) {}
 
   // A partition has answered that the wish is fulfilled.
-  void OnBound(const LeadPlace& place, const GrantWish& wish, const Grant& grant);
+  void OnBound(const LeadPlace& place, const GrantWish& wish, const OwnershipGrant& grant);
   // A coordinator sends the message to the member that has joined with `join`.
   void OnMessage(TopicId topic, const lead::Join& join, const lead::Message& message);
   void OnBind(TopicId topic, const lead::Bind& bind);
@@ -91,7 +91,7 @@ class LeadOracle {
   const std::map<Offset, Logged>& BindingsOf(const LeadPlace& place);
   void Advance(PartitionId partition);
   bool IsNewest(const LeadPlace& place, const lead::Holding& grant);
-  void CheckGrant(const LeadPlace& place, uint64_t instance, const lead::Grant::Partition& grant);
+  void CheckGrant(const LeadPlace& place, uint64_t instance, const lead::Granted::Partition& grant);
   void CheckJoined(TopicId topic, const lead::Join& join, const lead::Joined& joined);
   void OnMove(const LeadPlace& place, const char* what);
 

@@ -127,7 +127,7 @@ void SimCluster::OnRecovered(const RecoveryPlan& plan) {
     snapshots_.OnRecovered(partition, from);
     producers_->OnRecovered(partition);
     tables_->OnRecovered(partition, from);
-    if (troupe_ != nullptr) troupe_->OnRecovered(partition);
+    if (lead_workload_ != nullptr) lead_workload_->OnRecovered(partition);
     if (partition == kMetadataPartition) catalog_lost_from = from;
   }
   for (const auto& node : nodes_) oracle_.OnStopped(node->key(), node->disk().image());
@@ -159,7 +159,7 @@ void SimCluster::CheckEverythingSometimes() {
                                   : node->Partitions().size() * options_.raft.appends_in_flight_max;
       node->CheckAll(2 * (workload_->calls_max() + producers_->calls_max() + fetches) + given_up +
                      tables_->pending() + movers_->pending() +
-                     (troupe_ == nullptr ? 0 : troupe_->pending()));
+                     (lead_workload_ == nullptr ? 0 : lead_workload_->pending()));
     }
     if (!faults_->awaits_recovery() && faults_->IsLost(kMetadataPartition.topic))
       failure_.Abandon(Counter::kLostCatalogs);
@@ -185,7 +185,8 @@ void SimCluster::Run() {
   operator_->Start();
   applicants_->Start();
   if (options_.lead.members > 0) {
-    troupe_ = std::make_unique<LeadTroupe>(&world_, &nodes_, Prng(options_.seed).Fork("troupe"));
+    lead_workload_ =
+        std::make_unique<LeadWorkload>(&world_, &nodes_, Prng(options_.seed).Fork("troupe"));
   }
   topics_->GoOn(options_.safety_length * 3 / 4);
   faults_->Start();
@@ -197,7 +198,7 @@ void SimCluster::Run() {
   if (!failure_.over() && !options_.beyond_tolerance) {
     clients_.Finish();
     producer_oracle_.Finish();
-    if (troupe_ != nullptr) troupe_->Finish();
+    if (lead_workload_ != nullptr) lead_workload_->Finish();
     topics_->Finish();
     catalog_.Finish();
   }

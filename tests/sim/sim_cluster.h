@@ -23,7 +23,7 @@
 #include "service/base/prng.h"
 #include "tests/sim/applicants.h"
 #include "tests/sim/faults.h"
-#include "tests/sim/lead_troupe.h"
+#include "tests/sim/lead_workload.h"
 #include "tests/sim/oracle_voters.h"
 #include "tests/sim/producers.h"
 #include "tests/sim/sim_node.h"
@@ -151,7 +151,7 @@ class SimCluster {
   std::unique_ptr<VoterMovers> operator_;
   std::unique_ptr<Applicants> applicants_;
   // Null in a seed without members.
-  std::unique_ptr<LeadTroupe> troupe_;
+  std::unique_ptr<LeadWorkload> lead_workload_;
   // The offset that each partition must commit up to. It is one above the end of the longest log
   // when everything was healed, so that only a partition that takes new appends can reach it.
   std::map<PartitionId, Offset> targets_;

@@ -55,7 +55,7 @@ struct ProducerState {
   // The last batches of all its epochs, oldest first, at most kProducerBatchesMax.
   std::vector<ProducerBatch> batches;
   // Present if the newest binding of the name is a grant.
-  std::optional<Grant> grant = std::nullopt;
+  std::optional<OwnershipGrant> grant = std::nullopt;
 
   friend bool operator==(const ProducerState& a, const ProducerState& b) {
     return a.id == b.id && a.epoch == b.epoch && a.next_sequence == b.next_sequence &&

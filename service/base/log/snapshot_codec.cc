@@ -138,7 +138,7 @@ const char* WhyNotProducers(const PointState& state) {
       return "two producers have the same name";
     }
     if (producer.last_offset >= state.offset()) return "a producer is newer than the point";
-    if (const std::optional<Grant>& grant = producer.grant; grant.has_value()) {
+    if (const std::optional<OwnershipGrant>& grant = producer.grant; grant.has_value()) {
       if (producer.name.empty()) return "a grant has no name";
       if (grant->token > producer.last_offset || grant->leader_epoch > state.epoch) {
         return "a grant is newer than its producer";
@@ -186,7 +186,7 @@ const char* WhyNotState(const PointState& state) {
 
 }  // namespace
 
-std::string EncodeGrant(const Grant& grant) {
+std::string EncodeGrant(const OwnershipGrant& grant) {
   std::string out;
   AddUnlessZero(1, grant.token.value(), &out);
   AddUnlessZero(2, grant.leader_epoch.value(), &out);
@@ -194,9 +194,9 @@ std::string EncodeGrant(const Grant& grant) {
   return out;
 }
 
-std::optional<Grant> DecodeGrant(absl::string_view bytes) {
+std::optional<OwnershipGrant> DecodeGrant(absl::string_view bytes) {
   FieldSequence fields(bytes);
-  Grant grant;
+  OwnershipGrant grant;
   grant.token = fields.TakeOffset(1);
   grant.leader_epoch = Epoch(fields.Number(2, kEpochLimit.value() - 1));
   grant.instance = fields.Number<uint64_t>(3);

@@ -40,7 +40,7 @@ std::string EncodeImageId(const ImageId& image);
 absl::StatusOr<ImageId> DecodeImageId(absl::string_view bytes);
 
 // quorum.storage.v1.StoredGrant. Decoding gives nothing if the bytes are malformed.
-std::string EncodeGrant(const Grant& grant);
-std::optional<Grant> DecodeGrant(absl::string_view bytes);
+std::string EncodeGrant(const OwnershipGrant& grant);
+std::optional<OwnershipGrant> DecodeGrant(absl::string_view bytes);
 
 }  // namespace quorum

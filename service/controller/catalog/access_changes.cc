@@ -36,7 +36,7 @@ std::optional<Judgement> RefuseCaller(const Facts& facts, const std::string& pri
                     absl::StrCat("the static token ", name, " was deleted or has expired"));
     }
   }
-  const auto makes_admin = [&principal](const access::Grant& grant) {
+  const auto makes_admin = [&principal](const access::AclEntry& grant) {
     return grant.role == access::Role::kAdmin &&
            access::MatchesPrincipal(grant.principal, principal);
   };
@@ -80,12 +80,12 @@ std::optional<Judgement> RefuseTokens(const access::Entries& entries,
 class AccessBatch {
  public:
   // Returns the number of grants afterwards.
-  size_t AddGrants(const std::set<access::Grant>& present, const access::Change& change) {
+  size_t AddGrants(const std::set<access::AclEntry>& present, const access::Change& change) {
     size_t count = present.size();
-    for (const access::Grant& grant : change.delete_grants) {
+    for (const access::AclEntry& grant : change.delete_grants) {
       if (present.count(grant) > 0 && Add({grant, true})) --count;
     }
-    for (const access::Grant& grant : change.put_grants) {
+    for (const access::AclEntry& grant : change.put_grants) {
       if (present.count(grant) == 0 && Add({grant})) ++count;
     }
     return count;
@@ -150,8 +150,9 @@ Judgement JudgeEntries(const access::Entries& entries, const access::Change& cha
 
 bool RevokesAdminOrToken(const access::Change& change) {
   return !change.delete_tokens.empty() ||
-         std::any_of(change.delete_grants.begin(), change.delete_grants.end(),
-                     [](const access::Grant& grant) { return grant.role == access::Role::kAdmin; });
+         std::any_of(
+             change.delete_grants.begin(), change.delete_grants.end(),
+             [](const access::AclEntry& grant) { return grant.role == access::Role::kAdmin; });
 }
 
 // The partitions of all topics of the pattern, except those of the topic `name`.

@@ -24,7 +24,7 @@ constexpr char kQuotaPrefix[] = "quota/";
 constexpr char kTopicQuotaPrefix[] = "topic-quota/";
 
 // The principal comes last, because only it may hold a slash.
-std::string StoreEntry(const access::Grant& grant, StoredRecord* record) {
+std::string StoreEntry(const access::AclEntry& grant, StoredRecord* record) {
   storage::v1::GrantRecord* message = record->mutable_grant();
   message->set_principal(grant.principal);
   message->set_role(access::NameOf(grant.role));
@@ -69,7 +69,7 @@ absl::StatusOr<CatalogRecord> CheckedEntry(Entry entry) {
 absl::StatusOr<CatalogRecord> ReadEntry(const storage::v1::GrantRecord& message) {
   const std::optional<access::Role> role = access::RoleNamed(message.role());
   if (!role.has_value()) return absl::UnimplementedError("it has a role of a newer version");
-  return CheckedEntry(access::Grant{message.principal(), *role, message.topic()});
+  return CheckedEntry(access::AclEntry{message.principal(), *role, message.topic()});
 }
 
 absl::StatusOr<CatalogRecord> ReadEntry(const storage::v1::TokenRecord& message) {
@@ -122,7 +122,7 @@ std::optional<AccessRecord> ReadAccessTombstone(absl::string_view key) {
   const std::vector<std::string> parts = absl::StrSplit(key, absl::MaxSplits('/', 2));
   const std::optional<access::Role> role = access::RoleNamed(parts[0]);
   if (parts.size() != 3 || !role.has_value()) return std::nullopt;
-  return AccessRecord{access::Grant{parts[2], *role, parts[1]}, true};
+  return AccessRecord{access::AclEntry{parts[2], *role, parts[1]}, true};
 }
 
 }  // namespace quorum::controller

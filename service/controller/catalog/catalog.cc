@@ -152,7 +152,7 @@ bool Catalog::ApplyRecord(Offset, const AccessRecord& record) {
   };
   std::visit(
       Overloaded{
-          [&](const access::Grant& grant) {
+          [&](const access::AclEntry& grant) {
             access_.grants.erase(grant);
             if (!record.removed) access_.grants.insert(grant);
           },

@@ -189,7 +189,7 @@ struct FoundTopic {
 
 // A grant, a static token or a quota. Only with Feature::kAccess.
 struct AccessRecord {
-  std::variant<access::Grant, access::Token, access::Quota, access::TopicQuota> entry;
+  std::variant<access::AclEntry, access::Token, access::Quota, access::TopicQuota> entry;
   // True for a tombstone. Its entry needs only the fields of the key.
   bool removed = false;
 };

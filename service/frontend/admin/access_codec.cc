@@ -4,7 +4,7 @@
 
 namespace quorum::transport {
 
-void EncodeAccessEntry(const access::Grant& grant, v1::AccessGrant* message) {
+void EncodeAccessEntry(const access::AclEntry& grant, v1::AccessGrant* message) {
   message->set_principal(grant.principal);
   message->set_role(static_cast<v1::AccessRole>(grant.role));
   message->set_topic(grant.topic);

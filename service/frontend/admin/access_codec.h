@@ -9,7 +9,7 @@
 
 namespace quorum::transport {
 
-void EncodeAccessEntry(const access::Grant& grant, v1::AccessGrant* message);
+void EncodeAccessEntry(const access::AclEntry& grant, v1::AccessGrant* message);
 // Leaves the digest out.
 void EncodeAccessEntry(const access::Token& token, v1::StaticToken* message);
 void EncodeAccessEntry(const access::Quota& quota, v1::PrincipalQuota* message);

@@ -22,10 +22,10 @@ namespace quorum::transport {
 namespace {
 
 // An unknown role stays one, and access::FindFault names it.
-access::Grant DecodeGrant(const v1::AccessGrant& grant) {
+access::AclEntry DecodeGrant(const v1::AccessGrant& grant) {
   static_assert(static_cast<int>(access::Role::kAdmin) == v1::AccessRole_MAX);
   const int role = v1::AccessRole_IsValid(grant.role()) ? grant.role() : 0;
-  return access::Grant{grant.principal(), static_cast<access::Role>(role), grant.topic()};
+  return access::AclEntry{grant.principal(), static_cast<access::Role>(role), grant.topic()};
 }
 
 std::optional<CallError> DecodeToken(const v1::StaticToken& message, int index,

@@ -35,12 +35,12 @@ enum class AccessList : char { kGrants = '1', kTokens, kQuotas, kTopicQuotas };
 // The first entry of a page. For other lists than the grants, `key.principal` holds the name.
 struct AccessCursor {
   AccessList list = AccessList::kGrants;
-  access::Grant key;
+  access::AclEntry key;
 };
 
 // No pattern holds a line break.
 std::string EncodeCursor(const AccessCursor& cursor) {
-  const access::Grant& key = cursor.key;
+  const access::AclEntry& key = cursor.key;
   return absl::WebSafeBase64Escape(absl::StrCat(std::string(1, static_cast<char>(cursor.list)),
                                                 "\n", key.principal, "\n", access::NameOf(key.role),
                                                 "\n", key.topic));
@@ -66,7 +66,7 @@ class AccessPage {
   AccessPage(const AccessCursor& from, int32_t size, v1::DescribeAccessResponse* response)
       : from_(from), room_(size), response_(response) {}
 
-  bool AddGrants(const std::set<access::Grant>& grants) {
+  bool AddGrants(const std::set<access::AclEntry>& grants) {
     if (from_.list != AccessList::kGrants) return true;
     for (auto next = grants.lower_bound(from_.key); next != grants.end(); ++next) {
       if (room_-- == 0) return EndBefore({AccessList::kGrants, *next});

@@ -78,7 +78,7 @@ void EncodeTold(BindingAnswer answer, Epoch leader_epoch, ToldBinding* told) {
   if (report.outcome == BindingOutcome::kBound) told->set_data_end(report.data_end.value());
   if (!report.holder.has_value()) return;
   EncodeBound(report.holder->producer, told->mutable_holder());
-  const std::optional<Grant>& grant = report.holder->grant;
+  const std::optional<OwnershipGrant>& grant = report.holder->grant;
   if (!grant.has_value()) return;
   told->mutable_grant()->set_token(grant->token.value());
   told->mutable_grant()->set_leader_epoch(grant->leader_epoch.value());
@@ -91,8 +91,8 @@ BindingReport DecodeTold(const ToldBinding& told) {
   if (!told.has_holder()) return report;
   report.holder = NameHolder{DecodeBound(told.holder()), std::nullopt};
   if (!told.has_grant()) return report;
-  report.holder->grant = Grant{Offset(told.grant().token()), Epoch(told.grant().leader_epoch()),
-                               told.grant().instance()};
+  report.holder->grant = OwnershipGrant{
+      Offset(told.grant().token()), Epoch(told.grant().leader_epoch()), told.grant().instance()};
   if (told.has_data_end()) report.outcome = BindingOutcome::kBound;
   return report;
 }

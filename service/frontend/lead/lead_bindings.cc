@@ -16,7 +16,7 @@ std::optional<lead::Binding> BindingIn(const BindingReport& report,
                                        BindingReport::Outcome outcome) {
   if (report.outcome != outcome || !report.holder.has_value()) return std::nullopt;
   const NameHolder& holder = *report.holder;
-  const Grant grant = holder.grant.value_or(Grant{});
+  const OwnershipGrant grant = holder.grant.value_or(OwnershipGrant{});
   return lead::Binding{
       {holder.producer.id, holder.producer.epoch}, grant.instance, grant.token, grant.leader_epoch};
 }

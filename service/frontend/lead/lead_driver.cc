@@ -88,7 +88,7 @@ void LeadDriver::Step(lead::Event event) {
 }
 
 void LeadDriver::Do(const lead::Send& send) {
-  if (const auto* grant = std::get_if<lead::Grant>(&send.message)) {
+  if (const auto* grant = std::get_if<lead::Granted>(&send.message)) {
     grants_ += grant->partitions.size();
   }
   const auto member = members_.find(send.stream);

@@ -34,8 +34,8 @@ void EncodeJoined(const lead::Joined& joined, const LedTopic& topic,
   message->set_partition_count(topic.partition_count);
 }
 
-void EncodeGrant(const lead::Grant& grant, v1::LeadResponse::Grant* message) {
-  for (const lead::Grant::Partition& granted : grant.partitions) {
+void EncodeGrant(const lead::Granted& grant, v1::LeadResponse::Grant* message) {
+  for (const lead::Granted::Partition& granted : grant.partitions) {
     v1::LeadResponse::Grant::Partition* entry = message->add_partitions();
     EncodeHolding(granted.holding, entry);
     entry->set_producer_id(granted.producer.id);
@@ -71,7 +71,7 @@ v1::LeadResponse EncodeLeadResponse(const lead::Message& message, const LedTopic
             change->mutable_add()->Add(standby.add.begin(), standby.add.end());
             change->mutable_remove()->Add(standby.remove.begin(), standby.remove.end());
           },
-          [&](const lead::Grant& grant) { EncodeGrant(grant, response.mutable_grant()); },
+          [&](const lead::Granted& grant) { EncodeGrant(grant, response.mutable_grant()); },
           [&](const lead::Revoke& revoke) {
             EncodeHoldings(revoke.partitions, response.mutable_revoke()->mutable_partitions());
           },

@@ -10,7 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/prng.h"
-#include "service/server/process/lent_loop.h"
+#include "service/server/process/inline_loop.h"
 #include "service/server/process/loop_thread.h"
 #include "service/shard/shard.h"
 
@@ -39,7 +39,7 @@ struct ShardPool::Runner {
   const Clock& clock;
   ShardStats stats;
   NodeObserver observer;
-  LentLoop loop;
+  InlineLoop loop;
   shard::Shard shard;
   CensusTaker taker;
 };

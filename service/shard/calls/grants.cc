@@ -33,8 +33,9 @@ BindingResult Granted(const ProducerBinding& binding, Offset data_end,
   if (appended.outcome == AppendResult::Outcome::kUnknown) {
     result.report.outcome = BindingReport::Outcome::kUnknown;
   } else if (appended.outcome == AppendResult::Outcome::kCommitted) {
-    const NameHolder holder{BoundProducer{binding.producer_id, binding.producer_epoch},
-                            Grant{appended.base_offset, appended.epoch, *binding.instance}};
+    const NameHolder holder{
+        BoundProducer{binding.producer_id, binding.producer_epoch},
+        OwnershipGrant{appended.base_offset, appended.epoch, *binding.instance}};
     result.report = BindingReport{BindingReport::Outcome::kBound, holder, data_end};
   }
   return result;

@@ -160,7 +160,7 @@ size_t PeerLinks::RoomForFetched() const {
 void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBatch batch,
                           DiskRoom disk_room) {
   const raft::Config& config = context_.config.raft;
-  const PeerLines::Grant grant = context_.seams.lines.Ask(
+  const PeerLines::Budget grant = context_.seams.lines.Ask(
       context_.config.LineRules(), link.peer, link.lane, kPiecedBatchBytesMax, context_.now);
   // The answer to a request that names partitions proves for the first time that they are followed,
   // so it must not wait for long.

@@ -83,7 +83,7 @@ class PeerLinks {
   struct SentFetch {
     LinkKey link;
     SessionRequestPlace place;
-    PeerLines::Grant grant;
+    PeerLines::Budget grant;
     // The leader may hold the request for long, so the time to its answer says nothing about the
     // link.
     bool idle = false;

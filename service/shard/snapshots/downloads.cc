@@ -214,7 +214,7 @@ void Downloads::Ask(PartitionId partition, Download* download) {
   const ShardConfig& config = context_.config;
   SnapshotEntry entry{partition, download->need, download->head.size()};
   const ReplicaKey peer = *download->peer;
-  const PeerLines::Grant grant =
+  const PeerLines::Budget grant =
       context_.seams.lines.Ask(config.LineRules(), peer, partition, PieceBytesMax(), context_.now);
   download->piece_bytes = grant.bytes;
   size_t bytes = grant.bytes;

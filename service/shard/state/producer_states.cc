@@ -200,7 +200,8 @@ void ProducerStates::Apply(Offset offset, Epoch epoch, const ProducerBinding& bi
   producer.next_sequence = 0;
   producer.name = binding.name;
   producer.grant.reset();
-  if (binding.instance.has_value()) producer.grant = Grant{offset, epoch, *binding.instance};
+  if (binding.instance.has_value())
+    producer.grant = OwnershipGrant{offset, epoch, *binding.instance};
   producer.last_offset = offset;
   producer.last_timestamp_ms = end_.timestamp_ms;
   Replace(binding.producer_id, std::move(producer), step);

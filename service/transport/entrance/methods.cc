@@ -18,7 +18,7 @@ constexpr RequestBudget kLists{size_t{64} << 20, false};
 // As kLists, with records in the entries. Records are not parsed (write/wire_records.h).
 constexpr RequestBudget kRecords{kLists.parsed_bytes_max, true};
 
-// A field may be excused for these reasons:
+// A field may be exempt for these reasons:
 //   - An id of a topic, and the one in a resume token, is only compared with the id of the topic
 //     that the request names. It never selects a topic.
 //   - A page token is a place in a list that is filtered, or in the request itself.
@@ -28,66 +28,66 @@ constexpr RequestBudget kRecords{kLists.parsed_bytes_max, true};
 constexpr Rights kAppend = Needs(Right::kWrite)
                                .On("topic")
                                .RaisedBy("producer.producer_id", Right::kFence)
-                               .Excusing("topic_id records.headers.name text_records.headers.name")
+                               .Exempting("topic_id records.headers.name text_records.headers.name")
                                .Unaudited();
 constexpr Rights kAppendBatch =
     Needs(Right::kWrite)
         .OnEntries("topics.topic")
         .RaisedBy("topics.partitions.producer.producer_id", Right::kFence)
-        .Excusing(
+        .Exempting(
             "topics.topic_id topics.partitions.records.headers.name "
             "topics.partitions.text_records.headers.name")
         .Unaudited();
-constexpr Rights kReading = Needs(Right::kRead).On("topic").Excusing("topic_id resume_token");
+constexpr Rights kReading = Needs(Right::kRead).On("topic").Exempting("topic_id resume_token");
 constexpr Rights kTailMany = Needs(Right::kRead)
                                  .On("add.tail.topic", Rights::Naming::kParts)
-                                 .Excusing("add.tail.topic_id add.tail.resume_token")
+                                 .Exempting("add.tail.topic_id add.tail.resume_token")
                                  .SentBy("add.tail.forwarded_by");
 constexpr Rights kInitProducer = Needs(Right::kWrite)
                                      .On("topic", Rights::Naming::kOptional)
                                      .RaisedBy("name", Right::kFence)
-                                     .Excusing("topic_id");
+                                     .Exempting("topic_id");
 constexpr Rights kUpload = Needs(Right::kFence)
                                .On("header.topic")
                                .RaisedBy("header.restore", Right::kManage)
-                               .Excusing("header.topic_id")
+                               .Exempting("header.topic_id")
                                .SentBy("header.forwarded_by");
 // A member whose appends use up its quota must not lose its partitions for lack of heartbeats.
 constexpr Rights kLeading =
     Needs(Right::kFence)
         .On("join.topic")
-        .Excusing("join.topic_id join.name join.claims.token release.partitions.token")
+        .Exempting("join.topic_id join.name join.claims.token release.partitions.token")
         .SentBy("join.forwarded_by")
         .FreeOfRates();
-constexpr Rights kOwners = Needs(Right::kDescribe).On("topic").Excusing("topic_id name");
+constexpr Rights kOwners = Needs(Right::kDescribe).On("topic").Exempting("topic_id name");
 constexpr Rights kDescribing = Needs(Right::kDescribe).OnEntries("topics.topic");
-constexpr Rights kManaging = Needs(Right::kManage).On("name").Excusing("topic_id");
+constexpr Rights kManaging = Needs(Right::kManage).On("name").Exempting("topic_id");
 constexpr Rights kTrim =
-    Needs(Right::kManage).OnEntries("topics.topic").Excusing("topics.partitions.topic_id");
+    Needs(Right::kManage).OnEntries("topics.topic").Exempting("topics.partitions.topic_id");
 constexpr Rights kOperating = Needs(Right::kOperate);
 constexpr Rights kAlterAccess = Needs(Right::kAdmin)
-                                    .Excusing(
+                                    .Exempting(
                                         "put_grants.topic delete_grants.topic put_tokens.name "
                                         "delete_tokens put_topic_quotas.topic delete_topic_quotas")
                                     .ChangingAccess()
                                     .Free();
 // Only here does an id select a topic. The handler filters those topics as it filters the list.
 constexpr Rights kMetadata =
-    Needs(Right::kDescribe).OnEntries("topics.name").Excusing("topics.topic_id all_topics");
-constexpr Rights kOfNodes = Needs(Right::kNode).Excusing("topics.topic_id");
+    Needs(Right::kDescribe).OnEntries("topics.name").Exempting("topics.topic_id all_topics");
+constexpr Rights kOfNodes = Needs(Right::kNode).Exempting("topics.topic_id");
 constexpr Rights kRegistration = Needs(Right::kNode)
-                                     .Excusing(
+                                     .Exempting(
                                          "unnamed_directory_id recovery.partitions.topic_id "
                                          "recovery_report.partitions.topic_id");
 constexpr Rights kPlanReport =
     Needs(Right::kNode)
-        .Excusing(
+        .Exempting(
             "finished.topic_id wanted_lead.topic_id plans_finished.plans.topic_id "
             "stranded.topic_id lead.topic_id")
         .SentBy("node_id");
 constexpr Rights kHealth = Needs(Right::kAnyGrant).OnlyAtTheStart().Free();
 constexpr Rights kReflection =
-    Needs(Right::kAnyGrant).Excusing("file_by_filename").OnlyAtTheStart();
+    Needs(Right::kAnyGrant).Exempting("file_by_filename").OnlyAtTheStart();
 
 constexpr Method kMethods[] = {
     {"/quorum.v1.LogService/Append", kAppend, kRecords, Repeat::kIfMarked},
@@ -96,7 +96,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.LogService/Tail", kReading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/TailMany", kTailMany, kLists, Repeat::kNever},
     {"/quorum.v1.LogService/Read", kReading, kPlain, Repeat::kAlways},
-    {"/quorum.v1.LogService/ListOffsets", kDescribing.Excusing("topics.topic_id"), kLists,
+    {"/quorum.v1.LogService/ListOffsets", kDescribing.Exempting("topics.topic_id"), kLists,
      Repeat::kAlways},
     {"/quorum.v1.LogService/InitProducer", kInitProducer, kPlain, Repeat::kNever},
     {"/quorum.v1.LogService/UploadSnapshot", kUpload, kPlain, Repeat::kAlways},
@@ -105,16 +105,16 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.LeadService/DescribeOwners", kOwners, kName, Repeat::kAlways},
     {"/quorum.v1.LeadService/WatchOwners", kOwners, kName, Repeat::kAlways},
 
-    {"/quorum.v1.AdminService/CreateTopic", kManaging.Excusing("replace_topic_id"), kLists,
+    {"/quorum.v1.AdminService/CreateTopic", kManaging.Exempting("replace_topic_id"), kLists,
      Repeat::kNever},
     {"/quorum.v1.AdminService/DeleteTopic", kManaging, kPlain, Repeat::kNever},
     {"/quorum.v1.AdminService/AlterTopic", kManaging, kPlain, Repeat::kNever},
     {"/quorum.v1.AdminService/TrimTopic", kTrim, kLists, Repeat::kAlways},
-    {"/quorum.v1.AdminService/ListTopics", Needs(Right::kAnyGrant).Excusing("page_token"), kPlain,
+    {"/quorum.v1.AdminService/ListTopics", Needs(Right::kAnyGrant).Exempting("page_token"), kPlain,
      Repeat::kAlways},
     {"/quorum.v1.AdminService/DescribeTopic", Needs(Right::kDescribe).On("name"), kPlain,
      Repeat::kAlways},
-    {"/quorum.v1.AdminService/DescribeQuorum", kDescribing.Excusing("page_token"), kLists,
+    {"/quorum.v1.AdminService/DescribeQuorum", kDescribing.Exempting("page_token"), kLists,
      Repeat::kAlways},
     {"/quorum.v1.AdminService/AlterQuorum", kOperating.On("topics.topic"), kLists,
      Repeat::kIfMarked},
@@ -131,7 +131,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.AdminService/AllocateProducerIds", kOperating, kPlain, Repeat::kAlways},
     // A second attempt would report a committed change as refused if that has revoked its caller.
     {"/quorum.v1.AdminService/AlterAccess", kAlterAccess, kPlain, Repeat::kIfMarked},
-    {"/quorum.v1.AdminService/DescribeAccess", Needs(Right::kAdmin).Excusing("page_token"), kPlain,
+    {"/quorum.v1.AdminService/DescribeAccess", Needs(Right::kAdmin).Exempting("page_token"), kPlain,
      Repeat::kAlways},
     {"/quorum.v1.AdminService/DescribeCaller", Needs(Right::kNothing).Free(), kName,
      Repeat::kAlways},
@@ -152,7 +152,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.ObserverService/RegisterBroker", kRegistration, kLists, Repeat::kAlways},
 
     {"/quorum.v1.NodeService/ExchangeBindings",
-     Needs(Right::kNode).Excusing("name topics.topic topics.topic_id"), kLists, Repeat::kNever},
+     Needs(Right::kNode).Exempting("name topics.topic topics.topic_id"), kLists, Repeat::kNever},
     {"/quorum.v1.NodeService/DescribeVoterMargin", Needs(Right::kNode), kPlain, Repeat::kAlways},
     {"/quorum.v1.NodeService/ReportPlans", kPlanReport, kPlain, Repeat::kAlways},
 

@@ -56,7 +56,7 @@ struct Rights {
   constexpr Rights RaisedBy(const char* path, Right to) const {
     return With(&Rights::raised_by, path).With(&Rights::raised, to);
   }
-  constexpr Rights Excusing(const char* paths) const { return With(&Rights::excused, paths); }
+  constexpr Rights Exempting(const char* paths) const { return With(&Rights::exempt, paths); }
   constexpr Rights SentBy(const char* path) const { return With(&Rights::sender, path); }
   constexpr Rights Unaudited() const { return With(&Rights::audited, false); }
   constexpr Rights Free() const { return With(&Rights::metered, false); }
@@ -74,7 +74,7 @@ struct Rights {
   Right raised = Right::kNode;
   // The fields with `topic`, `name` or `token` in their names that need no check. Only a test reads
   // the list, so that nobody adds such a field without a decision.
-  const char* excused = "";
+  const char* exempt = "";
   // The field with the id of the node that sends the request, which must fit its certificate. A
   // request with `forwarded_by` or `envelope` needs no entry.
   const char* sender = "";

@@ -7,7 +7,7 @@
 #include "absl/strings/string_view.h"
 #include "service/base/mutex.h"
 #include "service/rpc/call_error.h"
-#include "service/transport/gate/judged_caller.h"
+#include "service/transport/gate/call_authorizer.h"
 #include "service/transport/runtime/run_after.h"
 
 namespace quorum::transport {
@@ -65,7 +65,7 @@ void Gate::Guard(Service& service) {
 }
 
 void Gate::Enter(const MethodRules& rules, const Service::Handler& handler, ServerCall& call) {
-  const auto caller = std::make_shared<JudgedCaller>(state_, rules, call);
+  const auto caller = std::make_shared<CallAuthorizer>(state_, rules, call);
   if (std::optional<CallError> error = caller->Admit()) {
     return call.Finish(RefusalAtTheGate(rules, *std::move(error)));
   }

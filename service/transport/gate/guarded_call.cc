@@ -17,7 +17,7 @@ void StreamRound::Schedule() {
   });
 }
 
-GuardedCall::GuardedCall(ServerCall& call, const std::shared_ptr<JudgedCaller>& caller,
+GuardedCall::GuardedCall(ServerCall& call, const std::shared_ptr<CallAuthorizer>& caller,
                          const Clock& clock, StreamRound* round)
     : Reactor(call), call_(call), judged_(*caller), clock_(clock), round_(round) {
   set_caller(caller);

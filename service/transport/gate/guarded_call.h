@@ -31,7 +31,7 @@
 #include "service/base/time.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/gate/judged_caller.h"
+#include "service/transport/gate/call_authorizer.h"
 #include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {
@@ -57,7 +57,7 @@ class StreamRound : public std::enable_shared_from_this<StreamRound> {
 class GuardedCall final : public ServerCall, private Reactor {
  public:
   // On the call's poller. `caller` is admitted. `round` is null for a unary call.
-  GuardedCall(ServerCall& call, const std::shared_ptr<JudgedCaller>& caller, const Clock& clock,
+  GuardedCall(ServerCall& call, const std::shared_ptr<CallAuthorizer>& caller, const Clock& clock,
               StreamRound* round);
 
   // Interrupts the stream if it has lost its right, and lets it go on if its debt is paid.
@@ -110,7 +110,7 @@ class GuardedCall final : public ServerCall, private Reactor {
   void Later(std::function<void()> run);
 
   ServerCall& call_;
-  JudgedCaller& judged_;
+  CallAuthorizer& judged_;
   const Clock& clock_;
   StreamRound* const round_;
   Poller& poller_ = Poller::Near();

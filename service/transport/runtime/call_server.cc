@@ -22,9 +22,9 @@ constexpr int kCallsAwaited = 32;
 }  // namespace
 
 // The calls of the server on one poller. Only that poller uses `calls_` and `stopping_`.
-class CallServer::Desk final : public CoreCall::Host {
+class CallServer::PollerCalls final : public CoreCall::Host {
  public:
-  Desk(CallServer* server, Poller* poller) : server_(*server), poller_(*poller) {}
+  PollerCalls(CallServer* server, Poller* poller) : server_(*server), poller_(*poller) {}
 
   void AwaitCall() {
     ++server_.open_;
@@ -91,8 +91,9 @@ std::unique_ptr<CallServer> CallServer::Start(Options options) {
   self->server_ = server;
   grpc_server_start(server);
   for (Poller* poller : pollers) {
-    Desk& desk = *self->desks_.emplace_back(std::make_unique<Desk>(self.get(), poller));
-    for (int i = 0; i < kCallsAwaited; ++i) desk.AwaitCall();
+    PollerCalls& calls =
+        *self->poller_calls_.emplace_back(std::make_unique<PollerCalls>(self.get(), poller));
+    for (int i = 0; i < kCallsAwaited; ++i) calls.AwaitCall();
   }
   return self;
 }
@@ -110,7 +111,7 @@ bool CallServer::AddPort(grpc_server* server) {
 
 void CallServer::Shutdown(Duration grace) {
   if (server_ == nullptr) return;
-  for (const std::unique_ptr<Desk>& desk : desks_) desk->StopCalls();
+  for (const std::unique_ptr<PollerCalls>& calls : poller_calls_) calls->StopCalls();
   grpc_server_shutdown_and_notify(server_, Poller::Near().queue()->cq(), shut_down_.tag());
   for (Duration wait = grace; !AwaitEnd(wait); wait = std::chrono::seconds(1)) {
     grpc_server_cancel_all_calls(server_);

@@ -63,7 +63,7 @@ class CallServer {
   void Shutdown(Duration grace);
 
  private:
-  class Desk;
+  class PollerCalls;
 
   explicit CallServer(Options options);
   bool AddPort(grpc_server* server);
@@ -75,7 +75,7 @@ class CallServer {
   const Options options_;
   grpc_server* server_ = nullptr;
   int port_ = 0;
-  std::vector<std::unique_ptr<Desk>> desks_;
+  std::vector<std::unique_ptr<PollerCalls>> poller_calls_;
   // All that will still use this object on a poller. The end of the shutdown counts from the start.
   std::atomic<size_t> open_{1};
   MemberEvent<CallServer, &CallServer::OnShutDown> shut_down_{this};

@@ -42,7 +42,7 @@
 #include "service/base/system_clock.h"
 #include "service/base/time.h"
 #include "service/rpc/address_book.h"
-#include "service/transport/runtime/kept_streams.h"
+#include "service/transport/runtime/stream_pool.h"
 
 namespace quorum::transport {
 
@@ -66,7 +66,7 @@ struct PeerRoute {
 
   const std::string address;
   const std::shared_ptr<grpc::Channel> channel;
-  KeptStreams fetches{channel, "/quorum.v1.ObserverService/Fetch"};
+  StreamPool fetches{channel, "/quorum.v1.ObserverService/Fetch"};
   // The number of calls in a row that did not reach the node.
   std::atomic<uint64_t> failures{0};
 };

@@ -101,15 +101,15 @@ TEST(StaticTokenTest, HasOneSpelling) {
 TEST(EntriesTest, GoodGrantsPass) {
   for (const char* principal : {"anyone", "anonymous", "cn:*", "cn:a b", "uri:spiffe://a/*",
                                 "dns:a", "jwt:system:serviceaccount:shop:*", "token:ci"}) {
-    EXPECT_EQ(FindFault(Grant{principal, Role::kAdmin}), "");
+    EXPECT_EQ(FindFault(AclEntry{principal, Role::kAdmin}), "");
   }
   for (const char* topic : {"*", "a", "a*", "_*", ".*", "..*"}) {
-    EXPECT_EQ(FindFault(Grant{"cn:a", Role::kRead, topic}), "");
+    EXPECT_EQ(FindFault(AclEntry{"cn:a", Role::kRead, topic}), "");
   }
 }
 
 TEST(EntriesTest, EachFaultOfAGrantIsNamed) {
-  const std::pair<Grant, const char*> cases[] = {
+  const std::pair<AclEntry, const char*> cases[] = {
       {{"alice", Role::kAdmin}, "no known kind"},
       {{"*", Role::kAdmin}, "no known kind"},
       {{"cn*", Role::kAdmin}, "no known kind"},

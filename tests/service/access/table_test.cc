@@ -22,7 +22,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-Table TableOfGrants(std::set<Grant> grants) {
+Table TableOfGrants(std::set<AclEntry> grants) {
   return Table(Entries{std::move(grants), {}, {}, {}});
 }
 
@@ -69,8 +69,8 @@ std::string DrawPattern(Prng* prng, const char* letters) {
 }
 
 void CompareWithSearch(const Table& table, const std::string& principal, const std::string& topic) {
-  std::vector<Grant> own;
-  for (const Grant& grant : table.entries().grants) {
+  std::vector<AclEntry> own;
+  for (const AclEntry& grant : table.entries().grants) {
     if (MatchesPrincipal(grant.principal, principal)) own.push_back(grant);
   }
   EXPECT_EQ(table.GrantsOf(principal), own);
@@ -79,7 +79,7 @@ void CompareWithSearch(const Table& table, const std::string& principal, const s
   for (const Role role : kRoles) {
     bool anywhere = false;
     bool here = false;
-    for (const Grant& grant : own) {
+    for (const AclEntry& grant : own) {
       if (!Includes(grant.role, role)) continue;
       anywhere = true;
       here = here || !IsTopicRole(grant.role) || MatchesTopic(grant.topic, topic);
@@ -94,7 +94,7 @@ void CompareWithSearch(const Table& table, const std::string& principal, const s
 TEST(TableTest, AnswersAsASearchOfAllGrantsWould) {
   Prng prng(1);
   for (int round = 0; round < 300; ++round) {
-    std::set<Grant> grants;
+    std::set<AclEntry> grants;
     for (uint64_t count = prng.Below(12); count > 0; --count) {
       const Role role = kRoles[prng.Below(prng.Below(3) == 0 ? kRoles.size() : 4)];
       grants.insert({prng.Below(12) == 0 ? kAnyone : "cn:" + DrawPattern(&prng, "ab"), role,

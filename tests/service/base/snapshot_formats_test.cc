@@ -117,7 +117,7 @@ PointState FullState() {
   state.voters.emplace(Offset(2), VoterSet({Voter{key, "a:1"}}));
   state.producers = {ProducerState{5, 1, 7, "", Offset(80), 10, {{1, 4, 3, Offset(80)}}},
                      ProducerState{kNamedProducerIds, 0, 0, "n", Offset(3), 0, {}}};
-  state.producers[1].grant = Grant{Offset(3), Epoch(2), UINT64_MAX};
+  state.producers[1].grant = OwnershipGrant{Offset(3), Epoch(2), UINT64_MAX};
   state.batch_epochs = {{Epoch(8), Offset(80)}};
   state.offer = ImageOffer{Upload(), 0};
   state.adopted.start = Offset(20);

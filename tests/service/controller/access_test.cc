@@ -28,17 +28,17 @@ namespace {
 
 using access::Role;
 
-const access::Grant kFirstAdmin{"cn:first", Role::kAdmin};
-const access::Grant kSlashedGrant{"uri:spiffe://a/b*", Role::kRead, "orders-*"};
+const access::AclEntry kFirstAdmin{"cn:first", Role::kAdmin};
+const access::AclEntry kSlashedGrant{"uri:spiffe://a/b*", Role::kRead, "orders-*"};
 const access::Token kFirstToken{"admin", DigestOf("first")};
 
-access::Change Putting(const access::Grant& grant) {
+access::Change Putting(const access::AclEntry& grant) {
   access::Change change;
   change.put_grants = {grant};
   return change;
 }
 
-access::Change Revoking(const access::Grant& grant) {
+access::Change Revoking(const access::AclEntry& grant) {
   access::Change change;
   change.delete_grants = {grant};
   return change;
@@ -78,7 +78,7 @@ class AccessTest : public MovingCluster {
   std::shared_ptr<const access::Table> TableOf(int id) {
     return node(id).controller().view().Access().Get();
   }
-  bool Shows(int id, const access::Grant& grant) {
+  bool Shows(int id, const access::AclEntry& grant) {
     return TableOf(id) != nullptr && TableOf(id)->entries().grants.count(grant) > 0;
   }
   // Waits until each node shows the entries of the controller.
@@ -158,9 +158,9 @@ TEST(AccessRecordsTest, AnEntryThatIsNotValidStopsTheReader) {
   const auto status = [](const AccessRecord& record) {
     return DecodeCatalogRecord(EncodeCatalogRecord(record)).status();
   };
-  EXPECT_TRUE(absl::IsDataLoss(status({access::Grant{"*", Role::kAdmin}})));
+  EXPECT_TRUE(absl::IsDataLoss(status({access::AclEntry{"*", Role::kAdmin}})));
   EXPECT_TRUE(absl::IsDataLoss(status({access::Quota{"anyone", 0}})));
-  EXPECT_TRUE(absl::IsUnimplemented(status({access::Grant{"cn:a", static_cast<Role>(8)}})));
+  EXPECT_TRUE(absl::IsUnimplemented(status({access::AclEntry{"cn:a", static_cast<Role>(8)}})));
 }
 
 TEST_F(AccessTest, EntriesSurviveNewControllersFoldsAndRestarts) {

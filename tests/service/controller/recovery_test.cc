@@ -427,7 +427,7 @@ TEST_F(OldCatalog, C213_NoIdIsGivenTwice_AndTheClusterChangesAsBefore) {
 
 TEST_F(Recovery, Access_IsThatOfTheCopyOnEveryNode_AndNoFirstAdministratorIsWritten) {
   Start(3, 1);
-  const std::set<access::Grant> kept = {{"cn:kept", access::Role::kObserve}};
+  const std::set<access::AclEntry> kept = {{"cn:kept", access::Role::kObserve}};
   AccessAlteration alteration{{}, access::kNode};
   alteration.change.put_grants = {*kept.begin()};
   ASSERT_EQ(cluster().Ask(&ControllerApi::AlterAccess, alteration).error, ControllerError::kNone);
@@ -437,7 +437,7 @@ TEST_F(Recovery, Access_IsThatOfTheCopyOnEveryNode_AndNoFirstAdministratorIsWrit
   ASSERT_EQ(cluster().Ask(&ControllerApi::AlterAccess, alteration).error, ControllerError::kNone);
   const auto grants_of = [&](int id) {
     const auto table = node(id).controller().view().Access().Get();
-    return table == nullptr ? std::set<access::Grant>() : table->entries().grants;
+    return table == nullptr ? std::set<access::AclEntry>() : table->entries().grants;
   };
   ASSERT_TRUE(Await([&] { return grants_of(4).size() == 2; }));
   Stop({2, 3});

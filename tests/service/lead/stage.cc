@@ -114,8 +114,8 @@ void Stage::Perform(const Send& send) {
     for (const uint32_t partition : standby.remove) actor.reads.erase(partition);
     if (actor.answers_standby) events_.emplace_back(Ready{actor.stream, standby.add});
   };
-  const auto on_grant = [&](const Grant& grant) {
-    for (const Grant::Partition& granted : grant.partitions) {
+  const auto on_grant = [&](const Granted& grant) {
+    for (const Granted::Partition& granted : grant.partitions) {
       actor.owns[granted.holding.partition] = granted.holding;
       ++actor.grants;
       actor.warm_grants += static_cast<int>(actor.reads.erase(granted.holding.partition));

@@ -481,7 +481,7 @@ TEST(ProducerStates, AGrant_OutlivesTheExpiryAndTakesNoRoomFromOthers) {
   EXPECT_EQ(log.states.size(), 1u);
   log.Add(Stamp(owner.producer_id, 0, 0));
   EXPECT_EQ(log.states.HolderOf("lead", log.epoch),
-            (NameHolder{{owner.producer_id, 0}, Grant{Offset(0), Epoch(1), 7}}));
+            (NameHolder{{owner.producer_id, 0}, OwnershipGrant{Offset(0), Epoch(1), 7}}));
 }
 
 TEST(ProducerStates, APlainBinding_EndsTheGrantUnlessItIsTruncated) {
@@ -494,7 +494,8 @@ TEST(ProducerStates, APlainBinding_EndsTheGrantUnlessItIsTruncated) {
   EXPECT_EQ(log.states.HolderOf("lead", log.epoch), std::nullopt);
   log.states.TruncateTo(Offset(1));
   log.AddControl(1'000);
-  EXPECT_EQ(log.states.HolderOf("lead", log.epoch).value().grant, (Grant{Offset(0), Epoch(1), 7}));
+  EXPECT_EQ(log.states.HolderOf("lead", log.epoch).value().grant,
+            (OwnershipGrant{Offset(0), Epoch(1), 7}));
 }
 
 TEST(ProducerStates, OfTooManyGrants_TheLowestTokenIsForgotten) {
@@ -533,7 +534,8 @@ TEST(ProducerStates, AGrantFromBeforeARecovery_ProvesNoClaimAndCanBeReplaced) {
   EXPECT_EQ(log.states.HolderOf("lead", log.epoch),
             (NameHolder{{owner.producer_id, 0}, std::nullopt}));
   log.Bind("lead", 0, 7);
-  EXPECT_EQ(log.states.HolderOf("lead", log.epoch).value().grant, (Grant{Offset(1), log.epoch, 7}));
+  EXPECT_EQ(log.states.HolderOf("lead", log.epoch).value().grant,
+            (OwnershipGrant{Offset(1), log.epoch, 7}));
 }
 
 }  // namespace

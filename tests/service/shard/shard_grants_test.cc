@@ -54,9 +54,10 @@ TEST_F(ShardGrantsTest, AGrantIsToldAfterItsCommitWithItsPlaceInTheLog) {
   const int64_t id = first->value().report.holder.value().producer.id;
   const auto second = BindIf(BoundProducer{id, 0}, UINT64_MAX);
   Commit();
-  EXPECT_EQ(first->value().report.holder, (NameHolder{{id, 0}, Grant{Offset(5), Epoch(1), 7}}));
+  EXPECT_EQ(first->value().report.holder,
+            (NameHolder{{id, 0}, OwnershipGrant{Offset(5), Epoch(1), 7}}));
   EXPECT_EQ(second->value().report.holder,
-            (NameHolder{{id, 1}, Grant{Offset(6), Epoch(1), UINT64_MAX}}));
+            (NameHolder{{id, 1}, OwnershipGrant{Offset(6), Epoch(1), UINT64_MAX}}));
   EXPECT_EQ(second->value().report.data_end, Offset(5));
   ExpectRefused(Add(Stamp(id, 0, 0)), AppendRefusal::kProducerFenced);
 }

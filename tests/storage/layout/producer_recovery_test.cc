@@ -124,7 +124,7 @@ TEST_F(ProducerRecoveryTest, AGrantComesBackFromTheStoredStateAndFromTheLog) {
   Append(std::nullopt, 3);
   ProducerState owner = Producer(kNamedProducerIds + 1, 2);
   owner.name = "lead";
-  owner.grant = Grant{Offset(1), Epoch(1), UINT64_MAX};
+  owner.grant = OwnershipGrant{Offset(1), Epoch(1), UINT64_MAX};
   Store(3, {owner});
   const ProducerBinding next{"lead", owner.id, 1, 0};
   Bind(next);

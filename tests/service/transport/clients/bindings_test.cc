@@ -88,7 +88,8 @@ class BindingsTest : public testing::Test {
     return all.get();
   }
 
-  const NameHolder granted_{{kNamedProducerIds + 5, 4}, Grant{Offset(9), Epoch(3), UINT64_MAX}};
+  const NameHolder granted_{{kNamedProducerIds + 5, 4},
+                            OwnershipGrant{Offset(9), Epoch(3), UINT64_MAX}};
   const NameHolder plain_{{kNamedProducerIds, 0}, std::nullopt};
   ClientNode one_{1};
   ClientNode two_{2};

@@ -148,7 +148,7 @@ std::vector<std::string> FindGaps(const google::protobuf::FileDescriptor& file) 
       }
       std::set<std::string> fields;
       AddNamingFields(*method.input_type(), "", &fields);
-      const std::string covered = absl::StrCat(row->rights.topics, " ", row->rights.excused);
+      const std::string covered = absl::StrCat(row->rights.topics, " ", row->rights.exempt);
       for (const absl::string_view field : absl::StrSplit(covered, ' ', absl::SkipEmpty())) {
         if (fields.erase(std::string(field)) == 0) gaps.push_back(absl::StrCat("stale: ", field));
       }

@@ -25,8 +25,8 @@
 #include "service/rpc/messages.h"
 #include "service/transport/entrance/service.h"
 #include "service/transport/gate/audit_log.h"
+#include "service/transport/gate/call_authorizer.h"
 #include "service/transport/gate/guarded_call.h"
-#include "service/transport/gate/judged_caller.h"
 #include "service/transport/gate/quota_ledger.h"
 #include "tests/service/access/signer.h"
 
@@ -97,8 +97,8 @@ class GateTest : public testing::Test {
 
   void Publish() { tables_.Set(std::make_shared<const access::Table>(entries_)); }
 
-  std::unique_ptr<JudgedCaller> OpenTail() {
-    auto tail = std::make_unique<JudgedCaller>(gate_, tail_, call_);
+  std::unique_ptr<CallAuthorizer> OpenTail() {
+    auto tail = std::make_unique<CallAuthorizer>(gate_, tail_, call_);
     v1::TailRequest request;
     request.set_topic("orders");
     EXPECT_FALSE(tail->Admit().has_value());
@@ -117,7 +117,7 @@ class GateTest : public testing::Test {
     for (uint64_t offered = 0; offered < 100 * rate; offered += cost) {
       clock_.passed +=
           Duration(seconds(1)) * static_cast<int64_t>(cost) / static_cast<int64_t>(10 * rate);
-      JudgedCaller caller(gate_, rules, call_);
+      CallAuthorizer caller(gate_, rules, call_);
       if (ReasonOf(caller.Admit()) == v1::ERROR_REASON_THROTTLED) continue;
       caller.NoteRequest(request);
       caller.NoteResponse(response);
@@ -199,7 +199,7 @@ TEST_F(GateTest, AStreamEndsWithTheKeyOfItsJwtWhileTheCatalogLoads) {
   Publish();
   const ArrivedCall call(
       signer.Jwt(R"({"alg":"ES256","kid":"k"})", R"({"iss":"I","aud":"A","sub":"a","exp":2000})"));
-  JudgedCaller tail(gate_, tail_, call);
+  CallAuthorizer tail(gate_, tail_, call);
   ASSERT_FALSE(tail.Admit().has_value());
   tables_.Set(nullptr);
   EXPECT_FALSE(tail.RecheckStream().has_value());
@@ -306,7 +306,7 @@ TEST_F(GateTest, ARequestShowsNoBytesAndCountsTheEntriesAboveTheLimit) {
 
 TEST_F(GateTest, ABatchHasTheOutcomeOfItsFirstFailedEntry) {
   const MethodRules rules(MethodAt("/quorum.v1.AdminService/TrimTopic"));
-  JudgedCaller trim(gate_, rules, call_);
+  CallAuthorizer trim(gate_, rules, call_);
   auto request = MessageOfText<v1::TrimTopicRequest>(R"(topics { topic: "orders"
       partitions { partition: 0 before_offset: 1 }
       partitions { partition: 1 before_offset: 9 } })");

@@ -1,4 +1,4 @@
-#include "service/server/process/lent_loop.h"
+#include "service/server/process/inline_loop.h"
 
 #include <algorithm>
 #include <atomic>
@@ -19,7 +19,7 @@ constexpr int kLongRoundPause = 20;
 
 }  // namespace
 
-class LentLoop::Turn final : public Borrower::Loop {
+class InlineLoop::Turn final : public Borrower::Loop {
  public:
   Turn(const Clock* clock, std::function<MonoTime()> round)
       : clock_(*clock),
@@ -114,24 +114,24 @@ class LentLoop::Turn final : public Borrower::Loop {
   MonoTime sleeps_until_ ABSL_GUARDED_BY(mutex_) = kNever;
 };
 
-LentLoop::LentLoop(const Clock* clock, std::function<MonoTime()> round)
+InlineLoop::InlineLoop(const Clock* clock, std::function<MonoTime()> round)
     : turn_(std::make_shared<Turn>(clock, std::move(round))) {}
 
-LentLoop::~LentLoop() { Stop(); }
+InlineLoop::~InlineLoop() { Stop(); }
 
-void LentLoop::Start(const std::string& name) {
+void InlineLoop::Start(const std::string& name) {
   thread_ = std::make_unique<storage::WorkerThread>(name, [this] { turn_->RunOwned(); });
 }
 
-void LentLoop::Stop() {
+void InlineLoop::Stop() {
   turn_->Stop();
   thread_.reset();
 }
 
-void LentLoop::Wake() {
+void InlineLoop::Wake() {
   if (!Borrower::Offer(turn_)) turn_->WakeOwner();
 }
 
-MonoTime LentLoop::last_round() const { return turn_->last_round(); }
+MonoTime InlineLoop::last_round() const { return turn_->last_round(); }
 
 }  // namespace quorum::server

@@ -1,4 +1,4 @@
-// KeptStreams makes the calls of one method to one node, on streams that stay open between calls.
+// StreamPool makes the calls of one method to one node, on streams that stay open between calls.
 // It opens a further stream for each call that finds none idle. An older node answers
 // UNIMPLEMENTED, and then gets unary calls until one of them fails, as it does when the node
 // restarts.
@@ -14,23 +14,23 @@
 #include <string>
 
 #include "service/base/time.h"
-#include "service/transport/runtime/kept_stream.h"
 #include "service/transport/runtime/outstanding_calls.h"
+#include "service/transport/runtime/pooled_stream.h"
 
 namespace quorum::transport {
 
-class KeptStreams {
+class StreamPool {
  public:
   // `path` is that of the unary method. The stream's method has "Stream" after it.
-  KeptStreams(std::shared_ptr<grpc::Channel> channel, std::string path);
+  StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path);
   // Ends the idle streams. The others end after their call.
-  ~KeptStreams();
-  KeptStreams(const KeptStreams&) = delete;
-  KeptStreams& operator=(const KeptStreams&) = delete;
+  ~StreamPool();
+  StreamPool(const StreamPool&) = delete;
+  StreamPool& operator=(const StreamPool&) = delete;
 
   // `calls` must outlive the stream, which counts as an outstanding call while it is open.
   void Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout,
-            KeptStream::Done done);
+            PooledStream::Done done);
 
  private:
   class Pool;

@@ -1,4 +1,4 @@
-// JudgedCaller makes all decisions about one call, and counts and logs them.
+// CallAuthorizer makes all decisions about one call, and counts and logs them.
 //
 //   Admit      the headers have come: who calls, and does the caller hold the right on any topic?
 //   Recheck    a request has come, or a stream is open: does all that still hold?
@@ -36,9 +36,9 @@
 
 namespace quorum::transport {
 
-class JudgedCaller final : public Caller {
+class CallAuthorizer final : public Caller {
  public:
-  JudgedCaller(GateState& gate, const MethodRules& rules, const ServerCall& call);
+  CallAuthorizer(GateState& gate, const MethodRules& rules, const ServerCall& call);
 
   // The first check. If it returns an error, no other function may be called.
   std::optional<CallError> Admit();

@@ -1,6 +1,6 @@
-// A LentLoop lends short rounds, runs all others itself, and never runs two at a time.
+// A InlineLoop lends short rounds, runs all others itself, and never runs two at a time.
 
-#include "service/server/process/lent_loop.h"
+#include "service/server/process/inline_loop.h"
 
 #include <gtest/gtest.h>
 
@@ -24,7 +24,7 @@ class SetClock : public Clock {
   std::atomic<int64_t> nanos_{0};
 };
 
-class LentLoopTest : public testing::Test {
+class InlineLoopTest : public testing::Test {
  protected:
   MonoTime Round() {
     EXPECT_FALSE(in_round_.exchange(true));
@@ -59,36 +59,36 @@ class LentLoopTest : public testing::Test {
   std::atomic<int> posted_{0};
   std::atomic<int> done_{0};
   std::atomic<std::thread::id> ran_on_;
-  LentLoop loop_{&clock_, [this] { return Round(); }};
+  InlineLoop loop_{&clock_, [this] { return Round(); }};
 };
 
-TEST_F(LentLoopTest, ShortRoundsRunOnTheThreadThatBringsTheWork) {
+TEST_F(InlineLoopTest, ShortRoundsRunOnTheThreadThatBringsTheWork) {
   StartAndBorrow();
   for (int i = 0; i < 100; ++i) EXPECT_TRUE(Borrows());
 }
 
-TEST_F(LentLoopTest, ABorrowerThatIsBusyWakesTheLoop) {
+TEST_F(InlineLoopTest, ABorrowerThatIsBusyWakesTheLoop) {
   StartAndBorrow();
   EXPECT_FALSE(Borrows(/*run=*/false));
 }
 
-TEST_F(LentLoopTest, AfterALongRoundNoneIsLentForAWhile) {
+TEST_F(InlineLoopTest, AfterALongRoundNoneIsLentForAWhile) {
   StartAndBorrow();
-  round_takes_ = 2 * LentLoop::kShortRoundMax;
+  round_takes_ = 2 * InlineLoop::kShortRoundMax;
   EXPECT_TRUE(Borrows());
   round_takes_ = Duration::zero();
   for (int i = 0; i < 100; ++i) EXPECT_FALSE(Borrows());
-  clock_.Pass(100 * LentLoop::kShortRoundMax);
+  clock_.Pass(100 * InlineLoop::kShortRoundMax);
   while (!Borrows()) std::this_thread::yield();
 }
 
-TEST_F(LentLoopTest, ARoundThatIsDueIsNotLent) {
+TEST_F(InlineLoopTest, ARoundThatIsDueIsNotLent) {
   StartAndBorrow();
   clock_.Pass(std::chrono::seconds(2));
   EXPECT_FALSE(Borrows());
 }
 
-TEST_F(LentLoopTest, NoRoundRunsBeforeTheStartOrAfterTheStop) {
+TEST_F(InlineLoopTest, NoRoundRunsBeforeTheStartOrAfterTheStop) {
   const auto offer = [this] {
     ++posted_;
     Borrower borrower;
@@ -103,7 +103,7 @@ TEST_F(LentLoopTest, NoRoundRunsBeforeTheStartOrAfterTheStop) {
   EXPECT_LT(done_, posted_);
 }
 
-TEST_F(LentLoopTest, ManyThreadsLoseNoWorkAndTakeTurns) {
+TEST_F(InlineLoopTest, ManyThreadsLoseNoWorkAndTakeTurns) {
   loop_.Start("test");
   std::vector<std::thread> threads;
   threads.reserve(4);

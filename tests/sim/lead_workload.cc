@@ -1,4 +1,4 @@
-#include "tests/sim/lead_troupe.h"
+#include "tests/sim/lead_workload.h"
 
 #include <algorithm>
 #include <chrono>
@@ -8,7 +8,8 @@
 
 namespace quorum::sim {
 
-LeadTroupe::LeadTroupe(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes, Prng prng)
+LeadWorkload::LeadWorkload(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes,
+                           Prng prng)
     : world_(*world),
       nodes_(*nodes),
       options_(world->options.lead),
@@ -30,24 +31,24 @@ LeadTroupe::LeadTroupe(World* world, const std::vector<std::unique_ptr<SimNode>>
   DisturbSometimes();
 }
 
-void LeadTroupe::Heal() {
+void LeadWorkload::Heal() {
   healed_at_ = world_.queue.now();
   desks_.Heal();
   for (LeadMember* member : Living()) member->Heal();
 }
 
-void LeadTroupe::OnRecovered(PartitionId partition) {
+void LeadWorkload::OnRecovered(PartitionId partition) {
   recovered_ = true;
   oracle_.OnRecovered(partition);
 }
 
-std::optional<TopicId> LeadTroupe::OldestTopic() const {
+std::optional<TopicId> LeadWorkload::OldestTopic() const {
   const auto first = world_.catalog.partitions().upper_bound(kMetadataPartition);
   if (first == world_.catalog.partitions().end()) return std::nullopt;
   return first->first.topic;
 }
 
-std::vector<LeadMember*> LeadTroupe::Living() {
+std::vector<LeadMember*> LeadWorkload::Living() {
   std::vector<LeadMember*> living;
   for (LeadMember& member : members_) {
     if (member.alive()) living.push_back(&member);
@@ -55,7 +56,7 @@ std::vector<LeadMember*> LeadTroupe::Living() {
   return living;
 }
 
-void LeadTroupe::Supervise() {
+void LeadWorkload::Supervise() {
   world_.queue.After(options_.settings.timeout / 20, [this] { Supervise(); });
   if (topic_ != OldestTopic()) {
     for (LeadMember* member : Living()) member->Exit(true);
@@ -74,14 +75,14 @@ void LeadTroupe::Supervise() {
   CheckRest(*topic_);
 }
 
-void LeadTroupe::Start(const Copy& copy, TopicId topic) {
+void LeadWorkload::Start(const Copy& copy, TopicId topic) {
   oracle_.EndRest("a member starts");
   const LeadMember::Identity identity{topic, copy.group, copy.id, members_.size() + 1};
   LeadMember& member = members_.emplace_back(&around_, identity, prng_.Fork("member"));
   if (healed_at_.has_value()) member.Heal();
 }
 
-void LeadTroupe::DisturbSometimes() {
+void LeadWorkload::DisturbSometimes() {
   const bool calm = options_.fault_every == Duration::zero();
   const Duration every = calm ? options_.settings.timeout : options_.fault_every;
   world_.queue.After(prng_.Between(Duration::zero(), 2 * every), [this, calm] {
@@ -96,7 +97,7 @@ void LeadTroupe::DisturbSometimes() {
   });
 }
 
-void LeadTroupe::Disturb(LeadMember& member) {
+void LeadWorkload::Disturb(LeadMember& member) {
   const std::string& id = member.identity().id;
   const Duration length = prng_.Between(Duration::zero(), 2 * options_.settings.timeout);
   const auto copy = std::find_if(copies_.begin(), copies_.end(),
@@ -130,7 +131,7 @@ void LeadTroupe::Disturb(LeadMember& member) {
   if (prng_.Chance(500'000)) copy->id += "+";
 }
 
-void LeadTroupe::CallInitProducer(const LeadMember& member) {
+void LeadWorkload::CallInitProducer(const LeadMember& member) {
   const std::vector<lead::Holding> holdings = member.Holdings();
   if (holdings.empty()) return;
   const PartitionId partition{member.identity().topic,
@@ -144,7 +145,7 @@ void LeadTroupe::CallInitProducer(const LeadMember& member) {
       [](const auto*) {});
 }
 
-std::string LeadTroupe::WhatIsAstir(TopicId topic, std::vector<LeadOracle::Held>* holdings) {
+std::string LeadWorkload::WhatIsAstir(TopicId topic, std::vector<LeadOracle::Held>* holdings) {
   std::set<lead::StreamId> streams;
   std::set<std::string> groups;
   for (const LeadMember* member : Living()) {
@@ -163,8 +164,8 @@ std::string LeadTroupe::WhatIsAstir(TopicId topic, std::vector<LeadOracle::Held>
   return "";
 }
 
-std::string LeadTroupe::WhatIsAstir(const lead::Owners& owners, const std::string& group,
-                                    std::vector<LeadOracle::Held>* holdings) {
+std::string LeadWorkload::WhatIsAstir(const lead::Owners& owners, const std::string& group,
+                                      std::vector<LeadOracle::Held>* holdings) {
   if (!owners.unowned.empty()) return absl::StrCat(owners.unowned.front(), " has no owner");
   std::set<size_t> counts;
   for (const LeadMember* member : Living()) {
@@ -187,7 +188,7 @@ std::string LeadTroupe::WhatIsAstir(const lead::Owners& owners, const std::strin
   return *counts.rbegin() - *counts.begin() > 1 ? "the counts are uneven" : "";
 }
 
-void LeadTroupe::CheckRest(TopicId topic) {
+void LeadWorkload::CheckRest(TopicId topic) {
   const WorldTime now = world_.queue.now();
   const Duration timeout = options_.settings.timeout;
   // A coordinator whose clock runs fast shortens the timeout.
@@ -216,14 +217,14 @@ void LeadTroupe::CheckRest(TopicId topic) {
   world_.failure.Report("L3", "no rest within ", limit.count() / 1'000'000, " ms: ", astir_);
 }
 
-std::string LeadTroupe::WhatIsMissing() const {
+std::string LeadWorkload::WhatIsMissing() const {
   const std::optional<WorldTime> since = oracle_.rests_since();
   if (!since.has_value()) return "no rest: " + astir_;
   const WorldTime end = std::max(*since, healed_at_.value()) + options_.settings.timeout * 6 / 5;
   return world_.queue.now() < end ? "the rest is still short" : "";
 }
 
-void LeadTroupe::CheckBelief(const LeadMember& member) {
+void LeadWorkload::CheckBelief(const LeadMember& member) {
   // A lease needs clocks that agree, and a log that remembers its grants.
   if (!options_.settings.leases() || world_.options.Has(FaultKind::kClock) || recovered_) return;
   for (const lead::Holding& holding : member.Holdings()) {

@@ -1,4 +1,4 @@
-#include "service/transport/gate/judged_caller.h"
+#include "service/transport/gate/call_authorizer.h"
 
 #include <algorithm>
 #include <chrono>
@@ -37,39 +37,39 @@ void EncodeOwnQuota(const access::Quota& quota, v1::PrincipalQuota* message) {
 
 }  // namespace
 
-JudgedCaller::JudgedCaller(GateState& gate, const MethodRules& rules, const ServerCall& call)
+CallAuthorizer::CallAuthorizer(GateState& gate, const MethodRules& rules, const ServerCall& call)
     : gate_(gate),
       rules_(rules),
       call_(call),
       credential_(Credential::Of(call, gate.config, rules.rights().right)) {}
 
-bool JudgedCaller::MayWaive() const {
+bool CallAuthorizer::MayWaive() const {
   return gate_.config.access == AccessMode::kAudit && rules_.rights().right != Right::kNode &&
          !rules_.rights().changes_access && credential_.kind != Credential::Kind::kStranger;
 }
 
-Meter JudgedCaller::meter() const {
+Meter CallAuthorizer::meter() const {
   const Right right = rules_.rights().right;
   const bool reads = right == Right::kAnyGrant || right == Right::kDescribe ||
                      right == Right::kRead || right == Right::kObserve;
   return reads ? Meter::kReads : Meter::kWrites;
 }
 
-void JudgedCaller::CountPlaintext() const {
+void CallAuthorizer::CountPlaintext() const {
   if (call_.origin().tls) return;
   const bool of_node = is_node() || call_.origin().port == Port::kPeer ||
                        credential_.kind == Credential::Kind::kWrongPort;
   ++(of_node ? gate_.plaintext_of_nodes : gate_.plaintext_of_clients);
 }
 
-CallError JudgedCaller::Unauthenticated(absl::string_view why) const {
+CallError CallAuthorizer::Unauthenticated(absl::string_view why) const {
   return CallError(v1::ERROR_REASON_UNAUTHENTICATED, std::string(why))
       .With("principal", principal_)
       .With("role", RoleFor({rules_.rights().right}))
       .Refused();
 }
 
-std::optional<CallError> JudgedCaller::Admit() {
+std::optional<CallError> CallAuthorizer::Admit() {
   MutexLock lock(&mutex_);
   CountPlaintext();
   if (credential_.kind == Credential::Kind::kWrongPort) {
@@ -103,7 +103,7 @@ std::optional<CallError> JudgedCaller::Admit() {
   return std::nullopt;
 }
 
-std::optional<CallError> JudgedCaller::RecheckRequest() {
+std::optional<CallError> CallAuthorizer::RecheckRequest() {
   MutexLock lock(&mutex_);
   // Each request of a kept stream is like a call of its own.
   const bool is_next = requests_ > 0 && rules_.streams_responses();
@@ -116,7 +116,7 @@ std::optional<CallError> JudgedCaller::RecheckRequest() {
   return requests_ == 0 || is_next ? CheckDebt() : std::nullopt;
 }
 
-std::optional<CallError> JudgedCaller::RecheckStream() {
+std::optional<CallError> CallAuthorizer::RecheckStream() {
   MutexLock lock(&mutex_);
   if (!rules_.rights().checked_again || !IsOutdated()) return std::nullopt;
   if (gate_.tables.Get() != nullptr) return Check();
@@ -125,14 +125,14 @@ std::optional<CallError> JudgedCaller::RecheckStream() {
   return CheckIdentity();
 }
 
-bool JudgedCaller::IsOutdated() const {
+bool CallAuthorizer::IsOutdated() const {
   if (is_node()) return false;
   return table_ != gate_.tables.Get() ||
          (credential_.kind == Credential::Kind::kBearer && jwts_ != gate_.Jwts()) ||
          (expires_ms_.has_value() && gate_.clock.WallTimeMs() >= *expires_ms_);
 }
 
-std::optional<CallError> JudgedCaller::Check() {
+std::optional<CallError> CallAuthorizer::Check() {
   if (is_node()) return std::nullopt;
   table_ = gate_.tables.Get();
   if (credential_.kind == Credential::Kind::kBearer) jwts_ = gate_.Jwts();
@@ -153,7 +153,7 @@ std::optional<CallError> JudgedCaller::Check() {
   return CheckNeed({right});
 }
 
-std::optional<CallError> JudgedCaller::CheckIdentity() {
+std::optional<CallError> CallAuthorizer::CheckIdentity() {
   const int64_t now_ms = gate_.clock.WallTimeMs();
   const Need need{rules_.rights().right};
   absl::StatusOr<access::Identity> identity =
@@ -194,7 +194,7 @@ std::optional<CallError> JudgedCaller::CheckIdentity() {
   return Deny(error, need, MayWaive(), why);
 }
 
-std::optional<CallError> JudgedCaller::Postpone() {
+std::optional<CallError> CallAuthorizer::Postpone() {
   if (MayWaive()) {
     waived_ = true;
     return std::nullopt;
@@ -202,20 +202,20 @@ std::optional<CallError> JudgedCaller::Postpone() {
   return AskAgain("this node has not read the whole catalog yet, so it does not know the grants");
 }
 
-bool JudgedCaller::Holds(const Need& need) const {
+bool CallAuthorizer::Holds(const Need& need) const {
   return is_node() || waived_ || (table_ != nullptr && Meets(*table_, principal_, need));
 }
 
-CallError JudgedCaller::DenialFor(const Need& need) const {
+CallError CallAuthorizer::DenialFor(const Need& need) const {
   return DenialOf(principal_, table_ != nullptr && table_->HasAnyGrant(principal_), need);
 }
 
-std::optional<CallError> JudgedCaller::CheckNeed(const Need& need) {
+std::optional<CallError> CallAuthorizer::CheckNeed(const Need& need) {
   return Holds(need) ? std::nullopt : Deny(DenialFor(need), need, MayWaive());
 }
 
-std::optional<CallError> JudgedCaller::Deny(const CallError& error, const Need& need,
-                                            bool may_waive, const std::string& reason) {
+std::optional<CallError> CallAuthorizer::Deny(const CallError& error, const Need& need,
+                                              bool may_waive, const std::string& reason) {
   if (may_waive && std::exchange(waived_, true)) return std::nullopt;
   // The node that has forwarded the call has logged it.
   if (may_waive && !comes_in_here()) return std::nullopt;
@@ -238,7 +238,7 @@ std::optional<CallError> JudgedCaller::Deny(const CallError& error, const Need& 
   return error;
 }
 
-void JudgedCaller::NoteRequest(size_t bytes) {
+void CallAuthorizer::NoteRequest(size_t bytes) {
   MutexLock lock(&mutex_);
   if (requests_++ > 0) CountPlaintext();
   const uint64_t cost = access::CostOfCall(bytes);
@@ -246,7 +246,7 @@ void JudgedCaller::NoteRequest(size_t bytes) {
   Charge(cost);
 }
 
-std::optional<CallError> JudgedCaller::Judge(google::protobuf::Message* request) {
+std::optional<CallError> CallAuthorizer::Judge(google::protobuf::Message* request) {
   MutexLock lock(&mutex_);
   denied_.clear();
   if (auto error = CheckSenders(*request)) return error;
@@ -265,14 +265,14 @@ std::optional<CallError> JudgedCaller::Judge(google::protobuf::Message* request)
 }
 
 // Only appends are not audited, and only they carry records. A stream shows its first request.
-void JudgedCaller::NoteRequestInLine(const google::protobuf::Message& request) {
+void CallAuthorizer::NoteRequestInLine(const google::protobuf::Message& request) {
   if (!line_.has_value() || !line_->lists.empty() || !rules_.rights().audited) return;
   line_->lists[rules_.rights().changes_access ? "changes" : "request"] = DescribeMessage(request);
   const auto* trial = request.GetDescriptor()->FindFieldByName("validate_only");
   line_->validate_only = trial != nullptr && request.GetReflection()->GetBool(request, trial);
 }
 
-std::optional<CallError> JudgedCaller::CheckSenders(const google::protobuf::Message& request) {
+std::optional<CallError> CallAuthorizer::CheckSenders(const google::protobuf::Message& request) {
   const std::optional<tls::NodeRight>& right = call_.origin().node;
   if (!right.has_value() || right->every_node) return std::nullopt;
   for (const int32_t sender : rules_.SendersOf(request)) {
@@ -286,7 +286,7 @@ std::optional<CallError> JudgedCaller::CheckSenders(const google::protobuf::Mess
   return std::nullopt;
 }
 
-std::optional<CallError> JudgedCaller::JudgeWhole(const google::protobuf::Message& request) {
+std::optional<CallError> CallAuthorizer::JudgeWhole(const google::protobuf::Message& request) {
   for (Need& need : rules_.NeedsOf(request)) {
     if (auto error = CheckNeed(need)) return error;
     NoteNeed(need);
@@ -296,7 +296,7 @@ std::optional<CallError> JudgedCaller::JudgeWhole(const google::protobuf::Messag
   return std::nullopt;
 }
 
-void JudgedCaller::JudgeEntries(google::protobuf::Message* request) {
+void CallAuthorizer::JudgeEntries(google::protobuf::Message* request) {
   bool runs = false;
   denied_ = rules_.ClearDenied(request, [&](const Need& need) ABSL_NO_THREAD_SAFETY_ANALYSIS {
     if (!Holds(need) && (!MayWaive() || CheckNeed(need).has_value())) return false;
@@ -312,24 +312,24 @@ void JudgedCaller::JudgeEntries(google::protobuf::Message* request) {
 }
 
 // The table is that of the last check, which an open stream repeats whenever the grants change.
-std::optional<CallError> JudgedCaller::JudgeTopic(const std::string& topic) {
+std::optional<CallError> CallAuthorizer::JudgeTopic(const std::string& topic) {
   MutexLock lock(&mutex_);
   return CheckNeed({rules_.rights().right, topic});
 }
 
-void JudgedCaller::AddDenials(google::protobuf::Message* response) const {
+void CallAuthorizer::AddDenials(google::protobuf::Message* response) const {
   MutexLock lock(&mutex_);
   for (const DeniedEntry& denied : denied_) {
     rules_.WriteDenial(denied, DenialFor(denied.need), response);
   }
 }
 
-bool JudgedCaller::Sees(absl::string_view topic) const {
+bool CallAuthorizer::Sees(absl::string_view topic) const {
   MutexLock lock(&mutex_);
   return is_node() || MayWaive() || (table_ != nullptr && table_->Shows(principal_, topic));
 }
 
-void JudgedCaller::Describe(v1::DescribeCallerResponse* response) const {
+void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {
   response->set_principal(principal_);
   response->set_tls_mode(Name(gate_.config.tls_mode));
   response->set_access_mode(Name(gate_.config.access));
@@ -348,7 +348,7 @@ void JudgedCaller::Describe(v1::DescribeCallerResponse* response) const {
   if (expires_ms_.has_value()) *response->mutable_token_expire_time() = TimestampAt(*expires_ms_);
   const std::shared_ptr<const access::Table> table = gate_.tables.Get();
   if (table == nullptr || is_node()) return;
-  for (const access::Grant& grant : table->GrantsOf(principal_)) {
+  for (const access::AclEntry& grant : table->GrantsOf(principal_)) {
     v1::AccessGrant* message = response->add_grants();
     message->set_principal(grant.principal);
     message->set_role(static_cast<v1::AccessRole>(grant.role));
@@ -360,7 +360,7 @@ void JudgedCaller::Describe(v1::DescribeCallerResponse* response) const {
 }
 
 // All open calls are counted, so that a quota that is set later knows of them.
-std::optional<CallError> JudgedCaller::OpenQuota() {
+std::optional<CallError> CallAuthorizer::OpenQuota() {
   if (is_node() || !comes_in_here() || !rules_.rights().metered) return std::nullopt;
   if (auto error = CheckDebt()) return error;
   is_open_in_ledger_ = gate_.quotas.Open(principal_, calls_max_, gate_.clock.Now());
@@ -373,7 +373,7 @@ std::optional<CallError> JudgedCaller::OpenQuota() {
       .Refused();
 }
 
-std::optional<CallError> JudgedCaller::CheckDebt() const {
+std::optional<CallError> CallAuthorizer::CheckDebt() const {
   // A Tail waits instead (guarded_call.h).
   if (rules_.is_tail()) return std::nullopt;
   const Duration wait = Debt();
@@ -388,21 +388,21 @@ std::optional<CallError> JudgedCaller::CheckDebt() const {
       .Refused();
 }
 
-Duration JudgedCaller::Debt() const {
+Duration CallAuthorizer::Debt() const {
   if (!rate_.has_value()) return Duration::zero();
   return gate_.quotas.Wait(principal_, meter(), *rate_, gate_.clock.Now());
 }
 
-Duration JudgedCaller::QuotaWait() const {
+Duration CallAuthorizer::QuotaWait() const {
   MutexLock lock(&mutex_);
   return Debt();
 }
 
-void JudgedCaller::Charge(uint64_t bytes) {
+void CallAuthorizer::Charge(uint64_t bytes) {
   if (rate_.has_value()) gate_.quotas.Charge(principal_, meter(), bytes, *rate_, gate_.clock.Now());
 }
 
-void JudgedCaller::NoteResponse(size_t bytes) {
+void CallAuthorizer::NoteResponse(size_t bytes) {
   MutexLock lock(&mutex_);
   // The first response shows that a stream was accepted. Its end may be days away.
   if (line_.has_value() && rules_.streams_responses()) WriteLine("STARTED");
@@ -412,7 +412,7 @@ void JudgedCaller::NoteResponse(size_t bytes) {
   Charge(bytes - paid);
 }
 
-void JudgedCaller::NoteNeed(const Need& need) {
+void CallAuthorizer::NoteNeed(const Need& need) {
   if (!comes_in_here() || has_written_) return;
   if (!line_.has_value()) {
     if (!is_key_holders_call() && !(rules_.rights().audited && IsWorthAnAuditLine(need))) return;
@@ -424,11 +424,11 @@ void JudgedCaller::NoteNeed(const Need& need) {
   if (std::count(topics.begin(), topics.end(), topic) == 0) topics.push_back(std::move(topic));
 }
 
-AuditEntry JudgedCaller::EntryOf(Decision decision, std::string outcome) const {
+AuditEntry CallAuthorizer::EntryOf(Decision decision, std::string outcome) const {
   return {principal_, call_.RemoteAddress(), rules_.name(), {}, decision, std::move(outcome)};
 }
 
-void JudgedCaller::WriteLine(std::string outcome) {
+void CallAuthorizer::WriteLine(std::string outcome) {
   if (!line_.has_value()) return;
   line_->outcome = std::move(outcome);
   if (waived_role_ != nullptr) {
@@ -441,7 +441,7 @@ void JudgedCaller::WriteLine(std::string outcome) {
   has_written_ = true;
 }
 
-void JudgedCaller::End(const grpc::Status& status, const grpc::ByteBuffer* response) {
+void CallAuthorizer::End(const grpc::Status& status, const grpc::ByteBuffer* response) {
   MutexLock lock(&mutex_);
   if (std::exchange(is_open_in_ledger_, false)) gate_.quotas.Close(principal_);
   if (!line_.has_value()) return;

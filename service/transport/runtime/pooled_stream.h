@@ -1,4 +1,4 @@
-// KeptStream is the caller's end of a stream that carries one call after the other.
+// PooledStream is the caller's end of a stream that carries one call after the other.
 //
 // Lifecycle: it lives until the stream has ended, and longer if somebody holds it.
 //
@@ -25,7 +25,7 @@
 
 namespace quorum::transport {
 
-class KeptStream : public std::enable_shared_from_this<KeptStream> {
+class PooledStream : public std::enable_shared_from_this<PooledStream> {
  public:
   // If the status is not OK, the stream has ended. `peer` is as grpc::ClientContext::peer().
   using Done = std::function<void(const grpc::Status& status, const grpc::ByteBuffer& answer,
@@ -35,7 +35,7 @@ class KeptStream : public std::enable_shared_from_this<KeptStream> {
   // after its last completion.
   static void Open(const std::shared_ptr<grpc::Channel>& channel, const std::string& path,
                    std::shared_ptr<grpc::ClientContext> context, std::function<void()> on_end,
-                   const std::function<void(const std::shared_ptr<KeptStream>&)>& first_call);
+                   const std::function<void(const std::shared_ptr<PooledStream>&)>& first_call);
 
   // Sends `request`, while no other call is outstanding. `done` runs once. A time-out ends the
   // stream, with DEADLINE_EXCEEDED. Returns false, and does nothing, if the stream has ended.
@@ -45,7 +45,7 @@ class KeptStream : public std::enable_shared_from_this<KeptStream> {
  private:
   using Steady = std::chrono::steady_clock;
 
-  KeptStream(std::shared_ptr<grpc::ClientContext> context, std::function<void()> on_end);
+  PooledStream(std::shared_ptr<grpc::ClientContext> context, std::function<void()> on_end);
   void Watch() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnTimer(Steady::time_point set_for);
   void OnAnswer(bool ok);
@@ -59,7 +59,7 @@ class KeptStream : public std::enable_shared_from_this<KeptStream> {
   Poller& poller_ = Poller::Near();
   // Lies in memory that belongs to `context_`.
   std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;
-  std::shared_ptr<KeptStream> self_;
+  std::shared_ptr<PooledStream> self_;
   grpc::ByteBuffer request_;
   grpc::ByteBuffer answer_;
   grpc::Status status_;
@@ -76,9 +76,9 @@ class KeptStream : public std::enable_shared_from_this<KeptStream> {
   // The time of the next timer. One timer serves many calls, because setting one has a price.
   std::optional<Steady::time_point> timer_ ABSL_GUARDED_BY(mutex_);
 
-  MemberEvent<KeptStream, &KeptStream::Release> begun_{this};
-  MemberEvent<KeptStream, &KeptStream::OnAnswer> answered_{this};
-  MemberEvent<KeptStream, &KeptStream::OnStatus> finished_{this};
+  MemberEvent<PooledStream, &PooledStream::Release> begun_{this};
+  MemberEvent<PooledStream, &PooledStream::OnAnswer> answered_{this};
+  MemberEvent<PooledStream, &PooledStream::OnStatus> finished_{this};
 };
 
 }  // namespace quorum::transport

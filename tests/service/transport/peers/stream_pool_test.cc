@@ -1,6 +1,6 @@
-// KeptStreams against scripted nodes: it keeps its streams, and each failure is that of one call.
+// StreamPool against scripted nodes: it keeps its streams, and each failure is that of one call.
 
-#include "service/transport/runtime/kept_streams.h"
+#include "service/transport/runtime/stream_pool.h"
 
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
@@ -49,9 +49,9 @@ class ScriptedNode : public v1::ObserverService::Service {
   std::atomic<int> unary_calls{0};
 };
 
-class KeptStreamsTest : public testing::Test {
+class StreamPoolTest : public testing::Test {
  protected:
-  KeptStreamsTest() {
+  StreamPoolTest() {
     int port = 0;
     grpc::ServerBuilder builder;
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port);
@@ -81,13 +81,13 @@ class KeptStreamsTest : public testing::Test {
   OutstandingCalls calls_;
 };
 
-TEST_F(KeptStreamsTest, OneStreamCarriesOneCallAfterTheOther) {
+TEST_F(StreamPoolTest, OneStreamCarriesOneCallAfterTheOther) {
   for (int i = 0; i < 20; ++i) EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   EXPECT_EQ(node_.streams, 1);
   EXPECT_EQ(node_.unary_calls, 0);
 }
 
-TEST_F(KeptStreamsTest, TheStatusOfAStreamIsTheOutcomeOfOneCall) {
+TEST_F(StreamPoolTest, TheStatusOfAStreamIsTheOutcomeOfOneCall) {
   EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   EXPECT_EQ(Call("refuse"), grpc::StatusCode::ABORTED);
   EXPECT_EQ(Call("end"), grpc::StatusCode::INTERNAL);
@@ -95,14 +95,14 @@ TEST_F(KeptStreamsTest, TheStatusOfAStreamIsTheOutcomeOfOneCall) {
   EXPECT_EQ(node_.streams, 3);
 }
 
-TEST_F(KeptStreamsTest, AShortTimeOutHoldsAfterALongOne) {
+TEST_F(StreamPoolTest, AShortTimeOutHoldsAfterALongOne) {
   EXPECT_EQ(Call("answer", std::chrono::hours(1)), grpc::StatusCode::OK);
   EXPECT_EQ(Call("ignore", std::chrono::milliseconds(20)), grpc::StatusCode::DEADLINE_EXCEEDED);
   EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   EXPECT_EQ(node_.streams, 2);
 }
 
-TEST_F(KeptStreamsTest, AnOlderNodeGetsUnaryCallsUntilOneFails) {
+TEST_F(StreamPoolTest, AnOlderNodeGetsUnaryCallsUntilOneFails) {
   node_.old = true;
   for (int i = 0; i < 3; ++i) EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   EXPECT_EQ(node_.streams, 1);
@@ -114,7 +114,7 @@ TEST_F(KeptStreamsTest, AnOlderNodeGetsUnaryCallsUntilOneFails) {
   EXPECT_EQ(node_.unary_calls, 4);
 }
 
-TEST_F(KeptStreamsTest, TheEndOfARouteEndsItsIdleStreams) {
+TEST_F(StreamPoolTest, TheEndOfARouteEndsItsIdleStreams) {
   EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   route_.reset();
   // Waits for all streams, without a deadline.
@@ -122,7 +122,7 @@ TEST_F(KeptStreamsTest, TheEndOfARouteEndsItsIdleStreams) {
   EXPECT_EQ(node_.streams, 1);
 }
 
-TEST_F(KeptStreamsTest, NoCallIsMadeAfterTheShutdown) {
+TEST_F(StreamPoolTest, NoCallIsMadeAfterTheShutdown) {
   EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   calls_.CancelAndWait();
   EXPECT_EQ(Call("answer"), grpc::StatusCode::CANCELLED);

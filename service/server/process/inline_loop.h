@@ -1,6 +1,6 @@
-// LentLoop is an event loop with a thread of its own, which lends short rounds to the threads that
-// bring it work (service/base/turns/borrower.h). Only the holder of the *turn* runs a round, so
-// the rounds need no lock of their own.
+// InlineLoop is an event loop with a thread of its own, which lends short rounds to the threads
+// that bring it work (service/base/turns/borrower.h). Only the holder of the *turn* runs a round,
+// so the rounds need no lock of their own.
 //
 // The loop's thread runs every round in which a timer is due, and all rounds for a while after a
 // long one. Thousands of elections therefore hold up the thread that reads from the network for one
@@ -19,18 +19,18 @@
 
 namespace quorum::server {
 
-class LentLoop {
+class InlineLoop {
  public:
   // A round that takes longer is not short.
   static constexpr Duration kShortRoundMax = std::chrono::milliseconds(2);
 
   // `round` does one round, and returns the latest time for the next one. It must never wait for a
   // disk or for another thread. `clock` outlives the loop.
-  LentLoop(const Clock* clock, std::function<MonoTime()> round);
+  InlineLoop(const Clock* clock, std::function<MonoTime()> round);
   // Like Stop.
-  ~LentLoop();
-  LentLoop(const LentLoop&) = delete;
-  LentLoop& operator=(const LentLoop&) = delete;
+  ~InlineLoop();
+  InlineLoop(const InlineLoop&) = delete;
+  InlineLoop& operator=(const InlineLoop&) = delete;
 
   // No round runs before this.
   void Start(const std::string& name);

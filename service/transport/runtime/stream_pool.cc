@@ -1,4 +1,4 @@
-#include "service/transport/runtime/kept_streams.h"
+#include "service/transport/runtime/stream_pool.h"
 
 #include <atomic>
 #include <utility>
@@ -11,13 +11,13 @@
 
 namespace quorum::transport {
 
-class KeptStreams::Pool : public std::enable_shared_from_this<Pool> {
+class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
  public:
   struct Call {
     OutstandingCalls& calls;
     grpc::ByteBuffer request;
     Duration timeout;
-    KeptStream::Done done;
+    PooledStream::Done done;
   };
 
   Pool(std::shared_ptr<grpc::Channel> channel, std::string path)
@@ -26,31 +26,31 @@ class KeptStreams::Pool : public std::enable_shared_from_this<Pool> {
   void Start(const std::shared_ptr<Call>& call) {
     if (lacks_streams_) return StartAlone(call);
     if (channel_->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_READY) EndIdle(false);
-    while (const std::shared_ptr<KeptStream> idle = TakeIdle()) {
+    while (const std::shared_ptr<PooledStream> idle = TakeIdle()) {
       if (StartOn(idle, call)) return;
     }
     const auto context = std::make_shared<grpc::ClientContext>();
     if (!call->calls.Add(context)) return call->done(ShuttingDownStatus(), {}, "");
     NamePrincipal({}, context.get());
-    KeptStream::Open(
+    PooledStream::Open(
         channel_, path_ + "Stream", context,
         [&calls = call->calls, context] { calls.Remove(context); },
-        [this, &call](const std::shared_ptr<KeptStream>& stream) { StartOn(stream, call); });
+        [this, &call](const std::shared_ptr<PooledStream>& stream) { StartOn(stream, call); });
   }
 
   // If `for_good`, no stream becomes idle any more.
   void EndIdle(bool for_good) {
-    std::vector<std::shared_ptr<KeptStream>> ended;
+    std::vector<std::shared_ptr<PooledStream>> ended;
     {
       MutexLock lock(&mutex_);
       closed_ = closed_ || for_good;
       ended.swap(idle_);
     }
-    for (const std::shared_ptr<KeptStream>& stream : ended) stream->Cancel();
+    for (const std::shared_ptr<PooledStream>& stream : ended) stream->Cancel();
   }
 
  private:
-  bool StartOn(const std::shared_ptr<KeptStream>& stream, const std::shared_ptr<Call>& call) {
+  bool StartOn(const std::shared_ptr<PooledStream>& stream, const std::shared_ptr<Call>& call) {
     return stream->Call(
         call->request, call->timeout,
         [self = shared_from_this(), stream, call](
@@ -79,15 +79,15 @@ class KeptStreams::Pool : public std::enable_shared_from_this<Pool> {
         context);
   }
 
-  std::shared_ptr<KeptStream> TakeIdle() {
+  std::shared_ptr<PooledStream> TakeIdle() {
     MutexLock lock(&mutex_);
     if (idle_.empty()) return nullptr;
-    std::shared_ptr<KeptStream> newest = std::move(idle_.back());
+    std::shared_ptr<PooledStream> newest = std::move(idle_.back());
     idle_.pop_back();
     return newest;
   }
 
-  void PutIdle(const std::shared_ptr<KeptStream>& stream) {
+  void PutIdle(const std::shared_ptr<PooledStream>& stream) {
     {
       MutexLock lock(&mutex_);
       if (!closed_) return idle_.push_back(stream);
@@ -101,16 +101,16 @@ class KeptStreams::Pool : public std::enable_shared_from_this<Pool> {
   Mutex mutex_;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   // Bounded by the calls that were outstanding at one time.
-  std::vector<std::shared_ptr<KeptStream>> idle_ ABSL_GUARDED_BY(mutex_);
+  std::vector<std::shared_ptr<PooledStream>> idle_ ABSL_GUARDED_BY(mutex_);
 };
 
-KeptStreams::KeptStreams(std::shared_ptr<grpc::Channel> channel, std::string path)
+StreamPool::StreamPool(std::shared_ptr<grpc::Channel> channel, std::string path)
     : pool_(std::make_shared<Pool>(std::move(channel), std::move(path))) {}
 
-KeptStreams::~KeptStreams() { pool_->EndIdle(/*for_good=*/true); }
+StreamPool::~StreamPool() { pool_->EndIdle(/*for_good=*/true); }
 
-void KeptStreams::Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout,
-                       KeptStream::Done done) {
+void StreamPool::Call(OutstandingCalls& calls, const grpc::ByteBuffer& request, Duration timeout,
+                      PooledStream::Done done) {
   pool_->Start(std::make_shared<Pool::Call>(Pool::Call{calls, request, timeout, std::move(done)}));
 }
 

@@ -1,4 +1,4 @@
-// LeadTroupe: the members of the oldest topic's groups, their supervisor, and their faults. It
+// LeadWorkload: the members of the oldest topic's groups, their supervisor, and their faults. It
 // checks the invariants that are about all members (docs/internals/lead.md, "Proof"):
 //
 //   L3  When the faults have ended, the groups come to rest within a limit: each partition has a
@@ -28,10 +28,10 @@
 
 namespace quorum::sim {
 
-class LeadTroupe {
+class LeadWorkload {
  public:
   // Starts the members.
-  LeadTroupe(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes, Prng prng);
+  LeadWorkload(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes, Prng prng);
 
   void Heal();
   void OnRecovered(PartitionId partition);

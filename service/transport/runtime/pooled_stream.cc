@@ -1,4 +1,4 @@
-#include "service/transport/runtime/kept_stream.h"
+#include "service/transport/runtime/pooled_stream.h"
 
 #include <grpc/grpc.h>
 
@@ -10,13 +10,15 @@
 
 namespace quorum::transport {
 
-KeptStream::KeptStream(std::shared_ptr<grpc::ClientContext> context, std::function<void()> on_end)
+PooledStream::PooledStream(std::shared_ptr<grpc::ClientContext> context,
+                           std::function<void()> on_end)
     : context_(std::move(context)), on_end_(std::move(on_end)) {}
 
-void KeptStream::Open(const std::shared_ptr<grpc::Channel>& channel, const std::string& path,
-                      std::shared_ptr<grpc::ClientContext> context, std::function<void()> on_end,
-                      const std::function<void(const std::shared_ptr<KeptStream>&)>& first_call) {
-  const std::shared_ptr<KeptStream> self(new KeptStream(std::move(context), std::move(on_end)));
+void PooledStream::Open(
+    const std::shared_ptr<grpc::Channel>& channel, const std::string& path,
+    std::shared_ptr<grpc::ClientContext> context, std::function<void()> on_end,
+    const std::function<void(const std::shared_ptr<PooledStream>&)>& first_call) {
+  const std::shared_ptr<PooledStream> self(new PooledStream(std::move(context), std::move(on_end)));
   self->self_ = self;
   self->stream_ =
       grpc::GenericStub(channel).PrepareCall(self->context_.get(), path, self->poller_.queue());
@@ -27,7 +29,7 @@ void KeptStream::Open(const std::shared_ptr<grpc::Channel>& channel, const std::
   self->stream_->Finish(&self->status_, self->finished_.tag());
 }
 
-bool KeptStream::Call(const grpc::ByteBuffer& request, Duration timeout, Done done) {
+bool PooledStream::Call(const grpc::ByteBuffer& request, Duration timeout, Done done) {
   {
     MutexLock lock(&mutex_);
     if (ended_ || timed_out_) return false;
@@ -50,15 +52,15 @@ bool KeptStream::Call(const grpc::ByteBuffer& request, Duration timeout, Done do
   return true;
 }
 
-void KeptStream::Watch() {
+void PooledStream::Watch() {
   if (timer_.has_value() && *timer_ <= deadline_) return;
   timer_ = deadline_;
   poller_.RunAfter(deadline_ - Steady::now(), [weak = weak_from_this(), set_for = deadline_] {
-    if (const std::shared_ptr<KeptStream> self = weak.lock()) self->OnTimer(set_for);
+    if (const std::shared_ptr<PooledStream> self = weak.lock()) self->OnTimer(set_for);
   });
 }
 
-void KeptStream::OnTimer(Steady::time_point set_for) {
+void PooledStream::OnTimer(Steady::time_point set_for) {
   {
     MutexLock lock(&mutex_);
     if (timer_ != set_for) return;
@@ -71,7 +73,7 @@ void KeptStream::OnTimer(Steady::time_point set_for) {
 }
 
 // Without an answer, the call waits for the status.
-void KeptStream::OnAnswer(bool ok) {
+void PooledStream::OnAnswer(bool ok) {
   grpc::ByteBuffer answer;
   answer.Swap(&answer_);
   if (ok && answer.Valid()) {
@@ -85,7 +87,7 @@ void KeptStream::OnAnswer(bool ok) {
   Release(ok);
 }
 
-void KeptStream::OnStatus(bool ok) {
+void PooledStream::OnStatus(bool ok) {
   {
     MutexLock lock(&mutex_);
     ended_ = true;
@@ -93,7 +95,7 @@ void KeptStream::OnStatus(bool ok) {
   Release(ok);
 }
 
-void KeptStream::Release(bool /*ok*/) {
+void PooledStream::Release(bool /*ok*/) {
   Done done;
   {
     MutexLock lock(&mutex_);
@@ -103,13 +105,13 @@ void KeptStream::Release(bool /*ok*/) {
       status_ = grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded");
   }
   if (status_.ok()) status_ = grpc::Status(grpc::StatusCode::INTERNAL, "the stream gave no answer");
-  const std::shared_ptr<KeptStream> self = std::move(self_);
+  const std::shared_ptr<PooledStream> self = std::move(self_);
   if (done) done(status_, grpc::ByteBuffer(), Peer());
   done = nullptr;
   on_end_();
 }
 
-const std::string& KeptStream::Peer() {
+const std::string& PooledStream::Peer() {
   if (peer_.empty()) peer_ = context_->peer();
   return peer_;
 }
