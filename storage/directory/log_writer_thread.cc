@@ -127,7 +127,7 @@ void LogWriterThread::Commit(const std::vector<Queued>& group, AtomicWrite* writ
   watchdog_->End();
   const MonoTime ended = options_.clock->Now();
   // The floor may follow only now, after the sync. (The planted bug FloorRisesBeforeSync raises it
-  // earlier; it is in the simulated disk, storage/memory.)
+  // earlier; it is in the simulated disk, tests/sim/disk.)
   if (!FloorIsBehind()) behind_since_ = ended;
   ++synced_number_;
   // This comes before the completions, because the messages that they release name the newest

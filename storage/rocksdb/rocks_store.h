@@ -7,7 +7,7 @@
 // to that write. From here on everything that was recovered is durable, including what an earlier
 // process had written but never synced (docs/internals/lessons.md, "Traps for implementers", trap
 // 9). (The planted bug RecoveredTailCountsAsSynced leaves that sync out; it is in the simulated
-// disk, storage/memory.)
+// disk, tests/sim/disk.)
 //
 // The disk reserve is released before the database is opened for writing, so that a store can open
 // on a full disk.

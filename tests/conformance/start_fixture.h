@@ -30,9 +30,9 @@
 #include "service/raft/replica.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/shard_config.h"
-#include "storage/memory/simulated_images.h"
 #include "tests/service/shard/shard_cluster.h"
 #include "tests/service/shard/shard_fixtures.h"
+#include "tests/sim/disk/simulated_images.h"
 
 namespace quorum::shard {
 

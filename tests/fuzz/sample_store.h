@@ -6,7 +6,7 @@
 
 #include "service/base/recovery_plan.h"
 #include "storage/api/recovery.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 
 namespace quorum::fuzz {
 

@@ -39,7 +39,7 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/recovery_plan.h"
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 #include "tests/sim/producers.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/topics.h"

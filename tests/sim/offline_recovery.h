@@ -7,7 +7,7 @@
 
 #include "service/base/prng.h"
 #include "service/base/recovery_plan.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/sim/sim_node.h"
 
 namespace quorum::sim {

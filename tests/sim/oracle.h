@@ -50,7 +50,7 @@
 #include "service/raft/trace.h"
 #include "service/shard/api/peer_messages.h"
 #include "storage/api/write_set.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/failure.h"
 #include "tests/sim/oracle_state.h"

@@ -39,7 +39,7 @@
 #include "service/base/ids.h"
 #include "service/controller/catalog/catalog.h"
 #include "storage/api/write_set.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/sim/failure.h"
 #include "tests/sim/oracle.h"
 #include "tests/sim/statistics.h"

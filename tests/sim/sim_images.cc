@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "storage/memory/simulated_images.h"
+#include "tests/sim/disk/simulated_images.h"
 
 namespace quorum::sim {
 

@@ -16,7 +16,7 @@
 
 #include "storage/api/image_store.h"
 #include "storage/api/recovery.h"
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 #include "tests/sim/world.h"
 
 namespace quorum::sim {

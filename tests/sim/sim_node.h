@@ -35,7 +35,7 @@
 #include "service/shard/api/shard_config.h"
 #include "service/shard/shard.h"
 #include "storage/api/log_writer.h"
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 #include "tests/sim/sim_clock.h"
 #include "tests/sim/sim_images.h"
 #include "tests/sim/sim_network.h"

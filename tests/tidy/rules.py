@@ -37,10 +37,6 @@ LAYERS = {
         "service/base/", "storage/api/", "storage/layout/", "storage/directory/",
         "storage/images/", "storage/rocksdb/", "quorum/storage/",
     ],
-    "storage/memory/": [
-        "service/base/", "storage/api/", "storage/layout/", "storage/images/", "storage/memory/",
-        "quorum/storage/",
-    ],
     "service/shard/": ["service/base/", "service/raft/", "storage/api/", "service/shard/"],
     "service/controller/": [
         "service/base/", "service/raft/", "service/shard/api/", "service/controller/", "quorum/",
@@ -84,7 +80,7 @@ LIBRARIES = {
     ],
     re.compile(r"^google/(protobuf|rpc)/|\.pb\.h$"): [
         "service/base/grpc_version/",
-        "storage/layout/", "storage/rocksdb/", "storage/memory/", "service/controller/",
+        "storage/layout/", "storage/rocksdb/", "service/controller/",
         "service/rpc/", "service/frontend/", "service/transport/", "service/server/", "client/",
     ],
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],

@@ -20,8 +20,8 @@
 #include "service/base/log/producer.h"
 #include "service/base/log/record_codec.h"
 #include "service/base/prng.h"
-#include "storage/memory/simulated_images.h"
 #include "tests/service/controller/mini_cluster.h"
+#include "tests/sim/disk/simulated_images.h"
 
 namespace quorum::controller {
 

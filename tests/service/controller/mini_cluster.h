@@ -22,7 +22,7 @@
 #include "service/controller/catalog/catalog.h"
 #include "service/controller/node_controller.h"
 #include "service/shard/shard.h"
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 
 namespace quorum::controller {
 

@@ -13,7 +13,7 @@
 #include "service/base/cluster/known_starts.h"
 #include "service/base/system_clock.h"
 #include "service/server/process/loop_thread.h"
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 
 namespace quorum::server {
 namespace {

@@ -32,8 +32,8 @@
 #include "service/shard/state/steps.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"
-#include "storage/memory/memory_disk.h"
 #include "tests/service/shard/shard_fixtures.h"
+#include "tests/sim/disk/memory_disk.h"
 
 namespace quorum::shard {
 

@@ -8,7 +8,7 @@
 
 #include "service/base/check.h"
 #include "service/base/overloaded.h"
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 
 namespace quorum::shard {
 namespace {

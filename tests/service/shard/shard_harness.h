@@ -35,8 +35,8 @@
 #include "service/shard/api/shard_config.h"
 #include "service/shard/shard.h"
 #include "storage/api/log_reader.h"
-#include "storage/memory/memory_disk.h"
 #include "tests/service/shard/shard_fixtures.h"
+#include "tests/sim/disk/memory_disk.h"
 
 namespace quorum::shard {
 

@@ -21,7 +21,7 @@
 #include "service/controller/node_controller.h"
 #include "service/raft/config.h"
 #include "service/shard/shard.h"
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/experiments/tcp_network.h"
 #include "tests/sim/sim_clock.h"

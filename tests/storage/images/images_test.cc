@@ -23,8 +23,8 @@
 #include "storage/images/fold.h"
 #include "storage/images/stored_image.h"
 #include "storage/layout/read_batches.h"
-#include "storage/memory/memory_disk.h"
-#include "storage/memory/simulated_images.h"
+#include "tests/sim/disk/memory_disk.h"
+#include "tests/sim/disk/simulated_images.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {

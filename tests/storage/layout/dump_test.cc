@@ -9,7 +9,7 @@
 #include "storage/layout/field_line.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/write_encoder.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {

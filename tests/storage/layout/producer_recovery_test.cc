@@ -16,7 +16,7 @@
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/recover.h"
 #include "storage/layout/write_encoder.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {

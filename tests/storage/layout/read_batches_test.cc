@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "storage/layout/key_codec.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {

@@ -12,7 +12,7 @@
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"
 #include "storage/layout/write_encoder.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {

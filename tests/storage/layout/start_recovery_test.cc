@@ -17,7 +17,7 @@
 #include "storage/layout/recover.h"
 #include "storage/layout/value_codec.h"
 #include "storage/layout/write_encoder.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/storage/start_fixtures.h"
 #include "tests/storage/store_fixtures.h"
 

@@ -10,7 +10,7 @@
 #include "storage/layout/recoveries_codec.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/storage/start_fixtures.h"
 #include "tests/storage/store_fixtures.h"
 

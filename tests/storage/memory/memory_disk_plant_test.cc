@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "service/base/plant.h"
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 #include "tests/storage/start_fixtures.h"
 #include "tests/storage/store_fixtures.h"
 

@@ -1,4 +1,4 @@
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -12,8 +12,8 @@
 #include "service/base/cluster/known_starts.h"
 #include "service/base/mutex.h"
 #include "storage/layout/dump.h"
-#include "storage/memory/memory_image.h"
 #include "storage/rocksdb/rocks_engine.h"
+#include "tests/sim/disk/memory_image.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {

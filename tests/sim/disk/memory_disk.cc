@@ -1,4 +1,4 @@
-#include "storage/memory/memory_disk.h"
+#include "tests/sim/disk/memory_disk.h"
 
 #include <algorithm>
 #include <iterator>
@@ -14,7 +14,7 @@
 #include "storage/layout/key_codec.h"
 #include "storage/layout/read_batches.h"
 #include "storage/layout/starts_codec.h"
-#include "storage/memory/simulated_images.h"
+#include "tests/sim/disk/simulated_images.h"
 
 namespace quorum::storage {
 namespace {

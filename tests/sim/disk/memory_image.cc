@@ -1,4 +1,4 @@
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 
 #include <algorithm>
 #include <iterator>

@@ -22,7 +22,7 @@
 #include "storage/images/image_files.h"
 #include "storage/images/image_keeper.h"
 #include "storage/images/image_options.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 
 namespace quorum::storage {
 

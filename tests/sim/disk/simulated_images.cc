@@ -1,4 +1,4 @@
-#include "storage/memory/simulated_images.h"
+#include "tests/sim/disk/simulated_images.h"
 
 #include <algorithm>
 #include <cstddef>

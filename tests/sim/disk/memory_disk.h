@@ -46,7 +46,7 @@
 #include "storage/layout/recover.h"
 #include "storage/layout/store_error.h"
 #include "storage/layout/write_encoder.h"
-#include "storage/memory/memory_image.h"
+#include "tests/sim/disk/memory_image.h"
 
 namespace quorum::storage {
 
