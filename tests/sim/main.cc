@@ -20,7 +20,7 @@
 #include "tests/sim/plants.h"
 #include "tests/sim/seed_range.h"
 #include "tests/sim/seed_run.h"
-#include "tests/sim/sim_options.h"
+#include "tests/sim/world/sim_options.h"
 
 namespace quorum::sim {
 namespace {

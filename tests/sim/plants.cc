@@ -9,7 +9,7 @@
 #include "service/base/plant.h"
 #include "tests/sim/child.h"
 #include "tests/sim/seed_run.h"
-#include "tests/sim/sim_options.h"
+#include "tests/sim/world/sim_options.h"
 
 namespace quorum::sim {
 namespace {

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "tests/sim/seed_run.h"
-#include "tests/sim/statistics.h"
+#include "tests/sim/world/statistics.h"
 
 namespace quorum::sim {
 namespace {

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/statistics.h"
+#include "tests/sim/world/statistics.h"
 
 namespace quorum::sim {
 

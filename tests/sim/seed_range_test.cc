@@ -16,7 +16,7 @@
 #include "service/base/check.h"
 #include "service/base/time.h"
 #include "tests/sim/seed_run.h"
-#include "tests/sim/statistics.h"
+#include "tests/sim/world/statistics.h"
 
 namespace quorum::sim {
 namespace {

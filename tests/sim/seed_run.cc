@@ -16,8 +16,8 @@
 #include <iostream>
 
 #include "absl/strings/str_cat.h"
-#include "tests/sim/sim_cluster.h"
-#include "tests/sim/sim_options.h"
+#include "tests/sim/world/sim_cluster.h"
+#include "tests/sim/world/sim_options.h"
 
 namespace quorum::sim {
 namespace {

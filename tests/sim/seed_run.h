@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-#include "tests/sim/statistics.h"
+#include "tests/sim/world/statistics.h"
 
 namespace quorum::sim {
 

@@ -11,11 +11,11 @@
 #include "service/base/ids.h"
 #include "service/base/log/record_batch.h"
 #include "service/base/time.h"
-#include "tests/sim/event_queue.h"
-#include "tests/sim/replica_log.h"
-#include "tests/sim/sim_clock.h"
-#include "tests/sim/sim_cluster.h"
-#include "tests/sim/sim_options.h"
+#include "tests/sim/oracles/replica_log.h"
+#include "tests/sim/world/event_queue.h"
+#include "tests/sim/world/sim_clock.h"
+#include "tests/sim/world/sim_cluster.h"
+#include "tests/sim/world/sim_options.h"
 
 namespace quorum::sim {
 namespace {

@@ -15,18 +15,37 @@ _MACROS = 'load("//third_party:defs.bzl"'
 _TEST_MAIN = "//tests/main:main"
 
 
+def packages(paths):
+    """Maps each path to its package: the nearest folder above it with a BUILD.bazel."""
+    folders = {os.path.dirname(path) for path in paths if os.path.basename(path) == "BUILD.bazel"}
+    found = {}
+    for path in paths:
+        folder = os.path.dirname(path)
+        while folder and folder not in folders:
+            folder = os.path.dirname(folder)
+        found[path] = folder
+    return found
+
+
+def _matches(name, pattern):
+    """As in Bazel, `*` stays inside one folder, and a leading `**/` stands for any folders."""
+    if pattern.startswith("**/"):
+        return fnmatch.fnmatch(os.path.basename(name), pattern[len("**/"):])
+    return name.count("/") == pattern.count("/") and fnmatch.fnmatch(name, pattern)
+
+
 class _Names(dict):
     """What a BUILD file may call: each call with a name is a target."""
 
     def __init__(self, package, paths):
         super().__init__(glob=self._glob)
         self.package = package
-        self.files = [os.path.basename(path) for path in paths if os.path.dirname(path) == package]
+        self.files = [os.path.relpath(path, package or ".") for path in paths]
         self.targets = []
 
     def _glob(self, include, exclude=()):
         def matches(name, patterns):
-            return any(fnmatch.fnmatch(name, pattern) for pattern in patterns)
+            return any(_matches(name, pattern) for pattern in patterns)
 
         included = [name for name in self.files if matches(name, include)]
         return [name for name in included if not matches(name, exclude)]
@@ -44,9 +63,11 @@ class _Names(dict):
 
 
 def _targets(paths, read):
+    owners = packages(paths)
     for path in paths:
         if os.path.basename(path) == "BUILD.bazel" and _MACROS in read(path):
-            names = _Names(os.path.dirname(path), paths)
+            package = owners[path]
+            names = _Names(package, [other for other in paths if owners[other] == package])
             # Starlark is Python as far as these files go.
             exec(compile(read(path), path, "exec"), names)  # pylint: disable=exec-used
             yield from names.targets

@@ -1,6 +1,6 @@
-"""Finds file-local names that two sources of one folder both declare.
+"""Finds file-local names that two sources of one package both declare.
 
-The build joins the sources of a folder into a few units (third_party/units.bzl), in which they
+The build joins the sources of a package into a few units (third_party/units.bzl), in which they
 share their anonymous namespaces. A second variable or class of one name would not compile, and a
 second function would silently become an overload.
 """
@@ -9,6 +9,7 @@ import os
 import re
 from collections.abc import Callable, Iterable, Iterator
 
+import build_files
 import cpp_text
 
 # clang-format begins each declaration of a namespace in the first column.
@@ -42,13 +43,13 @@ def local_names(text: str) -> Iterator[tuple[int, str]]:
 
 
 def repeated(paths: Iterable[str], read: Callable[[str], str]) -> Iterator[tuple[str, int, str]]:
-    """Yields (path, line, message) for each name that an earlier source of the folder has too."""
+    """Yields (path, line, message) for each name that an earlier source of the package has too."""
     owners: dict[tuple[str, str], str] = {}
-    for path in paths:
+    for path, package in build_files.packages(list(paths)).items():
         # Each test gets a namespace of its own in its unit, and each program is compiled alone.
         if not path.endswith(".cc") or path.endswith("_test.cc") or "\nint main(" in read(path):
             continue
         for line, name in local_names(read(path)):
-            owner = owners.setdefault((os.path.dirname(path), name), path)
+            owner = owners.setdefault((package, name), path)
             if owner != path:
                 yield path, line, f"{os.path.basename(owner)} has a local {name} too"

@@ -14,11 +14,11 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
-#include "tests/sim/event_queue.h"
 #include "tests/sim/experiments/command.h"
 #include "tests/sim/experiments/scale.h"
 #include "tests/sim/experiments/tcp_network.h"
 #include "tests/sim/experiments/timeouts.h"
+#include "tests/sim/world/event_queue.h"
 
 namespace quorum::sim {
 namespace {

@@ -15,9 +15,9 @@
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/raft/config.h"
-#include "tests/sim/event_queue.h"
 #include "tests/sim/experiments/lab_node.h"
 #include "tests/sim/experiments/tcp_network.h"
+#include "tests/sim/world/event_queue.h"
 
 namespace quorum::sim {
 

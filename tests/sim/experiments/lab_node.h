@@ -22,9 +22,9 @@
 #include "service/raft/config.h"
 #include "service/shard/shard.h"
 #include "tests/sim/disk/memory_disk.h"
-#include "tests/sim/event_queue.h"
 #include "tests/sim/experiments/tcp_network.h"
-#include "tests/sim/sim_clock.h"
+#include "tests/sim/world/event_queue.h"
+#include "tests/sim/world/sim_clock.h"
 
 namespace quorum::sim {
 

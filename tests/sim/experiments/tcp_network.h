@@ -19,7 +19,7 @@
 #include "service/base/prng.h"
 #include "service/base/time.h"
 #include "service/raft/event.h"
-#include "tests/sim/event_queue.h"
+#include "tests/sim/world/event_queue.h"
 
 namespace quorum::sim {
 
