@@ -10,8 +10,8 @@ usage() {
   cat <<'TEXT'
 usage: ./dev sanitize [asan | tsan]
 
-  asan   the tests of the parsers and of the transport, under AddressSanitizer and UBSan
-  tsan   the tests of the transport, under ThreadSanitizer
+  asan   the tests of the parsers, the frontend and the transport, under AddressSanitizer and UBSan
+  tsan   the tests of the frontend and the transport, under ThreadSanitizer
 
 Without a word, runs both. Each needs a build of its own.
 TEXT
@@ -34,7 +34,8 @@ sanitized() {
 use_bazel
 use python
 symbolizer="$(toolchain lint)/bin/llvm-symbolizer" || exit
+threaded=(//tests/service/frontend/... //tests/service/transport/...)
 [[ "$*" == tsan ]] ||
-  run_stage "AddressSanitizer, UBSan" sanitized asan //tests/fuzz/... //tests/service/transport/...
-[[ "$*" == asan ]] || run_stage ThreadSanitizer sanitized tsan //tests/service/transport/...
+  run_stage "AddressSanitizer, UBSan" sanitized asan //tests/fuzz/... "${threaded[@]}"
+[[ "$*" == asan ]] || run_stage ThreadSanitizer sanitized tsan "${threaded[@]}"
 summary

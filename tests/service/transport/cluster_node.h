@@ -21,7 +21,7 @@
 #include "service/transport/peers/grpc_peer_transport.h"
 #include "service/transport/peers/observer_service.h"
 #include "service/transport/peers/voter_service.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 #include "tests/sim/disk/memory_disk.h"
 
 namespace quorum::transport {

@@ -31,7 +31,7 @@
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/observer_service.h"
 #include "service/transport/peers/voter_service.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 #include "tests/service/transport/common/fakes.h"
 
 namespace {

@@ -14,7 +14,7 @@
 
 #include "quorum/v1/admin.grpc.pb.h"
 #include "service/rpc/call_error.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
 namespace {

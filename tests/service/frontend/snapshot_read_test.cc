@@ -20,7 +20,7 @@
 #include "service/frontend/read/image_cursor.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/runtime/run_after.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
 

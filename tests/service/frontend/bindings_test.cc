@@ -20,7 +20,7 @@
 #include "service/base/log/control_record.h"
 #include "service/base/mutex.h"
 #include "service/rpc/call_error.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
 namespace {

@@ -19,7 +19,7 @@
 #include "service/frontend/read/partition_tail.h"
 #include "service/frontend/read/tail_feeds.h"
 #include "service/rpc/call_error.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 #include "tests/service/transport/common/random_messages.h"
 
 namespace quorum::transport {

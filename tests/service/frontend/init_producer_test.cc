@@ -13,7 +13,7 @@
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/log/control_record.h"
 #include "service/rpc/call_error.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 
 #include <grpcpp/create_channel.h>
 

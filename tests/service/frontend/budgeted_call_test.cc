@@ -15,7 +15,7 @@
 #include "service/base/mutex.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/entrance/memory_budget.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
 namespace {

@@ -12,7 +12,7 @@
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/base/overloaded.h"
 #include "service/rpc/call_error.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 #include "tests/service/transport/common/random_messages.h"
 
 namespace quorum::transport {

@@ -15,7 +15,7 @@
 #include "service/base/log/record_codec.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/runtime/run_after.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
 namespace {

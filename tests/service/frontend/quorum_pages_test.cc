@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.grpc.pb.h"
-#include "tests/service/transport/clients/client_node.h"
+#include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {
 namespace {
