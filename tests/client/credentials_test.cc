@@ -17,7 +17,7 @@
 #include "client/retry_policy.h"
 #include "client/token_file.h"
 #include "tests/client/producer_fixture.h"
-#include "tests/client/quorumctl_fixture.h"
+#include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client {
 namespace {

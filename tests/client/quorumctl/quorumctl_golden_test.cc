@@ -1,8 +1,8 @@
 // Runs every command of testdata/ against a scripted cluster, and compares its output and exit code
 // with the file. Scripts of users rely on these texts, so read each change before you commit it.
 //
-//   bazel build //tests/client:quorumctl_golden_test
-//   QUORUMCTL_REWRITE=1 bazel-bin/tests/client/quorumctl_golden_test    # from the workspace's root
+//   ./dev build //tests/client/quorumctl:quorumctl_test
+//   QUORUMCTL_REWRITE=1 bazel-bin/tests/client/quorumctl/quorumctl_test    # from the root
 
 #include <gtest/gtest.h>
 
@@ -19,13 +19,13 @@
 #include "absl/strings/str_split.h"
 #include "client/quorumctl/quorumctl.h"
 #include "client/quorumctl/session.h"
-#include "tests/client/fake_cluster.h"
+#include "tests/client/quorumctl/fake_cluster.h"
 #include "tests/main/goldens.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-constexpr char kFolder[] = "tests/client/testdata";
+constexpr char kFolder[] = "tests/client/quorumctl/testdata";
 constexpr char kPrompt[] = "$ quorumctl ";
 
 // CLI11 keeps the options that exclude each other in a set of pointers. Their order in the help

@@ -17,7 +17,7 @@
 #include "service/base/digest.h"
 #include "service/base/log/record_image.h"
 #include "tests/client/fake_node.h"
-#include "tests/client/quorumctl_fixture.h"
+#include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {
 

@@ -1,4 +1,4 @@
-#include "tests/client/fake_topic.h"
+#include "tests/client/quorumctl/fake_topic.h"
 
 #include <algorithm>
 

@@ -15,7 +15,7 @@
 #include "client/quorumctl/messages.h"
 #include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
-#include "tests/client/quorumctl_fixture.h"
+#include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {
 namespace {

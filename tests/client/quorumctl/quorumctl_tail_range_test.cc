@@ -16,8 +16,8 @@
 #include "client/quorumctl/tail_turns.h"
 #include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
-#include "tests/client/fake_topic.h"
-#include "tests/client/quorumctl_fixture.h"
+#include "tests/client/quorumctl/fake_topic.h"
+#include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "tests/client/fake_node.h"
-#include "tests/client/quorumctl_fixture.h"
+#include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "tests/client/fake_node.h"
-#include "tests/client/quorumctl_fixture.h"
+#include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {
 namespace {

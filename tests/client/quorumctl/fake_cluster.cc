@@ -1,4 +1,4 @@
-#include "tests/client/fake_cluster.h"
+#include "tests/client/quorumctl/fake_cluster.h"
 
 #include <cstdint>
 #include <vector>

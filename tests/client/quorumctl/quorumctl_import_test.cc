@@ -15,7 +15,7 @@
 #include "service/base/text/byte_source.h"
 #include "tests/client/fake_log.h"
 #include "tests/client/fake_node.h"
-#include "tests/client/quorumctl_fixture.h"
+#include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {
 namespace {
