@@ -44,7 +44,7 @@ def _python(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> li
     if bug is not None:
         package = shutil.copytree(package, folder / "python")
         bug.write(folder / bug.file)
-    install = os.path.join(ROOT, ".ci/dev/install_python_client_tools.sh")
+    install = os.path.join(ROOT, "tools/install/python_client_tools.sh")
     python = subprocess.check_output([install], text=True).splitlines()[-1]
     # The compiled modules go there, and not into the checkout.
     cache = f"PYTHONPYCACHEPREFIX={folder / 'pycache'}"

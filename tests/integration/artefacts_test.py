@@ -207,7 +207,7 @@ class ImageTest(unittest.TestCase):
         again = scratch_folder(self) / "image.tar"
         with tarfile.open(artefact("*-image.tar")) as archive:
             environment = os.environ | {"SOURCE_DATE_EPOCH": str(archive.next().mtime)}
-        run(ROOT / ".ci/release/image.py", f"--quorumd={FLAGS.quorumd}", f"--out={again}",
+        run(ROOT / "tools/release/image.py", f"--quorumd={FLAGS.quorumd}", f"--out={again}",
             f"--quorumctl={FLAGS.quorumctl}", env=environment, umask=0o077, limit=600)
         run("cmp", again, artefact("*-image.tar"))
 

@@ -32,21 +32,22 @@ class NewFilesTest(TreeCase):
             seq 400 500 >renamed; seq 600 700 >added; git add .; {GIT} commit -qm rewrite
             git mv renamed staged; git mv added added-and-moved; echo text >untracked
         """)
-        found = self.shell(f"{ROOT}/.ci/dev/new_files.py old")
+        found = self.shell(f"{ROOT}/tools/dev/new_files.py old")
         self.assertEqual(found.split(), ["added-and-moved", "untracked"])
-        self.shell(f"{ROOT}/.ci/dev/new_files.py 13b958d", code=3)
+        self.shell(f"{ROOT}/tools/dev/new_files.py 13b958d", code=3)
 
 
 class CheckersTest(TreeCase):
     def setUp(self):
         super().setUp()
-        shutil.copytree(ROOT / ".ci", self.tree / ".ci")
+        shutil.copytree(ROOT / "tools", self.tree / "tools")
         shutil.copytree(ROOT / "third_party/toolchain", self.tree / "third_party/toolchain")
         for name in ("ruff.toml", ".clang-tidy"):
             shutil.copy(ROOT / name, self.tree)
 
     def check(self, command, name, good, bad, *findings):
-        script = f"source .ci/dev/common.bash; source .ci/dev/checkers.bash; {command} || exit 1"
+        sources = "source tools/dev/common.bash; source tools/dev/checkers.bash"
+        script = f"{sources}; {command} || exit 1"
         (self.tree / name).write_text(good)
         self.shell(script)
         (self.tree / name).write_text(bad)
@@ -77,7 +78,7 @@ class CheckersTest(TreeCase):
         self.check("check_go new.go", "new.go", "package a\n", bad, "Printf format %d", "U1000")
 
     def fake_compile_commands(self):
-        (self.tree / ".ci/dev/compile-commands.sh").write_text("#!/bin/bash\n")
+        (self.tree / "tools/dev/compile-commands.sh").write_text("#!/bin/bash\n")
         command = {"directory": str(self.tree), "file": "a.cc", "command": "clang++ -c a.cc"}
         (self.tree / "compile_commands.json").write_text(json.dumps([command]))
 

@@ -259,10 +259,10 @@ class FlagsTest(DevCase):
 
 
 class ProgressTest(unittest.TestCase):
-    """The output of a build (.ci/dev/progress.bash)."""
+    """The output of a build (tools/dev/progress.bash)."""
 
     def run_bash(self, script, said=""):
-        source = f"source {ROOT}/.ci/dev/common.bash; use_bazel; {script}"
+        source = f"source {ROOT}/tools/dev/common.bash; use_bazel; {script}"
         done = subprocess.run(["bash", "-c", source], input=said.encode(), check=True,
                               stdout=subprocess.PIPE)
         return done.stdout.decode()
@@ -274,7 +274,8 @@ class ProgressTest(unittest.TestCase):
     def test_progress_is_the_share_of_the_compiling_and_a_unit_counts_threefold(self):
         terminal, output = os.openpty()
         with tempfile.TemporaryDirectory() as root:
-            script = f"source {ROOT}/.ci/dev/progress.bash; touch a.o; show_progress a.o b_unit_0.o"
+            script = (f"source {ROOT}/tools/dev/progress.bash; touch a.o;"
+                      " show_progress a.o b_unit_0.o")
             subprocess.run(["bash", "-c", script], input=b"[100 / 110] Compiling b.cc\n",
                            check=True, stdout=output, cwd=root)
         os.close(output)
@@ -306,11 +307,11 @@ class ProgressTest(unittest.TestCase):
 
 
 class StagesTest(unittest.TestCase):
-    """The counts of ./dev test (.ci/dev/stages.bash)."""
+    """The counts of ./dev test (tools/dev/stages.bash)."""
 
     def run_stages(self, script):
         """Returns the lines of the output, and whether the exit code was 0."""
-        sources = f"source {ROOT}/.ci/dev/common.bash; source {ROOT}/.ci/dev/stages.bash"
+        sources = f"source {ROOT}/tools/dev/common.bash; source {ROOT}/tools/dev/stages.bash"
         done = subprocess.run(["bash", "-uo", "pipefail", "-c", f"{sources}; {script}; summary"],
                               stdout=subprocess.PIPE, text=True, check=False)
         return done.stdout.splitlines(), done.returncode == 0

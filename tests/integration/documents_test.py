@@ -124,7 +124,7 @@ def broken_citations(path, text):
 
 def missing_paths(path, text):
     """Paths and Bazel labels from the root. A name may lack the ending of its file."""
-    top = r"(?:\.ci|client|deploy|docs|proto|service|storage|tests|third_party)"
+    top = r"(?:\.ci|client|deploy|docs|proto|service|storage|tests|third_party|tools)"
     start = rf"(?:(?<=`)|(?<=`//))({top}/[\w./-]*\w)(?=[`:])"
     comment = rf"(?<![\w/.\"<-])({top}/[\w/-]+\.(?:h|cc|py|sh|proto|bzl))\b"
     if path.endswith(".md"):
@@ -189,11 +189,12 @@ class ReferencesTest(unittest.TestCase):
         # This covers the commands that take too long to be run by a test.
         for page in manual():
             for verb, flags in re.findall(r"\./dev ([a-z][a-z-]+)((?: --[^\s`]+)*)", read(page)):
-                self.assertTrue(exists(f".ci/dev/{verb}.sh"), f"{page}: ./dev {verb}")
+                script = f"tools/dev/{verb}.sh"
+                self.assertTrue(exists(script), f"{page}: ./dev {verb}")
                 if verb in ("bench", "down", "lint", "test", "up"):
-                    source = {"bench": "tests/bench/driver/options.py"}.get(verb)
+                    source = "tests/bench/driver/options.py" if verb == "bench" else script
                     for flag in re.findall(r"--[a-z-]+", flags):
-                        self.assertIn(flag, read(source or f".ci/dev/{verb}.sh"), f"{page}: {verb}")
+                        self.assertIn(flag, read(source), f"{page}: {verb}")
 
 
 def quotes(document):

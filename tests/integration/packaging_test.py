@@ -65,7 +65,7 @@ class WrongInputTest(unittest.TestCase):
         self.assertCountEqual(os.listdir(self.folder), ["SHA256SUMS", "quorum-0.1.0.tgz"])
 
     def test_no_image_is_made_of_wrong_programs_or_with_a_wrong_tag(self):
-        image = [ROOT / ".ci/release/image.py", f"--out={self.folder}/image.tar",
+        image = [ROOT / "tools/release/image.py", f"--out={self.folder}/image.tar",
                  f"--quorumctl={QUORUMCTL}"]
         self.assertIn("is not quorumd", run(*image, f"--quorumd={QUORUMCTL}", code=1))
         self.assertIn("is not NAME:TAG", run(*image, f"--quorumd={QUORUMD}", "--tag=Q:1", code=1))

@@ -323,7 +323,7 @@ class ReleasedExamplesTest(unittest.TestCase):
                     raise
 
     def test_examples_of_the_packages(self):
-        python = run(".ci/dev/install_python_client_tools.sh").splitlines()[-1]
+        python = run("tools/install/python_client_tools.sh").splitlines()[-1]
         words = ["tests/releases/run.sh", "packages_test.py", QUORUMD, QUORUMCTL, python]
         subprocess.run(words, cwd=ROOT, check=True)
 

@@ -23,7 +23,7 @@ Sample = tuple[dict[str, str], float]
 
 def program(name: str) -> str:
     """The path of prometheus or promtool."""
-    folder = subprocess.check_output([ROOT / ".ci/dev/install_prometheus.sh"], text=True)
+    folder = subprocess.check_output([ROOT / "tools/install/prometheus.sh"], text=True)
     return f"{folder.strip()}/{name}"
 
 

@@ -16,7 +16,7 @@ _QUORUMD = os.path.abspath(sys.argv[1])
 class PythonClientTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        install = os.path.join(ROOT, ".ci", "dev", "install_python_client_tools.sh")
+        install = os.path.join(ROOT, "tools", "install", "python_client_tools.sh")
         cls.python = subprocess.check_output([install], text=True).strip()
 
     def run_file(self, name: str) -> None:

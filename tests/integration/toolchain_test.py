@@ -23,10 +23,10 @@ from local_cluster import free_port
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = "linux-64/greet-1.0-0.tar.bz2"
-sys.path.insert(0, str(ROOT / ".ci/toolchain"))
+sys.path.insert(0, str(ROOT / "tools/install"))
 
 import locks  # noqa: E402
-import main as installer  # noqa: E402
+import toolchain as installer  # noqa: E402
 
 
 def package():
@@ -52,7 +52,7 @@ class InstallTest(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.clone = self.folder / "clone"
-        shutil.copytree(ROOT / ".ci", self.clone / ".ci", symlinks=True)
+        shutil.copytree(ROOT / "tools", self.clone / "tools", symlinks=True)
         shutil.copytree(locks.FOLDER, self.clone / "third_party/toolchain")
         shutil.copy(ROOT / "dev", self.clone)
         self.served = self.folder / "channel/conda-forge" / PACKAGE
@@ -84,7 +84,7 @@ class InstallTest(unittest.TestCase):
         prefix = self.assert_installs()
         self.served.unlink()
         found = subprocess.check_output(
-            ["bash", "-c", f"source {self.clone}/.ci/dev/common.bash; toolchain grpcurl"],
+            ["bash", "-c", f"source {self.clone}/tools/dev/common.bash; toolchain grpcurl"],
             env=self.environment, text=True)
         self.assertEqual(found, f"{prefix}\n")
 

@@ -35,7 +35,7 @@ class Bench:
     def build(self) -> None:
         self.members.build()
         lead.build_go("tests/bench/client_load.go", self.program)
-        done = subprocess.run([".ci/dev/install_python_client_tools.sh"], stdout=subprocess.PIPE,
+        done = subprocess.run(["tools/install/python_client_tools.sh"], stdout=subprocess.PIPE,
                               text=True, check=False)
         if done.returncode:
             raise Failure("the packages of the Python client could not be installed (above)")

@@ -252,7 +252,7 @@ class Echo(Cluster):
 
 
 class Peer(Cluster):
-    """Another system. `tools` is the folder that .ci/dev/install_peer.sh has made."""
+    """Another system. `tools` is the folder that tools/install/peer.sh has made."""
 
     # The nodes talk to each other at these ports.
     peer_ports = 20

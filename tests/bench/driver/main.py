@@ -62,7 +62,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     """Builds the programs that are not given."""
     if not options.bin:
         options.bin = Path("bazel-bin")
-        _output(".ci/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
+        _output("tools/dev/build.sh", "//tests/bench:quorum_bench", "//service/server:quorumd",
                 "//tests/integration:libstuck_sync.so", "//client/quorumctl")
     # These runs have clients of their own.
     unused = set(options.runs) <= {"lead", "clients"}
@@ -75,7 +75,7 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     if options.against:
         folder = options.against
         if not os.path.isdir(folder):
-            folder = _output(".ci/dev/programs_of.sh", options.against)
+            folder = _output("tools/dev/programs_of.sh", options.against)
         sides.append(Programs("against", _program("service/server/quorumd", Path(folder)),
                               (options.against_generator or generator).resolve()))
     return sides
@@ -87,7 +87,7 @@ def _install_peers(options: argparse.Namespace) -> tuple[dict[str, Path], list[s
     for name in PEERS:
         if name in options.systems and any(name in PEERS_OF.get(run, ()) for run in options.runs):
             try:
-                peers[name] = Path(_output(".ci/dev/install_peer.sh", name))
+                peers[name] = Path(_output("tools/install/peer.sh", name))
             except Failure:
                 print(f"dev: {name} could not be installed, and is left out", file=sys.stderr)
                 missing.append(name)

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Names the libraries of Kafka's server and client. install_peer.sh copies them into a folder. -->
+<!-- The libraries of Kafka's server and client. tools/install/peer.sh copies them into a folder. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>quorum</groupId>

@@ -1,0 +1,32 @@
+#!/bin/bash
+# ./dev bazel ARGUMENTS: runs the Bazel of the locked toolchain, with its compiler and libraries.
+set -euo pipefail
+caller="${PWD}"
+# shellcheck source=tools/dev/common.bash
+source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/common.bash"
+
+bazel="$(toolchain bazel)"
+cxx="$(toolchain cxx)"
+python="$(toolchain python)"
+
+# The paths depend on the home folder, so they cannot stand in .bazelrc. A file serves every verb of
+# Bazel, and arguments would not.
+paths="${python}/bazelrc-${cxx##*/}"
+if [[ ! -e "${paths}" ]]; then
+  cat >"${paths}.$$" <<TEXT
+common "--repo_env=PATH=${cxx}/bin:/usr/bin:/bin"
+common "--repo_env=CC=${cxx}/bin/clang"
+build "--test_env=PATH=${python}/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin"
+build --test_env=PYTHONNOUSERSITE=1
+TEXT
+  # .bazelrc names the usual place.
+  [[ "${QUORUM_TOOLS}" == "${HOME}/.cache/"* ]] ||
+    echo "build \"--disk_cache=${QUORUM_TOOLS%/*}/quorum-bazel\"" >>"${paths}.$$"
+  mv "${paths}.$$" "${paths}"
+fi
+
+[[ "${caller}/" != "${QUORUM_ROOT}/"* ]] || cd "${caller}"
+# The package's own script splits arguments at spaces. Bazel's helper programs find their libraries
+# only below the output root that it names.
+JAVA_HOME="${bazel}/lib/jvm" exec "${bazel}/bin/bazel-real" --nosystem_rc "--bazelrc=${paths}" \
+  "--output_user_root=${bazel}/share/bazel" "$@"

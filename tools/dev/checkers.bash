@@ -1,0 +1,155 @@
+# The usual checkers of each language. lint.sh sources this file after common.bash, and gives each
+# function the new files of its language. A function prints its findings, and fails if it has any.
+# shellcheck shell=bash
+
+# The checkers came after this commit, so they leave its files alone.
+# shellcheck disable=SC2034
+LAST_UNCHECKED_COMMIT=13b958d
+
+check_ruff() {
+  local tools
+  tools="$(tools/install/python_tools.sh)" || return 1
+  "${tools}/bin/ruff" check --no-cache --config=ruff.toml --output-format=concise -- "$@"
+}
+
+# Checks each file alone, because scripts in different folders may have the same name. Old modules
+# and generated stubs have no types, so new code may use them without.
+check_mypy() {
+  local tools file code=0
+  tools="$(tools/install/python_tools.sh)" || return 1
+  for file in "$@"; do
+    PYTHONPATH="${tools}" python3 -B -m mypy --cache-dir="${tools}/cache" --strict \
+      --allow-untyped-calls --follow-imports=silent --ignore-missing-imports "${file}" || code=1
+  done
+  return "${code}"
+}
+
+# The package is checked as a whole, with the types of its libraries.
+check_python_client() {
+  local tools python
+  tools="$(tools/install/python_tools.sh)" || return 1
+  python="$(tools/install/python_client_tools.sh)" || return 1
+  PYTHONPATH="${tools}" python3 -B -m mypy --cache-dir="${tools}/cache-client" \
+    --config-file=client/python/pyproject.toml --python-executable="${python}" \
+    client/python/quorum_client client/python/generate.py
+}
+
+check_eslint() {
+  local modules
+  modules="$(tools/install/npm_tools.sh)/node_modules" || return 1
+  NODE_PATH="${modules}" "${modules}/.bin/eslint" --config=tools/dev/eslint.config.cjs \
+    --max-warnings=0 -- "$@"
+}
+
+# check_typescript FOLDER: checks the JSDoc types of the files that its tsconfig.json names.
+check_typescript() {
+  local modules
+  modules="$(tools/install/npm_tools.sh)/node_modules" || return 1
+  "${modules}/.bin/tsc" --project "$1"
+}
+
+# go_findings FILE COMMAND...: runs a checker on the package of a file, and keeps the findings about
+# that file. A file outside of a module is a program of its own, which uses client/go.
+go_findings() {
+  local file="$1" folder target=. output
+  shift
+  folder="$(dirname "${file}")"
+  if [[ "$(cd "${folder}" && go env GOMOD)" == /dev/null ]]; then
+    folder=client/go target="${QUORUM_ROOT}/${file}"
+  fi
+  output="$(cd "${folder}" && GOFLAGS=-buildvcs=false "$@" "${target}" 2>&1)" && return 0
+  # If the checker could not read the package, it has checked nothing.
+  if ! grep -q '\.go:[0-9]' <<<"${output}" || grep -q '^vet: \|(compile)$' <<<"${output}"; then
+    echo "${output}"
+    return 1
+  fi
+  ! grep -E "(^|/)${file##*/}:[0-9]" <<<"${output}"
+}
+
+check_go() {
+  local staticcheck file code=0
+  use go
+  staticcheck="$(tools/install/staticcheck.sh)" || return 1
+  for file in "$@"; do
+    go_findings "${file}" go vet || code=1
+    go_findings "${file}" "${staticcheck}" || code=1
+  done
+  return "${code}"
+}
+
+# A subject of clang-tidy is a source, a header, or both with a comma between them. Prints the file
+# that tells that this text has passed on this machine.
+clang_tidy_stamp() {
+  local files
+  IFS=, read -ra files <<<"$1"
+  echo "${QUORUM_TOOLS}/clang-tidy-passed/$(
+    { echo "${CLANG_TIDY_VERSION}" && cat .clang-tidy "${files[@]}"; } | sha256sum | cut -c1-32
+  )"
+}
+
+# clang_tidy_run FILE SUBJECT...: checks a file that holds the subjects, and stamps them if it passes.
+clang_tidy_run() {
+  local file="$1" output generated subject
+  shift
+  # The build reports the compiler's warnings, which are wrong for a header that is read alone.
+  local flags=(--quiet -p . --config-file=.clang-tidy --extra-arg=-w --extra-arg=-iquote.
+    "--extra-arg=-resource-dir=${CLANG_RESOURCE_DIR}" "--header-filter=(^|/)($(tr ' ,' '||' <<<"$*"))\$")
+  # A header or a unit gets the command of any source nearby, which may use no schema.
+  while read -r generated; do
+    flags+=("--extra-arg=-isystem${generated}")
+  done < <(grep -o '/[^" ]*/bazel-out/[^" ]*/generated' compile_commands.json | sort -u)
+  if ! output="$(clang-tidy "${flags[@]}" "${file}" 2>&1)"; then
+    printf '%s\n' "${output}"
+    return 1
+  fi
+  for subject in "$@"; do touch "$(clang_tidy_stamp "${subject}")"; done
+}
+
+# Checks subjects of one folder. Their headers take most of the time, so they are joined as in
+# third_party/units.bzl. If that unit fails, each subject is checked alone, for the true lines.
+clang_tidy_subjects() {
+  local subject file scratch unit code=0
+  if (($# > 1)); then
+    scratch="$(mktemp -d)"
+    unit="${scratch}/${1%%.*}.cc"
+    mkdir -p "${unit%/*}"
+    for subject in "$@"; do
+      file="${subject%,*}"
+      case "${file}" in
+        *.h) echo "#include \"${file}\"" ;;
+        *_test.cc) sed "s/^namespace {$/namespace $(basename "${file}" .cc) {/" "${file}" ;;
+        *) cat "${file}" ;;
+      esac
+    done >"${unit}"
+    clang_tidy_run "${unit}" "$@" >/dev/null || code=1
+    rm -rf "${scratch}"
+    ((code != 0)) || return 0
+  fi
+  code=0
+  for subject in "$@"; do clang_tidy_run "${subject%,*}" "${subject}" || code=1; done
+  return "${code}"
+}
+
+# Needs a current compile_commands.json.
+check_clang_tidy() {
+  local file subject group
+  local -A groups=()
+  CLANG_TIDY_VERSION="$(clang-tidy --version)"
+  # The package of clang-tidy lacks the compiler's builtin headers, such as stddef.h.
+  CLANG_RESOURCE_DIR="$("$(toolchain cxx)/bin/clang" -print-resource-dir)" || return 1
+  export QUORUM_TOOLS CLANG_TIDY_VERSION CLANG_RESOURCE_DIR
+  export -f clang_tidy_stamp clang_tidy_run clang_tidy_subjects
+  mkdir -p "${QUORUM_TOOLS}/clang-tidy-passed"
+  for file in "$@"; do
+    # A new header is checked with its new source.
+    [[ "${file}" == *.cc || " $* " != *" ${file%.h}.cc "* ]] || continue
+    subject="${file}"
+    [[ "${file}" == *.h || " $* " != *" ${file%.cc}.h "* ]] || subject+=",${file%.cc}.h"
+    [[ ! -e "$(clang_tidy_stamp "${subject}")" ]] || continue
+    group="$(dirname "${file}")"
+    ! grep -qE '^(int main|extern "C")' "${file}" || group="${file}"
+    groups["${group}"]+=" ${subject}"
+  done
+  for group in "${groups[@]}"; do xargs -n 16 <<<"${group}"; done |
+    xargs -r -P "$(nproc)" -L 1 bash -c 'clang_tidy_subjects "$@"' clang_tidy_subjects
+}

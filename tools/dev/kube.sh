@@ -1,0 +1,161 @@
+#!/bin/bash
+# ./dev kube: tests the chart alone, and then follows deploy/README.md on a real Kubernetes. A part
+# that this machine cannot run prints "skipped: REASON". The last line is "N passed, N failed".
+set -euo pipefail
+caller="${PWD}"
+# shellcheck source=tools/dev/common.bash
+source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+# shellcheck source=tests/kube/cluster/image.bash
+source "${QUORUM_ROOT}/tests/kube/cluster/image.bash"
+
+usage() {
+  cat <<'TEXT'
+usage: ./dev kube [--image=FILE | --build] [--dns-cache=SECONDS] [--old-programs=DIR]
+                  [--story=NAME...] [-- COMMAND...]
+
+Starts a Kubernetes of one machine in namespaces of its own, installs the chart, and walks through
+the life of a cluster while a pod writes and reads. It needs root, cgroup v1 and apt.
+
+  --image=FILE         the image; default: that of ./dev release in dist/, or else as with --build
+  --build              build the programs of this tree, and make an image of them
+  --dns-cache=SECONDS  the cluster's name server keeps its answers for so long (default: 0)
+  --old-programs=DIR   run the manifests of 13b958d with the quorumd and quorumctl of DIR
+  --story=NAME         only this story: routine, disasters, secure, trial, apply, adopt or keys;
+                       may be repeated
+  -- COMMAND...        run this in place of the tests, with kubectl and helm; for example: -- bash
+TEXT
+}
+
+refuse() {
+  echo "dev: $*" >&2
+  usage >&2
+  exit 2
+}
+
+image="" build=false dns_cache=0 old="" stories=() command=()
+while (($#)); do
+  case "$1" in
+    --image=?*) image="$(cd "${caller}" && realpath -m -- "${1#*=}")" ;;
+    --build) build=true ;;
+    --dns-cache=*) dns_cache="${1#*=}" ;;
+    --old-programs=?*) old="$(cd "${caller}" && realpath -m -- "${1#*=}")" ;;
+    --story=routine | --story=disasters | --story=secure | --story=trial | --story=apply | \
+      --story=adopt | --story=keys)
+      stories+=("${1#*=}")
+      ;;
+    --) command=("${@:2}") && break ;;
+    -h | --help) usage && exit 0 ;;
+    *) refuse "kube does not take $1" ;;
+  esac
+  shift
+done
+[[ "${dns_cache}" =~ ^(0|[1-9][0-9]?)$ ]] || refuse "--dns-cache=${dns_cache} is not 0 to 99"
+[[ -z "${image}" || -f "${image}" ]] || refuse "--image=${image} is not a file"
+[[ -z "${image}" ]] || ! "${build}" || refuse "--image and --build exclude each other"
+[[ -z "${old}" || (-x "${old}/quorumd" && -x "${old}/quorumctl") ]] ||
+  refuse "--old-programs=${old} does not have quorumd and quorumctl"
+
+scratch="$(mktemp -d)"
+trap 'rm -rf "${scratch}"' EXIT
+passed=0 failed=0
+
+finish() {
+  printf '\n%d passed, %d failed\n' "${passed}" "${failed}"
+  exit $((failed > 0))
+}
+
+skip() {
+  echo "skipped: $1, because $2"
+  ((${#command[@]} == 0)) || exit 1
+  finish
+}
+
+# Runs a test, and adds the counts of its last line. A failure without a count is one failed case.
+count() {
+  local code=0 failed_before="${failed}"
+  "$@" 2>&1 | tee "${scratch}/output" || code=$?
+  if [[ "$(tail -n 1 "${scratch}/output")" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
+    passed=$((passed + BASH_REMATCH[1]))
+    failed=$((failed + BASH_REMATCH[2]))
+  else
+    code=1
+  fi
+  ((code == 0 || failed > failed_before)) || failed=$((failed + 1))
+}
+
+# Prints why this machine cannot run the cluster, or nothing.
+obstacle() {
+  if [[ "$(uname -m)" != x86_64 ]]; then
+    echo "the image is for x86-64"
+  elif ((EUID != 0)); then
+    echo "a kubelet needs root's rights"
+  elif ! command -v apt-get >/dev/null; then
+    echo "containerd and runc come from apt"
+  elif [[ ! -w /sys/fs/cgroup/memory ]]; then
+    echo "the cluster's confinement needs a writable cgroup v1 in /sys/fs/cgroup"
+  elif ! unshare --net --mount --pid --ipc --uts --cgroup --fork true 2>/dev/null; then
+    echo "root may not make namespaces here"
+  elif [[ "$(stat -f -c %T "${scratch}")" == overlayfs ]]; then
+    echo "containerd cannot keep images on an overlay; set TMPDIR to another file system"
+  fi
+}
+
+choose_image() {
+  local released=(dist/quorum-*-image.tar)
+  if [[ -z "${image}" && -f "${released[-1]}" ]] && ! "${build}"; then
+    image="${QUORUM_ROOT}/${released[-1]}"
+  fi
+  [[ -z "${image}" ]] || return 0
+  image="${scratch}/image.tar"
+  use_bazel
+  bazel build --ui_event_filters=-info //service/server:quorumd //client/quorumctl >&2 ||
+    die "the build failed (above)"
+  tools/release/image.py --quorumd=bazel-bin/service/server/quorumd \
+    --quorumctl=bazel-bin/client/quorumctl/quorumctl "--out=${image}"
+}
+
+# The manual runs quorumctl on the user's machine too. The old manifests run scripts in their pods.
+derive_from_image() {
+  local root="${scratch}/old" program
+  mkdir -m 755 "${root}"
+  unpack_image "${image}" "${root}/image" || die "${image} is not an image of ./dev release"
+  launcher_of "${root}/image" quorumctl | install -D /dev/stdin "${scratch}/bin/quorumctl"
+  PATH="${scratch}/bin:${PATH}"
+  echo "dev: the image has $(quorumctl --version)" >&2
+  add_programs "${root}" sh bash cat cut getent sed sleep sort timeout
+  if [[ -n "${old}" ]]; then
+    add_programs "${root}" "${old}/quorumd" "${old}/quorumctl"
+  else
+    cp -a "${root}"/image/{etc,tmp,var} "${root}/"
+    for program in quorumd quorumctl; do
+      launcher_of /image "${program}" | install -D /dev/stdin "${root}/usr/local/bin/${program}"
+    done
+  fi
+  pack_image localhost/old:1 "${root}" '["quorumd"]' >"${scratch}/old.tar"
+}
+
+use helm python
+if ((${#stories[@]} + ${#command[@]} == 0)); then
+  count env PYTHONPATH=tests/integration python3 -B tests/kube/chart_test.py
+fi
+
+reason="$(obstacle)"
+[[ -z "${reason}" ]] || skip "the walk on Kubernetes" "${reason}"
+runtime="$(tools/install/container_runtime.sh)"
+PATH="${runtime}:${PATH}"
+use kubernetes python
+install_packages iproute2 libseccomp2
+choose_image
+derive_from_image
+# The images get the names that the chart and the old manifests use by default.
+version="$(sed -n 's/^appVersion: "\(.*\)"$/\1/p' deploy/chart/Chart.yaml)"
+# The death signal makes run.sh remove the cluster if only this script is stopped.
+cluster=(setpriv --pdeathsig TERM tests/kube/cluster/run.sh "${dns_cache}"
+  "docker.io/library/quorum:${version}=${image}"
+  "docker.io/library/quorum:latest=${scratch}/old.tar" --)
+if ((${#command[@]})); then
+  "${cluster[@]}" "${command[@]}"
+else
+  count "${cluster[@]}" python3 -B tests/kube/walk.py "${stories[@]}"
+  finish
+fi

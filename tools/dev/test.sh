@@ -1,0 +1,173 @@
+#!/bin/bash
+# ./dev test [--fast | --all]: runs the tests in stages. A stage also runs if an earlier one has
+# failed. At the end there is a table of the stages, and the last line is "N passed, N failed".
+set -uo pipefail
+# shellcheck source=tools/dev/common.bash
+source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+# shellcheck source=tools/dev/stages.bash
+source "${QUORUM_ROOT}/tools/dev/stages.bash"
+
+usage() {
+  cat <<'TEXT'
+usage: ./dev test [--fast | --all [--without-default]]
+
+Runs the unit tests, fixed seeds of the simulator, the data of the releases, and a real cluster that
+loses its leader. That needs only the toolchain: no root, no namespaces and no browser.
+
+  --fast             only the unit tests and a few seeds
+  --all              also lint, more seeds, damaged files, all tests with real processes, the
+                     manual's commands, the packages, the clients in five languages, and Kubernetes.
+                     These need Debian packages, namespaces or root; a stage that lacks them is
+                     skipped, with the reason
+  --without-default  with --all: leave out what ./dev test has run
+TEXT
+}
+
+default=true fast=false rest=false
+case "$*" in
+  "") ;;
+  --fast) fast=true ;;
+  --all) rest=true ;;
+  "--all --without-default") default=false rest=true ;;
+  -h | --help) usage && exit 0 ;;
+  *) usage >&2 && exit 2 ;;
+esac
+
+QUORUMD=bazel-bin/service/server/quorumd
+QUORUMCTL=bazel-bin/client/quorumctl/quorumctl
+# The seeds from here on have members of Lead.
+MEMBER_SEEDS=$((10 ** 18))
+# ./dev lint runs the last two.
+TESTS=(//tests/... -//tests/tidy/... -//tests/layering/...)
+# Unit tests have none of these tags. The tag "default" marks those with real processes that
+# ./dev test runs.
+UNIT_TAGS=-sim,-integration,-disk
+
+build_default() {
+  local labels
+  mapfile -t labels < <(tools/dev/count_cases.py --list --tags="${UNIT_TAGS}" -- "${TESTS[@]}"
+    "${fast}" || tools/dev/count_cases.py --list --tags=default -- "${TESTS[@]}")
+  build_with_progress --keep_going -- //tests/sim:quorum_sim "${labels[@]}"
+}
+
+# simulate FIRST COUNT: each seed is a case. A run of many seeds also fails if an event that must
+# happen did not happen in any of them.
+simulate() {
+  local log="${stage_folder}/seeds"
+  counted bazel-bin/tests/sim/quorum_sim --from="$1" --seeds="$2" --jobs="$(nproc)" >"${log}"
+  if [[ "$(tail -n 1 "${log}")" != *" passed, 0 failed" ]]; then
+    echo "--- ./dev sim --from=$1 --seeds=$2 failed:"
+    tail -n 100 "${log}"
+  elif (($2 > 1)); then
+    echo "./dev sim --from=$1 --seeds=$2: $(tail -n 1 "${log}")"
+    grep '^[0-9]* skipped, ' "${log}" || true
+  fi
+}
+
+default_seeds() {
+  local seed count=60
+  ! "${fast}" || count=20
+  while read -r seed _; do
+    [[ ! "${seed}" =~ ^[0-9]+$ ]] || simulate "${seed}" 1
+  done <tests/sim/pinned_seeds.txt
+  simulate 1 "${count}"
+  simulate "${MEMBER_SEEDS}" $((count / 3))
+}
+
+more_seeds() {
+  simulate 1000 500
+  simulate $((MEMBER_SEEDS + 1000)) 200
+}
+
+# Probes once. Ubuntu 24.04 and plain containers restrict namespaces.
+needs_namespaces() {
+  local user=()
+  ((EUID == 0)) || user=(--user --map-root-user)
+  if ! unshare "${user[@]}" --net --mount --pid --fork true 2>/dev/null; then
+    echo "this user may not make network, mount and process namespaces"
+    exit "${CANNOT_RUN}"
+  fi
+  install_packages iproute2 nftables || exit
+}
+
+# These tests wait for much of their time, so more of them run than there are cores.
+integration() {
+  local jobs=$(($(nproc) + 2))
+  needs_namespaces
+  bazel_tests integration,-default "--jobs=${jobs}" "--local_test_jobs=${jobs}" -- "${TESTS[@]}"
+}
+
+# Packs the programs that were built, and installs and runs the files.
+artefacts() {
+  needs_namespaces
+  counted python3 -B tests/integration/packaging_test.py "${QUORUMD}" "${QUORUMCTL}"
+  counted python3 -B tests/integration/artefacts_test.py "--quorumd=${QUORUMD}" \
+    "--quorumctl=${QUORUMCTL}"
+}
+
+# Runs the commands of README.md and of docs/api.md, and the tests of ./dev and of the checkers.
+command_line() {
+  local grpcurl passed failed
+  grpcurl="$(toolchain grpcurl)/bin/grpcurl" || return
+  tests/integration/command_line_test.sh "${grpcurl}" "${stage_folder}/command_line"
+  read -r passed failed <"${stage_folder}/command_line" || return
+  add_counts "${passed}" $((passed > 0 ? failed : 1))
+  counted python3 -B tests/integration/dev_up_test.py
+  counted python3 -B tests/integration/toolchain_test.py
+}
+
+checkers() {
+  tools/install/npm_tools.sh >/dev/null || return
+  use lint python
+  counted python3 -B tests/integration/checkers_test.py
+}
+
+# Builds the C++ client in another workspace, with Debian's Bazel and gRPC, as a user would.
+user_workspace() {
+  install_packages bazel-bootstrap bazel-platforms bazel-rules-java bazel-rules-proto bazel-skylib \
+    g++ pkg-config "${CLIENT_PACKAGES[@]}" || return
+  counted python3 -B tests/integration/bazel_workspace_test.py "${QUORUMD}"
+}
+
+# Tests the alerts and the dashboard, with promtool and with a real Prometheus.
+monitoring() {
+  tools/install/prometheus.sh >/dev/null || return
+  counted python3 -B tests/integration/alarms_test.py
+  counted python3 -B tests/integration/monitoring_test.py "${QUORUMD}"
+}
+
+# Drives the page of quorumctl console with headless Chromium.
+console() {
+  command -v chromium >/dev/null || install_packages chromium || return
+  counted python3 -B tests/integration/console_test.py "${QUORUMD}" "${QUORUMCTL}"
+}
+
+computing_stages() {
+  run_stage lint counted tools/dev/lint.sh
+  run_stage "700 more seeds" more_seeds
+  run_stage checkers checkers
+}
+
+use_bazel
+use python
+if "${default}"; then
+  run_stage build build_default
+  run_stage "unit, conformance, interaction" bazel_tests "${UNIT_TAGS}" -- "${TESTS[@]}"
+  run_stage simulator default_seeds
+  "${fast}" || run_stage "old data, real cluster" bazel_tests default -- "${TESTS[@]}"
+fi
+if "${rest}"; then
+  run_stage "build of the rest" build_with_progress --keep_going -- //...
+  run_stage "planted bugs, explorer" bazel_tests sim -- "${TESTS[@]}"
+  in_background computing_stages
+  run_stage "alerts, dashboard" monitoring
+  run_stage console console
+  run_stage "tarball, image, .deb" artefacts
+  run_stage "damaged files, power cuts" bazel_tests disk -- "${TESTS[@]}"
+  run_stage integration integration
+  run_stage "README, grpcurl" command_line
+  run_stage "Bazel workspace of a user" user_workspace
+  run_stage "clients in five languages" counted tools/dev/polyglot.sh
+  run_stage Kubernetes counted tools/dev/kube.sh --build --dns-cache=30
+fi
+summary

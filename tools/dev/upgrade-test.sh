@@ -1,0 +1,67 @@
+#!/bin/bash
+# ./dev upgrade-test COMMIT: upgrades a loaded cluster from that commit to this tree.
+set -euo pipefail
+started_in="${PWD}"
+# shellcheck source=tools/dev/common.bash
+source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+# shellcheck source=tools/dev/release.bash
+source "${QUORUM_ROOT}/tools/dev/release.bash"
+
+usage() {
+  cat <<'TEXT'
+usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--secure]
+
+Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, forward again, and
+through quorumctl cluster upgrade. Then checks every acknowledged record on every node. From
+063c612 the upgrade is made with all nodes stopped, and there is no way back.
+
+COMMIT is built once, into ~/.cache/quorum-programs, with its own ./dev release if it has one. Up to
+0.2.0 that needs root and Debian.
+
+  --old=DIR   take quorumd and quorumctl from DIR instead of building COMMIT
+  --new=DIR   take them from DIR instead of building this tree
+  --secure    move the cluster to TLS and grants instead: three steps, back, and all four
+TEXT
+}
+
+refuse() {
+  usage >&2
+  exit 2
+}
+
+commit="" old="" new="" script=upgrade_test.py
+for argument in "$@"; do
+  case "${argument}" in
+    --old=?*) old="$(cd "${started_in}" && realpath -m -- "${argument#*=}")" ;;
+    --new=?*) new="$(cd "${started_in}" && realpath -m -- "${argument#*=}")" ;;
+    --secure) script=securing_test.py ;;
+    -h | --help)
+      usage
+      exit 0
+      ;;
+    -*) refuse ;;
+    *)
+      [[ -z "${commit}" ]] || refuse
+      commit="${argument}"
+      ;;
+  esac
+done
+[[ -n "${commit}${old}" ]] || refuse
+
+use python
+if [[ -z "${old}" ]]; then
+  commit="$(find_commit "${commit}")"
+  build_commit "${commit}"
+  old="${QUORUM_RELEASES}/${commit}"
+fi
+require_programs "${old}"
+if [[ -n "${new}" ]]; then
+  require_programs "${new}"
+  programs=("${new}/quorumd" "${new}/quorumctl")
+else
+  use_bazel
+  build_with_progress --ui_event_filters=-info -- //service/server:quorumd //client/quorumctl ||
+    die "the build failed (above)"
+  programs=(bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl)
+fi
+exec tests/releases/run.sh "${script}" "${old}/quorumd" "${old}/quorumctl" "${programs[@]}"

@@ -1,0 +1,19 @@
+#!/bin/bash
+# Prints the folder with buf, buildifier, eslint and tsc, in the versions of package-lock.json.
+# If they are missing, installs them first.
+set -euo pipefail
+# shellcheck source=tools/dev/common.bash
+source "$(dirname "${BASH_SOURCE[0]}")/../dev/common.bash"
+
+tools="${QUORUM_TOOLS}/$(sha256sum tools/install/package-lock.json | cut -c1-16)"
+if [[ ! -f "${tools}/complete" ]]; then
+  command -v npm >/dev/null || install_packages npm
+  echo "dev: installing npm tools into ${tools}" >&2
+  rm -rf "${tools}"
+  mkdir -p "${tools}"
+  cp tools/install/package.json tools/install/package-lock.json "${tools}/"
+  npm ci --prefix "${tools}" --ignore-scripts --no-audit --no-fund --loglevel=error >&2 ||
+    die "npm could not install the tools"
+  touch "${tools}/complete"
+fi
+echo "${tools}"
