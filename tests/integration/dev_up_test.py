@@ -251,6 +251,8 @@ class FlagsTest(DevCase):
             (["upgrade-test"], "usage: ./dev upgrade-test"),
             (["record-release", "HEAD", "--all"], "usage: ./dev record-release"),
             (["compile-commands", "//..."], "usage: ./dev compile-commands"),
+            (["generate", "go"], "usage: ./dev generate"),
+            (["pack-go"], "usage: ./dev pack-go DIR"),
             (["destroy"], "unknown verb: destroy"),
         ):
             with self.subTest(words):

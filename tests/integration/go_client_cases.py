@@ -208,7 +208,7 @@ class Cases(unittest.TestCase):
         run(f"go mod edit -replace {MODULE}={fetched}; go test", user, QUORUMD=self.quorumd)
 
     def test_module_installs_from_its_package(self) -> None:
-        version = run(f"tools/release/pack_go.py {self.folder}/proxy", ROOT).strip()
+        version = run(f"./dev pack-go {self.folder}/proxy", ROOT).strip()
         self.install(version, proxy=f"file://{self.folder}/proxy,")
 
     def test_module_installs_from_a_local_git_url(self) -> None:

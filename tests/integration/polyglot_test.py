@@ -361,7 +361,7 @@ class StubsTest(unittest.TestCase):
         made, files = self.generate()
         self.assertIn("client/go/quorum/v1/log_grpc.pb.go", files)
         _, different, missing = filecmp.cmpfiles(made, ROOT, files, shallow=False)
-        self.assertEqual([different, missing], [[], []], "run buf generate")
+        self.assertEqual([different, missing], [[], []], "run ./dev generate")
         committed = run("git -c safe.directory='*' ls-files 'client/go/*.pb.go'").split()
         self.assertEqual(set(committed), files)
 

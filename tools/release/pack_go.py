@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Packs the Go module as a module proxy serves it, and prints its version.
 
-usage: pack_go.py DIR
+usage: ./dev pack-go DIR
 
 A program then gets the module with GOPROXY=file://DIR,... (docs/clients.md, "Go").
 """
