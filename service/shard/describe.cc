@@ -49,26 +49,15 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   PartitionDescription description;
   description.partition = call.partition;
   description.now = context_.now;
-  description.hint = HintOf(replica);
-  description.role = replica.role();
-  description.ready_leader = replica.is_ready_leader();
+  reads_.FillStatus(hosted, &description);
   if (const auto* leader = std::get_if<raft::Leader>(&replica.state().role)) {
     description.leads_since = leader->since;
   }
-  description.hands_over = replica.hands_over();
   description.hears_leader = replica.HearsLeader();
-  description.high_watermark = replica.high_watermark();
-  description.exposed = replica.exposed();
-  description.log_start = replica.log().start();
-  description.log_end = replica.log().end();
   description.voters = replica.voters().Latest();
   description.first_voters = replica.voters().First();
   description.quarantine = WhyQuarantined(hosted);
-  description.image = hosted.points().start().image;
   description.image_epoch = EpochOfImage(ShownLogOf(replica), description.image);
-  description.loading = IsLoading(hosted);
-  description.as_of = follower_sessions_.AsOf(hosted);
-  description.currency = reads_.CurrencyOf(hosted);
   if (hosted.points().Newest() != nullptr) {
     description.log_bytes = hosted.log.derived.BytesAbove(hosted.points().start().state.get());
   }

@@ -201,6 +201,7 @@ void Router::OnCall(ShardCall call) {
           [&](BindIfCall& c) { appends_.OnCall(std::move(c), steps_); },
           [&](WhoIsBoundCall& c) { appends_.OnCall(std::move(c)); },
           [&](ReadCall& c) { OnRead(std::move(c)); },
+          [&](SubscribeCall& c) { reads_.OnCall(c); },
           [&](DescribeCall& c) { OnDescribe(std::move(c)); },
           [&](ResignCall& c) { OnResign(c); },
           [&](BirthCall& c) { OnBirth(std::move(c)); },
@@ -273,6 +274,7 @@ void Router::OnResignAll() {
 void Router::OnDiskRoom(const DiskRoomCall& call) {
   rooms_.SetOwn(call.room);
   links_.AskAll();
+  reads_.CheckAll();
   if (call.room == DiskRoom::kPlenty) return;
   for (auto& [id, hosted] : replicas_) {
     if (!hosted.replica.is_ready_leader()) continue;

@@ -101,6 +101,7 @@ void Router::Step(HostedReplica& hosted, const raft::Event& event, const StepInp
     Step(hosted, raft::Damaged{"the leader's log differs inside of a batch"});
   }
   log_.NoteStep(hosted);
+  reads_.NoteStep(hosted);
   appends_.Conclude(hosted);
   PlanUpkeep(hosted);
   if (was_loading != hosted.replica.loading().has_value()) {

@@ -24,6 +24,7 @@ Caller CallerOf(const ShardCall& call) {
                         [](const DescribeCall& c) { return shard::CallerOf(c.partition); },
                         [](const ResignCall& c) { return shard::CallerOf(c.partition); },
                         [](const ReadImageCall& c) { return shard::CallerOf(c.partition); },
+                        [](const SubscribeCall&) { return Caller::kClient; },
                         [](const BindIfCall&) { return Caller::kClient; },
                         [](const WhoIsBoundCall&) { return Caller::kClient; },
                         [](const TrimCall&) { return Caller::kClient; },

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -29,15 +30,9 @@
 #include "service/raft/voter_plan.h"
 #include "service/shard/api/disk_room.h"
 #include "service/shard/api/peer_messages.h"
+#include "service/shard/api/replica_status.h"
 
 namespace quorum::shard {
-
-// The leader and its epoch, as far as the replica that was asked knows them. Empty if a call was
-// refused without asking the replica.
-struct LeaderHint {
-  std::optional<ReplicaKey> leader;
-  Epoch epoch;
-};
 
 // --- Append
 
@@ -188,62 +183,24 @@ enum class PositionFate {
   kTrimmed,
 };
 
-// Why a replica cannot vouch for being current: records may have been committed that its readers do
-// not get (stall_clock.h).
-enum class Stall {
-  kNone,
-  // The replica has not heard a leader for longer than an election takes.
-  kNoLeader,
-  // The leader sends no records, because the disk has no room for them.
-  kDiskFull,
-  // The disk does not sync, or the shard does not answer.
-  kDiskStuck,
-  // The replica has lacked committed records for seconds.
-  kBehind,
-};
-
-struct Currency {
-  Stall stall = Stall::kNone;
-  // Without a stall: when one begins if the replica hears nothing more. A parked read is not
-  // answered at that time, so a caller that wants to know asks again then.
-  MonoTime stalls_at = kNever;
-};
-
-struct ReadResult {
-  raft::RaftError error = raft::RaftError::kNone;
+struct ReadResult : ReplicaStatus {
   // Whole batches in order, all below `exposed`. The first one contains the offset that was asked
   // for.
   std::vector<RecordBatch> batches;
   // The offset to ask for next.
   Offset next;
-  // Readers may see the records below this offset: they are committed, and synced on this replica.
-  Offset exposed;
-  std::optional<Offset> high_watermark;
   // True if a leader has named the watermark since this process opened the replica. False if the
   // watermark comes from the disk.
   bool watermark_named = false;
-  Offset log_start;
-  Offset log_end;
-  LeaderHint hint;
   // The reader has missed records that are gone. It must forget its state, read all of `image`, and
   // go on at `next`, which is the end of the image. A reader that has missed only control records
   // is not told this: its batches begin at log_start.
   bool below_log_start = false;
-  // The adopted image. Its end is the earliest offset that clients are told.
-  ImageId image = {};
-  // The replica loads a snapshot, is being refilled, or waits for restored records. So it is far
-  // behind. If it has no records for the call, the error is kBrokerNotAvailable.
-  bool loading = false;
-  // How long ago the request was sent whose answer has last confirmed that `exposed` covers the
-  // leader's watermark. Zero on a leader that has committed in its epoch. Absent if nothing has
-  // confirmed it yet.
-  std::optional<Duration> as_of = std::nullopt;
   // Of ReadCall::position. With kLost and kUndecided the error is kBrokerNotAvailable. A reader
   // with kTrimmed gets `below_log_start`.
   PositionFate fate = PositionFate::kKept;
   // The epoch for the position of a reader that has not taken `batches` yet; 0 if it is not known.
   Epoch last_epoch = {};
-  Currency currency = {};
 };
 
 // Reads committed records from this replica, which need not be the leader. The call is answered
@@ -265,6 +222,12 @@ struct ReadCall {
   // The end of the records that the reader has seen, and the epoch of the last one. With epoch 0
   // nothing is checked.
   OffsetAndEpoch position = {};
+  // Replaces the two `seen_` fields; the deadline may be kNever. A call that finds no records waits
+  // until ReplicaStatus::Version differs from this one, even on a loading replica. It fails with
+  // kRequestTimedOut if the replica's role stays unsynced for seconds.
+  std::optional<ReplicaStatus> seen = std::nullopt;
+  // With `seen`: once this object is destroyed, the shard drops the call without an answer.
+  std::weak_ptr<const void> owner = {};
 };
 
 struct ReadImageResult {
@@ -356,20 +319,10 @@ struct PendingVoterChange {
   Offset offset;
 };
 
-struct PartitionDescription {
-  raft::RaftError error = raft::RaftError::kNone;
+struct PartitionDescription : ReplicaStatus {
   PartitionId partition;
-  LeaderHint hint;
-  raft::RoleKind role = raft::RoleKind::kUnattached;
-  bool ready_leader = false;
-  // See raft::Replica::hands_over.
-  bool hands_over = false;
   // True if this replica leads, or if its leader answers it.
   bool hears_leader = false;
-  std::optional<Offset> high_watermark;
-  Offset exposed;
-  Offset log_start;
-  Offset log_end;
   VoterSet voters;
   // The oldest voter set that this replica knows.
   VoterSet first_voters;
@@ -377,11 +330,6 @@ struct PartitionDescription {
   // Only from the leader: all voters and observers. Their times must be compared with `now`.
   std::vector<raft::ReplicaDescription> replicas;
   MonoTime now;
-  // See ReadResult.
-  ImageId image = {};
-  bool loading = false;
-  std::optional<Duration> as_of = std::nullopt;
-  Currency currency = {};
   // The bytes of the log above the start. Absent if the log has no point.
   std::optional<uint64_t> log_bytes = std::nullopt;
   std::optional<OffsetAndEpoch> promised_end = std::nullopt;
@@ -423,6 +371,20 @@ struct DescribeCall {
 };
 
 // --- Leadership
+
+using Subscriber = std::function<void(const ReplicaStatus&)>;
+
+// Reports the status of a replica at once, and again whenever ReplicaStatus::Leadership changes. A
+// new watermark is no such change. A role is reported only after it is synced. The error of a
+// quarantined replica is kBrokerNotAvailable.
+//
+// The last report has the error kUnknownTopicOrPartition: the replica is not open, or no longer.
+// The caller ends the subscription earlier by destroying the function, but a report may be running
+// then.
+struct SubscribeCall {
+  PartitionId partition;
+  std::weak_ptr<const Subscriber> subscriber;
+};
 
 // If the replica leads, it begins to hand over to `preferred`, or to the best successor if none is
 // given (raft::HandOverRequested). The attempt may fail, so the caller must look for its outcome.
@@ -567,10 +529,11 @@ struct CutsCall {
   Cuts cuts;
 };
 
-using ShardCall = std::variant<AppendCall, BindProducerCall, ReadCall, DescribeCall, ResignCall,
-                               BirthCall, BuryCall, CatalogPositionCall, DiscoveryCall,
-                               ShutdownCall, ResignAllCall, DiskRoomCall, ReadImageCall, TrimCall,
-                               UploadCall, ForgetCall, PolicyCall, CatalogViewCall, RefillCall,
-                               RecoveryCall, PlanCall, CutsCall, BindIfCall, WhoIsBoundCall>;
+using ShardCall =
+    std::variant<AppendCall, BindProducerCall, ReadCall, DescribeCall, ResignCall, BirthCall,
+                 BuryCall, CatalogPositionCall, DiscoveryCall, ShutdownCall, ResignAllCall,
+                 DiskRoomCall, ReadImageCall, TrimCall, UploadCall, ForgetCall, PolicyCall,
+                 CatalogViewCall, RefillCall, RecoveryCall, PlanCall, CutsCall, BindIfCall,
+                 WhoIsBoundCall, SubscribeCall>;
 
 }  // namespace quorum::shard

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -15,6 +16,12 @@ namespace {
 
 // Readers come back at once for more, so one that has just been answered still counts.
 constexpr Duration kReaderKept = std::chrono::seconds(1);
+// A role that is not synced for so long shows that the disk is stuck.
+constexpr Duration kUnsyncedRoleMax = std::chrono::seconds(3);
+// A stall can end without a step, if the fetch session hears its leader again.
+constexpr Duration kStalledCheckPause = std::chrono::seconds(1);
+// The checks of many partitions share a round.
+constexpr Duration kStallCheckGrid = std::chrono::milliseconds(100);
 
 // Whether the reader must begin again with the image.
 bool NeedsImage(const LogStart& start, const ReadCall& call) {
@@ -55,6 +62,12 @@ void RefuseRead(const ReadCall& call, raft::RaftError error) {
   call.done(std::move(result));
 }
 
+void ReportClosed(const std::weak_ptr<const Subscriber>& subscriber) {
+  ReplicaStatus status;
+  status.error = raft::RaftError::kUnknownTopicOrPartition;
+  if (const auto report = subscriber.lock()) (*report)(status);
+}
+
 }  // namespace
 
 bool Reads::OnCall(ReadCall call) {
@@ -73,6 +86,10 @@ bool Reads::OnCall(ReadCall call) {
     return false;
   }
   const MonoTime deadline = call.deadline;
+  if (call.seen.has_value()) {
+    parked.watched = true;
+    NoteStep(*hosted);
+  }
   parked.calls.push_back(std::move(call));
   if (may_show) {
     deadlines_.Move(hosted->id, &parked.due, std::min(parked.due, deadline));
@@ -82,28 +99,53 @@ bool Reads::OnCall(ReadCall call) {
   return true;
 }
 
+void Reads::OnCall(const SubscribeCall& call) {
+  const HostedReplica* hosted = replicas_.Find(call.partition);
+  if (hosted == nullptr) return ReportClosed(call.subscriber);
+  Parked& parked = parked_[call.partition];
+  parked.subscriptions.push_back({call.subscriber, std::nullopt});
+  parked.watched = true;
+  NoteStep(*hosted);
+}
+
+void Reads::NoteStep(const HostedReplica& hosted) {
+  const auto found = parked_.find(hosted.id);
+  if (found == parked_.end() || !found->second.watched) return;
+  deadlines_.Move(hosted.id, &found->second.due, context_.now);
+}
+
+void Reads::CheckAll() {
+  for (auto& [id, parked] : parked_) {
+    if (parked.watched) deadlines_.Move(id, &parked.due, context_.now);
+  }
+}
+
 ReadResult Reads::StatusOf(const HostedReplica& hosted, Offset next) const {
-  const raft::Replica& replica = hosted.replica;
   ReadResult result;
+  FillStatus(hosted, &result);
   result.next = next;
-  result.exposed = replica.exposed();
-  result.high_watermark = replica.high_watermark();
-  result.watermark_named = replica.watermark_named();
-  result.log_start = replica.log().start();
-  result.log_end = replica.log().end();
-  result.hint = HintOf(replica);
-  result.image = hosted.points().start().image;
-  result.loading = IsLoading(hosted);
-  result.as_of = sessions_.AsOf(hosted);
-  result.last_epoch = EpochBefore(ShownLogOf(replica), next);
-  result.currency = CurrencyOf(hosted);
+  result.watermark_named = hosted.replica.watermark_named();
+  result.last_epoch = EpochBefore(ShownLogOf(hosted.replica), next);
   return result;
 }
 
-Currency Reads::CurrencyOf(const HostedReplica& hosted) const {
+void Reads::FillStatus(const HostedReplica& hosted, ReplicaStatus* status) const {
+  const raft::Replica& replica = hosted.replica;
+  status->hint = HintOf(replica);
+  status->role = replica.role();
+  status->ready_leader = replica.is_ready_leader();
+  status->hands_over = replica.hands_over();
+  status->exposed = replica.exposed();
+  status->high_watermark = replica.high_watermark();
+  status->log_start = replica.log().start();
+  status->log_end = replica.log().end();
+  status->image = hosted.points().start().image;
+  status->loading = IsLoading(hosted);
+  status->as_of = sessions_.AsOf(hosted);
   // A full disk still gets the records of the catalog.
   const bool lacks_room = rooms_.own() == DiskRoom::kNone && hosted.id != kMetadataPartition;
-  return hosted.stall_clock.Judge(hosted.replica, sessions_.Seen(hosted), lacks_room, context_.now);
+  status->currency = hosted.stall_clock.Judge(replica, sessions_.Seen(hosted), hosted.resting,
+                                              lacks_room, context_.now);
 }
 
 // Answers the call if there is anything to say. False if it has to wait.
@@ -124,6 +166,8 @@ bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
   // Between the two offsets there were only control records.
   const Offset from = std::max(call.from, replica.log().start());
   const bool lacks = IsLoading(hosted) && (needs_image || from >= replica.exposed());
+  const auto unchanged = [&] { return call.seen->Version() == StatusOf(hosted, from).Version(); };
+  if (lacks && call.seen.has_value() && unchanged()) return false;
   if (lacks || fate == PositionFate::kLost || fate == PositionFate::kUndecided) {
     ReadResult result = StatusOf(hosted, call.from);
     result.error = raft::RaftError::kBrokerNotAvailable;
@@ -148,7 +192,8 @@ bool Reads::TryRead(const HostedReplica& hosted, const ReadCall& call) {
     }
     return true;
   }
-  if (!HasNews(replica, call) && context_.now < call.deadline) return false;
+  const bool waits = call.seen.has_value() ? unchanged() : !HasNews(replica, call);
+  if (waits && context_.now < call.deadline) return false;
   call.done(StatusOf(hosted, from));
   return true;
 }
@@ -200,19 +245,55 @@ void Reads::WakeParked(PartitionId partition) {
   const HostedReplica* hosted = replicas_.Find(partition);
   if (found == parked_.end() || hosted == nullptr) return;
   Parked& parked = found->second;
-  if (!writer_.IsDurable(hosted->election_write)) {
-    deadlines_.Move(partition, &parked.due, kNever);
-    if (!parked.calls.empty()) WakeAfterWrite(*hosted, &parked);
-    return;
-  }
+  if (!writer_.IsDurable(hosted->election_write)) return AwaitRole(*hosted, &parked);
+  parked.unsynced_since = kNever;
+  parked.watched = false;
   std::vector<ReadCall> calls = std::exchange(parked.calls, {});
   MonoTime due = kNever;
   for (ReadCall& call : calls) {
-    if (TryRead(*hosted, call)) continue;
+    if ((call.seen.has_value() && call.owner.expired()) || TryRead(*hosted, call)) continue;
+    parked.watched = parked.watched || call.seen.has_value();
     due = std::min(due, call.deadline);
     parked.calls.push_back(std::move(call));
   }
+  parked.watched = parked.watched || !parked.subscriptions.empty();
+  if (parked.watched) due = std::min(due, Report(*hosted, &parked));
   deadlines_.Move(partition, &parked.due, due);
+}
+
+void Reads::AwaitRole(const HostedReplica& hosted, Parked* parked) {
+  if (!parked->calls.empty() || parked->watched) WakeAfterWrite(hosted, parked);
+  if (!parked->watched) return deadlines_.Move(hosted.id, &parked->due, kNever);
+  parked->unsynced_since = std::min(parked->unsynced_since, context_.now);
+  if (context_.now >= parked->unsynced_since + kUnsyncedRoleMax) {
+    parked->unsynced_since = context_.now;
+    for (ReadCall& call : std::exchange(parked->calls, {})) {
+      if (call.seen.has_value()) {
+        RefuseRead(call, raft::RaftError::kRequestTimedOut);
+      } else {
+        parked->calls.push_back(std::move(call));
+      }
+    }
+  }
+  deadlines_.Move(hosted.id, &parked->due, parked->unsynced_since + kUnsyncedRoleMax);
+}
+
+MonoTime Reads::Report(const HostedReplica& hosted, Parked* parked) {
+  ReplicaStatus status;
+  FillStatus(hosted, &status);
+  if (hosted.replica.quarantine().has_value()) status.error = raft::RaftError::kBrokerNotAvailable;
+  for (Subscription& one : std::exchange(parked->subscriptions, {})) {
+    const std::shared_ptr<const Subscriber> report = one.subscriber.lock();
+    if (report == nullptr) continue;
+    if (!one.reported.has_value() || one.reported->Leadership() != status.Leadership()) {
+      (*report)(status);
+    }
+    parked->subscriptions.push_back({one.subscriber, status});
+  }
+  const Currency& currency = status.currency;
+  const bool stalled = currency.stall != Stall::kNone;
+  const MonoTime due = stalled ? context_.now + kStalledCheckPause : currency.stalls_at;
+  return due == kNever ? kNever : RoundUp(due, kStallCheckGrid);
 }
 
 // One item at the gate is enough for all calls that wait for the same write.
@@ -232,9 +313,12 @@ void Reads::Forget(PartitionId partition) {
   const auto found = parked_.find(partition);
   if (found == parked_.end()) return;
   deadlines_.Move(partition, &found->second.due, kNever);
-  const std::vector<ReadCall> calls = std::move(found->second.calls);
+  const Parked parked = std::move(found->second);
   parked_.erase(found);
-  for (const ReadCall& call : calls) RefuseRead(call, raft::RaftError::kUnknownTopicOrPartition);
+  for (const ReadCall& call : parked.calls) {
+    RefuseRead(call, raft::RaftError::kUnknownTopicOrPartition);
+  }
+  for (const Subscription& one : parked.subscriptions) ReportClosed(one.subscriber);
 }
 
 bool Reads::HasReaders(PartitionId partition) const {

@@ -171,7 +171,7 @@ inline std::optional<std::string> WhyQuarantined(const HostedReplica& hosted) {
   return absl::StrCat(*reason, ": ", hosted.damage);
 }
 
-// See ReadResult::loading.
+// See ReplicaStatus::loading.
 inline bool IsLoading(const HostedReplica& hosted) {
   const ImageId& image = hosted.points().start().image;
   return hosted.replica.loading().has_value() ||

@@ -57,7 +57,7 @@ void StallClock::AfterStep(const raft::Replica& replica, const raft::Event& even
 }
 
 Currency StallClock::Judge(const raft::Replica& replica, const std::vector<raft::PeerSeen>& seen,
-                           bool lacks_room, MonoTime now) const {
+                           bool resting, bool lacks_room, MonoTime now) const {
   const bool leads = replica.role() == raft::RoleKind::kLeader;
   MonoTime contact = leads ? now : std::max(contact_.value_or(now), LeaderHeardAt(replica, now));
   for (const raft::PeerSeen& leader : seen) contact = std::max(contact, leader.at);
@@ -67,7 +67,10 @@ Currency StallClock::Judge(const raft::Replica& replica, const std::vector<raft:
   if (contact <= oldest) return {Stall::kNoLeader, kNever};
   if (lacks_room && !leads) return {Stall::kDiskFull, kNever};
   if (records_.since <= oldest) return {Stall::kBehind, kNever};
-  return {Stall::kNone, std::min({contact, sync_.since, records_.since}) + patience};
+  // A leader or a resting follower that loses contact is stepped long before the limit.
+  const MonoTime since =
+      std::min({leads || resting ? kNever : contact, sync_.since, records_.since});
+  return {Stall::kNone, since == kNever ? kNever : since + patience};
 }
 
 }  // namespace quorum::shard

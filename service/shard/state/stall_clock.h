@@ -1,4 +1,4 @@
-// StallClock decides whether a replica can vouch for being current (Currency in client_calls.h).
+// StallClock decides whether a replica can vouch for being current (Currency in replica_status.h).
 //
 // A replica that is cut off, or whose disk hangs, looks to its readers like one of an idle
 // partition. The age of the leader's last confirmation cannot tell the two apart in time, because
@@ -17,7 +17,7 @@
 #include "service/base/time.h"
 #include "service/raft/event.h"
 #include "service/raft/replica.h"
-#include "service/shard/api/client_calls.h"
+#include "service/shard/api/replica_status.h"
 
 namespace quorum::shard {
 
@@ -32,7 +32,7 @@ class StallClock {
   // `seen` is what the fetch session knows of the leader, because a resting replica is not stepped.
   // `lacks_room` is true if a leader sends this replica no records, because its disk is full.
   Currency Judge(const raft::Replica& replica, const std::vector<raft::PeerSeen>& seen,
-                 bool lacks_room, MonoTime now) const;
+                 bool resting, bool lacks_room, MonoTime now) const;
 
  private:
   // The wait for an offset. It begins again when the offset changes.

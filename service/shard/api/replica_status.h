@@ -1,0 +1,80 @@
+// ReplicaStatus: the facts about a replica that every read, description and subscription returns.
+//
+// Thread: plain values.
+
+#pragma once
+
+#include <optional>
+#include <tuple>
+
+#include "service/base/ids.h"
+#include "service/base/log_point.h"
+#include "service/base/time.h"
+#include "service/raft/errors.h"
+#include "service/raft/replica.h"
+
+namespace quorum::shard {
+
+// The leader and its epoch, as far as the replica that was asked knows them. Empty if a call was
+// refused without asking the replica.
+struct LeaderHint {
+  std::optional<ReplicaKey> leader;
+  Epoch epoch;
+};
+
+// Why a replica cannot vouch for being current: records may have been committed that its readers do
+// not get (stall_clock.h).
+enum class Stall {
+  kNone,
+  // The replica has not heard a leader for longer than an election takes.
+  kNoLeader,
+  // The leader sends no records, because the disk has no room for them.
+  kDiskFull,
+  // The disk does not sync, or the shard does not answer.
+  kDiskStuck,
+  // The replica has lacked committed records for seconds.
+  kBehind,
+};
+
+struct Currency {
+  Stall stall = Stall::kNone;
+  // When a stall begins unless the replica is stepped before.
+  MonoTime stalls_at = kNever;
+};
+
+struct ReplicaStatus {
+  // The facts whose change is reported to a SubscribeCall.
+  auto Leadership() const {
+    return std::make_tuple(error, hint.leader, hint.epoch, role, ready_leader, hands_over,
+                           currency.stall);
+  }
+  // The facts whose change answers a ReadCall with `seen`.
+  auto Version() const {
+    return std::make_tuple(exposed, high_watermark.has_value(), hint.epoch, currency.stall, loading,
+                           image.end, image.kind);
+  }
+
+  raft::RaftError error = raft::RaftError::kNone;
+  LeaderHint hint;
+  raft::RoleKind role = raft::RoleKind::kUnattached;
+  bool ready_leader = false;
+  // See raft::Replica::hands_over.
+  bool hands_over = false;
+  // Readers may see the records below this offset: they are committed, and synced on this replica.
+  Offset exposed;
+  std::optional<Offset> high_watermark;
+  Offset log_start;
+  Offset log_end;
+  // The adopted image. Its end is the earliest offset that clients are told.
+  ImageId image = {};
+  // The replica loads a snapshot, is being refilled, or waits for restored records. So it is far
+  // behind. If it has no records for a read, the error is kBrokerNotAvailable.
+  bool loading = false;
+  // How long ago the request was sent whose answer has last confirmed that `exposed` covers the
+  // leader's watermark. Zero on a leader that has committed in its epoch. Absent if nothing has
+  // confirmed it yet.
+  std::optional<Duration> as_of = std::nullopt;
+  Currency currency = {};
+};
+
+}  // namespace quorum::shard
