@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "client/quorumctl/quorumctl.h"
-#include "client/quorumctl/standard_files.h"
-#include "client/quorumctl/stop_signals.h"
+#include "client/quorumctl/cli/quorumctl.h"
+#include "client/quorumctl/cli/standard_files.h"
+#include "client/quorumctl/cli/stop_signals.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/checked_output.h"
 

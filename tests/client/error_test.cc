@@ -7,7 +7,7 @@
 #include <string>
 
 #include "client/append_outcome.h"
-#include "client/quorumctl/exit_code.h"
+#include "client/quorumctl/cli/exit_code.h"
 #include "google/rpc/error_details.pb.h"
 
 namespace quorum::client {

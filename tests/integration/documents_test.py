@@ -264,7 +264,7 @@ class ExitCodesTest(unittest.TestCase):
     def test_the_codes_of_quorumctl_are_those_of_the_program(self):
         table = sections("docs/reference.md")["Exit codes of quorumctl"]
         self.assertEqual(re.findall(r"^\| (\d+) ", table, re.MULTILINE),
-                         re.findall(r"k\w+ = (\d+),", read("client/quorumctl/exit_code.h")))
+                         re.findall(r"k\w+ = (\d+),", read("client/quorumctl/cli/exit_code.h")))
 
 
 class ErrorsTest(unittest.TestCase):

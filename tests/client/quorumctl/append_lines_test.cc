@@ -1,6 +1,6 @@
 // The records that the lines of `quorumctl append` stand for.
 
-#include "client/quorumctl/append_lines.h"
+#include "client/quorumctl/records/append_lines.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/append_json.h"
+#include "client/quorumctl/records/append_json.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/line_reader.h"
 

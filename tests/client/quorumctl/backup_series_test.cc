@@ -1,10 +1,10 @@
-#include "client/quorumctl/backup_series.h"
+#include "client/quorumctl/backup/backup_series.h"
 
 #include <gtest/gtest.h>
 
 #include <cstdint>
 
-#include "client/quorumctl/manifest.h"
+#include "client/quorumctl/backup/manifest.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "client/quorumctl/command_line.h"
+#include "client/quorumctl/cli/command_line.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // Diagnose on surveys that are made by hand. Each case spoils a healthy cluster of three nodes.
 
-#include "client/quorumctl/findings.h"
+#include "client/quorumctl/diagnosis/findings.h"
 
 #include <gtest/gtest.h>
 
@@ -16,8 +16,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/quorumctl/doctor_report.h"
-#include "client/quorumctl/latencies.h"
+#include "client/quorumctl/diagnosis/doctor_report.h"
+#include "client/quorumctl/diagnosis/latencies.h"
 #include "tests/main/goldens.h"
 
 namespace quorum::client::quorumctl {

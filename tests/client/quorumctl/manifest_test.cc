@@ -1,4 +1,4 @@
-#include "client/quorumctl/manifest.h"
+#include "client/quorumctl/backup/manifest.h"
 
 #include <cstddef>
 #include <string>

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "client/quorumctl/exit_code.h"
-#include "client/quorumctl/quorumctl.h"
-#include "client/quorumctl/session.h"
+#include "client/quorumctl/cli/exit_code.h"
+#include "client/quorumctl/cli/quorumctl.h"
+#include "client/quorumctl/cli/session.h"
 #include "tests/client/fake_node.h"
 
 namespace quorum::client::quorumctl {

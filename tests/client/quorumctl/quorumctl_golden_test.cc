@@ -17,8 +17,8 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "client/quorumctl/quorumctl.h"
-#include "client/quorumctl/session.h"
+#include "client/quorumctl/cli/quorumctl.h"
+#include "client/quorumctl/cli/session.h"
 #include "tests/client/quorumctl/fake_cluster.h"
 #include "tests/main/goldens.h"
 

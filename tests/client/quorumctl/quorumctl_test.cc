@@ -1,6 +1,6 @@
 // quorumctl against a scripted node: its output, its streams, and its exit codes.
 
-#include "client/quorumctl/quorumctl.h"
+#include "client/quorumctl/cli/quorumctl.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -11,8 +11,8 @@
 #include <variant>
 #include <vector>
 
-#include "client/quorumctl/command_line.h"
-#include "client/quorumctl/messages.h"
+#include "client/quorumctl/cli/command_line.h"
+#include "client/quorumctl/cli/messages.h"
 #include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"

@@ -1,4 +1,4 @@
-#include "client/quorumctl/stop_verdict.h"
+#include "client/quorumctl/cluster/stop_verdict.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

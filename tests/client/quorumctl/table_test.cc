@@ -1,4 +1,4 @@
-#include "client/quorumctl/table.h"
+#include "client/quorumctl/cli/table.h"
 
 #include <gtest/gtest.h>
 

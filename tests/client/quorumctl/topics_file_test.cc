@@ -1,4 +1,4 @@
-#include "client/quorumctl/topics_file.h"
+#include "client/quorumctl/topics/topics_file.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

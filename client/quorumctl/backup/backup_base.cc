@@ -1,0 +1,308 @@
+#include "client/quorumctl/backup/backup_base.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/backup/backup_folder.h"
+#include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/messages.h"
+#include "client/read.h"
+#include "service/base/digest.h"
+#include "service/base/log/record_image.h"
+
+namespace quorum::client::quorumctl {
+
+namespace {
+
+// A record in a form that does not depend on its batch.
+struct ComparableRecord {
+  Offset offset;
+  std::string bytes;
+};
+
+std::optional<ComparableRecord> ComparableOf(const RecordView& record) {
+  RecordImageBuilder builder;
+  if (!builder.Add(record).ok()) return std::nullopt;
+  return ComparableRecord{record.offset, builder.Finish()};
+}
+
+std::optional<ComparableRecord> FirstRecordOf(const v1::ReadResponse& page) {
+  if (page.batches().empty()) return std::nullopt;
+  const std::string batch = page.batches(0).SerializeAsString();
+  std::vector<RecordView> records;
+  if (!ViewRecords(batch, &records).ok() || records.empty()) return std::nullopt;
+  return ComparableOf(records.front());
+}
+
+// How a full backup of the partition would begin now.
+struct LogBeginning {
+  std::optional<v1::TailResponse::Reset> snapshot;
+  // The end of the snapshot, or else the offset of the first record.
+  Offset offset;
+  // The epoch that belongs to the end of the snapshot.
+  Epoch epoch = {};
+};
+
+// Collects what the files of the base hold, to compare it with the beginning of the log.
+class BaseSurvey {
+ public:
+  // The offsets of the first and the last record of a file; -1 if it has none.
+  struct Range {
+    Offset first = Offset(-1);
+    Offset last = Offset(-1);
+  };
+
+  BaseSurvey(LogBeginning beginning, size_t files)
+      : beginning_(std::move(beginning)), ranges_(files) {}
+
+  void Add(size_t file, const ImageEntry& entry) {
+    if (entry.application) {
+      has_application_ = true;
+      below_.Add(entry.bytes);
+      return;
+    }
+    Range& range = ranges_[file];
+    if (range.first < Offset(0)) range.first = entry.records.front().offset;
+    range.last = entry.records.back().offset;
+    last_ = ComparableOf(entry.records.back());
+    has_record_below_ = has_record_below_ || range.first < beginning_.offset;
+    if (kind() != v1::SNAPSHOT_KIND_COMPACTED) return;
+    // The bytes of a fold depend only on its records, so they can be built again.
+    for (const RecordView& record : entry.records) {
+      // A record that is left out changes the digest, which is all that matters here.
+      if (record.offset < beginning_.offset) fold_.Add(record).IgnoreError();
+    }
+    below_.Add(fold_.Take());
+  }
+
+  // Whether the base begins with the snapshot of the log, or like the log with none. Call it once,
+  // after the last Add.
+  bool HasTheSnapshot() {
+    if (!beginning_.snapshot.has_value()) return !has_application_;
+    // A topic gets a restored snapshot only when it is created.
+    if (kind() == v1::SNAPSHOT_KIND_RESTORED) return true;
+    if (kind() != v1::SNAPSHOT_KIND_COMPACTED && has_record_below_) return false;
+    below_.Add(fold_.Finish());
+    return below_.Finish().bytes() == beginning_.snapshot->sha256();
+  }
+
+  const std::optional<ComparableRecord>& last() const { return last_; }
+  const std::vector<Range>& ranges() const { return ranges_; }
+
+ private:
+  v1::SnapshotKind kind() const {
+    return beginning_.snapshot.has_value() ? beginning_.snapshot->kind()
+                                           : v1::SNAPSHOT_KIND_UNSPECIFIED;
+  }
+
+  const LogBeginning beginning_;
+  std::vector<Range> ranges_;
+  std::optional<ComparableRecord> last_;
+  bool has_application_ = false;
+  bool has_record_below_ = false;
+  RecordImageBuilder fold_;
+  // Of the bytes that a snapshot with the content of the base would have.
+  Sha256 below_;
+};
+
+void TellWholeCopy(const std::string& subject, const std::string& why, const Session& session) {
+  session.ClearProgress();
+  session.streams.err << subject << " is copied whole: " << MessageLine(why) << "\n";
+}
+
+// Takes one partition from the base.
+class PartitionReuse {
+ public:
+  PartitionReuse(const std::string& folder, BackupTopic& topic, uint32_t index,
+                 const Session& session)
+      : folder_(folder),
+        topic_(topic),
+        index_(index),
+        partition_(topic.partitions[index]),
+        session_(session) {}
+
+  // `files` stand for the records below `end`.
+  std::optional<Error> Run(const std::vector<PartFile>& files, Offset end) {
+    const Result<v1::ReadResponse> page = ReadOne(std::nullopt);
+    if (!page.ok()) return page.error();
+    LogBeginning beginning;
+    if (page.value().has_snapshot_begin()) {
+      const v1::TailResponse::Reset& snapshot = page.value().snapshot_begin();
+      beginning = {snapshot, Offset(snapshot.snapshot().end_offset()),
+                   Epoch(page.value().last_epoch())};
+      if (beginning.offset > std::min(end, partition_.end)) return Decline(kOtherSnapshot);
+    } else if (const auto first = FirstRecordOf(page.value())) {
+      beginning.offset = first->offset;
+    } else {
+      return Decline("the log no longer has any record of the base");
+    }
+    BaseSurvey survey(beginning, files.size());
+    const Result<Digest> scanned =
+        ScanFiles(files, end, session_,
+                  [&](size_t file, const ImageEntry& entry) { survey.Add(file, entry); });
+    if (!scanned.ok()) return Decline(scanned.error().message);
+    if (!survey.HasTheSnapshot()) return Decline(kOtherSnapshot);
+    const std::optional<ComparableRecord>& last = survey.last();
+    CopyState position;
+    if (last.has_value() && last->offset >= beginning.offset) {
+      const Result<std::optional<Epoch>> found = FindInLog(*last);
+      if (!found.ok()) return found.error();
+      if (!found.value().has_value()) {
+        return Decline("the log lacks the last record of the base, as after a recovery");
+      }
+      position.next = last->offset + 1;
+      position.last_epoch = *found.value();
+    } else if (beginning.snapshot.has_value()) {
+      position.next = beginning.offset;
+      position.last_epoch = beginning.epoch;
+    } else {
+      return Decline("the log no longer has any record of the base");
+    }
+    const Offset from = beginning.snapshot.has_value() ? Offset(0) : beginning.offset;
+    return TakeFiles(files, survey.ranges(), from, position);
+  }
+
+ private:
+  static constexpr char kOtherSnapshot[] = "the log begins with another snapshot than the base";
+
+  std::optional<Error> Decline(const std::string& why) const {
+    TellWholeCopy(absl::StrCat(topic_.name, ":", index_), why, session_);
+    return std::nullopt;
+  }
+
+  Result<v1::ReadResponse> ReadOne(std::optional<Offset> start) const {
+    ReadSpec spec{{topic_.name, index_}, start, partition_.end};
+    spec.max_records = 1;
+    spec.min_offset = partition_.end;
+    spec.topic_id = topic_.id;
+    return ReadLog(session_.client, spec, session_.Call());
+  }
+
+  // Returns the epoch of the position after the record, or nothing if the log lacks the record.
+  Result<std::optional<Epoch>> FindInLog(const ComparableRecord& record) const {
+    const std::optional<Epoch> lacking;
+    if (record.offset >= partition_.end) return lacking;
+    const Result<v1::ReadResponse> page = ReadOne(record.offset);
+    if (!page.ok()) {
+      if (page.error().reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE) return lacking;
+      return page.error();
+    }
+    const std::optional<ComparableRecord> found = FirstRecordOf(page.value());
+    if (page.value().has_snapshot_begin() || !found.has_value() || found->bytes != record.bytes) {
+      return lacking;
+    }
+    return std::optional<Epoch>(Epoch(page.value().last_epoch()));
+  }
+
+  // Takes the files without the records below `from`, which the log has deleted.
+  std::optional<Error> TakeFiles(const std::vector<PartFile>& files,
+                                 const std::vector<BaseSurvey::Range>& ranges, Offset from,
+                                 const CopyState& position) {
+    std::vector<size_t> needed;
+    for (size_t file = 0; file < files.size(); ++file) {
+      const bool deleted = from > Offset(0) && ranges[file].last < from;
+      if (files[file].part.bytes > 0 && !deleted) needed.push_back(file);
+    }
+    if (needed.size() > kEarlierPartsMax) {
+      return Decline(absl::StrCat("the base has more than ", kEarlierPartsMax, " files for it"));
+    }
+    std::vector<BackupPart> earlier;
+    for (const size_t file : needed) {
+      const std::string path = EarlierPath(folder_, topic_, index_, earlier.size());
+      // An interrupted run may have left a link here, and a write to that would change the base.
+      if (auto error = RemoveFile(path)) return error;
+      const bool whole = from == Offset(0) || ranges[file].first >= from;
+      const Result<BackupPart> part = whole && LinkPrivateFile(files[file].path, path)
+                                          ? Result<BackupPart>(files[file].part)
+                                          : CopyPart(files[file], from, path);
+      if (!part.ok()) return part.error();
+      earlier.push_back(part.value());
+    }
+    partition_.earlier = std::move(earlier);
+    partition_.copied = position;
+    return std::nullopt;
+  }
+
+  Result<BackupPart> CopyPart(const PartFile& source, Offset from, const std::string& path) const {
+    Result<File> file = File::Open(path, File::Mode::kWritePrivate);
+    if (!file.ok()) return file.error();
+    RecordImageBuilder builder;
+    Sha256 hash;
+    uint64_t records = 0;
+    std::optional<Error> failure;
+    const auto copy = [&](size_t /*file*/, const ImageEntry& entry) {
+      if (failure.has_value()) return;
+      if (entry.application) builder.AddApplication(entry.bytes);
+      for (const RecordView& record : entry.records) {
+        if (record.offset < from) continue;
+        if (const absl::Status status = builder.Add(record); !status.ok()) {
+          failure = ClientError(google::rpc::DATA_LOSS,
+                                absl::StrCat(source.path, " is malformed: ", status.message()));
+          return;
+        }
+        ++records;
+      }
+      const std::string bytes = builder.Finish();
+      hash.Add(bytes);
+      failure = file.value().Append(bytes);
+    };
+    const Result<Digest> scanned = ScanFiles({source}, kOffsetLimit, session_, copy);
+    if (!scanned.ok()) return scanned.error();
+    if (failure.has_value()) return *failure;
+    if (auto error = file.value().Sync()) return *error;
+    return BackupPart{file.value().size(), records, hash.Finish()};
+  }
+
+  const std::string& folder_;
+  const BackupTopic& topic_;
+  const uint32_t index_;
+  BackupPartition& partition_;
+  const Session& session_;
+};
+
+}  // namespace
+
+Result<BackupBase> BackupBase::Open(const std::string& folder) {
+  Result<Manifest> manifest = ReadManifest(folder);
+  if (!manifest.ok()) return manifest.error();
+  if (!manifest.value().complete()) {
+    return ClientError(google::rpc::FAILED_PRECONDITION,
+                       absl::StrCat(folder, " holds a backup that has not finished"));
+  }
+  std::vector<BackupTopic>& topics = manifest.value().topics;
+  std::sort(topics.begin(), topics.end(),
+            [](const BackupTopic& a, const BackupTopic& b) { return a.name < b.name; });
+  return BackupBase(folder, std::move(manifest.value()));
+}
+
+std::optional<Error> BackupBase::Reuse(const std::string& folder, const std::string& cluster_id,
+                                       BackupTopic& topic, uint32_t index,
+                                       const Session& session) const {
+  const auto old = std::lower_bound(
+      manifest_.topics.begin(), manifest_.topics.end(), topic.name,
+      [](const BackupTopic& known, const std::string& name) { return known.name < name; });
+  std::string why;
+  if (old == manifest_.topics.end() || old->name != topic.name) {
+    why = "the base does not have it";
+  } else if (manifest_.cluster_id != cluster_id) {
+    why = "the base is a backup of another cluster";
+  } else if (old->id != topic.id || old->partitions.size() != topic.partitions.size()) {
+    why = "it was created again or restored after the base was made";
+  }
+  if (!why.empty()) {
+    if (index == 0) TellWholeCopy(topic.name, why, session);
+    return std::nullopt;
+  }
+  const BackupPartition& held = old->partitions[index];
+  if (held.earlier.empty() && held.copied.bytes == 0) return std::nullopt;
+  return PartitionReuse(folder, topic, index, session).Run(FilesOf(folder_, *old, index), held.end);
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,218 @@
+#include "client/quorumctl/backup/backup_folder.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/backup/manifest.h"
+#include "service/base/log/record_image.h"
+
+namespace quorum::client::quorumctl {
+
+namespace {
+
+Error Unusable(const std::string& path, absl::string_view why) {
+  return ClientError(google::rpc::DATA_LOSS, absl::StrCat(path, " ", why));
+}
+
+// Checks one of the files of a partition. `parser` has read those before it.
+std::optional<Error> ScanPart(const PartFile& expected, RecordImageParser& parser,
+                              const std::function<void(absl::string_view)>& on_piece,
+                              const std::function<void(const ImageEntry&)>& on_entry) {
+  const auto& [path, part] = expected;
+  const Result<File> file = File::Open(path, File::Mode::kRead);
+  if (!file.ok()) return file.error();
+  const uint64_t size = file.value().size();
+  if (size != part.bytes) {
+    return Unusable(path,
+                    absl::StrCat("is damaged: it has ", size, " bytes instead of ", part.bytes));
+  }
+  Sha256 hash;
+  uint64_t records = 0;
+  auto error = file.value().Scan([&](absl::string_view piece) {
+    hash.Add(piece);
+    if (parser.status().ok()) parser.Feed(piece);
+    while (const ImageEntry* entry = parser.Next()) {
+      records += entry->records.size();
+      on_entry(*entry);
+    }
+    on_piece(piece);
+  });
+  if (error.has_value()) return error;
+  if (hash.Finish() != part.digest) {
+    return Unusable(path, "is damaged: its SHA-256 is not the one in the manifest");
+  }
+  if (const absl::Status status = parser.Finish(); !status.ok()) {
+    return Unusable(path, absl::StrCat("is malformed: ", status.message()));
+  }
+  if (records != part.records) {
+    return Unusable(path, absl::StrCat("has ", records, " records instead of ", part.records));
+  }
+  return std::nullopt;
+}
+
+uint64_t BytesOfFiles(const std::vector<PartFile>& files) {
+  uint64_t bytes = 0;
+  for (const PartFile& file : files) bytes += file.part.bytes;
+  return bytes;
+}
+
+// Opens one file at a time, because a partition may have more files than a process may open.
+Result<std::string> ReadJoined(const std::vector<PartFile>& files, uint64_t position,
+                               size_t count) {
+  std::string bytes;
+  for (const auto& [path, part] : files) {
+    if (position >= part.bytes) {
+      position -= part.bytes;
+      continue;
+    }
+    const Result<File> file = File::Open(path, File::Mode::kRead);
+    if (!file.ok()) return file.error();
+    const Result<std::string> piece = file.value().Read(
+        position, std::min<uint64_t>(count - bytes.size(), part.bytes - position));
+    if (!piece.ok()) return piece.error();
+    bytes += piece.value();
+    if (bytes.size() == count) break;
+    position = 0;
+  }
+  return bytes;
+}
+
+}  // namespace
+
+Result<Manifest> ReadManifest(const std::string& folder) {
+  const std::string path = absl::StrCat(folder, "/", kManifestName);
+  const Result<File> file = File::Open(path, File::Mode::kRead);
+  if (!file.ok()) return file.error();
+  const uint64_t size = file.value().size();
+  const Result<std::string> beginning =
+      file.value().Read(0, std::min<uint64_t>(size, kManifestLineBytesMax));
+  if (!beginning.ok()) return beginning.error();
+  if (const absl::Status status = CheckManifestBeginning(beginning.value()); !status.ok()) {
+    return Unusable(path, status.message());
+  }
+  if (size > kManifestBytesMax) return Unusable(path, "is larger than 64 MiB");
+  const Result<std::string> text = file.value().Read(0, size);
+  if (!text.ok()) return text.error();
+  absl::StatusOr<Manifest> manifest = ParseManifest(text.value());
+  if (!manifest.ok()) return Unusable(path, manifest.status().message());
+  return *std::move(manifest);
+}
+
+std::optional<Error> WriteManifest(const std::string& folder, const Manifest& manifest) {
+  const std::string text = FormatManifest(manifest);
+  if (text.size() > kManifestBytesMax) {
+    return ClientError(google::rpc::RESOURCE_EXHAUSTED,
+                       "the topics have too many partitions and parts for one backup; make "
+                       "several, or one without --base");
+  }
+  Result<File> file =
+      File::Open(absl::StrCat(folder, "/", kPartialManifestName), File::Mode::kWritePrivate);
+  if (!file.ok()) return file.error();
+  if (auto error = file.value().Truncate(0)) return error;
+  if (auto error = file.value().Append(text)) return error;
+  return file.value().Publish(absl::StrCat(folder, "/", kManifestName));
+}
+
+std::string RecordsPath(const std::string& folder, const BackupTopic& topic, size_t index) {
+  return absl::StrCat(folder, "/", topic.id, "-", index, ".records");
+}
+
+std::string EarlierPath(const std::string& folder, const BackupTopic& topic, size_t index,
+                        size_t part) {
+  return absl::StrCat(folder, "/", topic.id, "-", index, ".part", part + 1);
+}
+
+std::vector<PartFile> FilesOf(const std::string& folder, const BackupTopic& topic, size_t index) {
+  const BackupPartition& partition = topic.partitions[index];
+  std::vector<PartFile> files;
+  files.reserve(partition.earlier.size() + 1);
+  for (const BackupPart& part : partition.earlier) {
+    files.push_back({EarlierPath(folder, topic, index, files.size()), part});
+  }
+  if (partition.digest.has_value()) {
+    files.push_back({RecordsPath(folder, topic, index),
+                     {partition.copied.bytes, partition.copied.records, *partition.digest}});
+  }
+  return files;
+}
+
+Result<Digest> ScanFiles(const std::vector<PartFile>& files, Offset end, const Session& session,
+                         const EntryVisitor& visit) {
+  const uint64_t total = BytesOfFiles(files);
+  // The digest of a single file is known, so its bytes are hashed only once.
+  const bool single = files.size() == 1;
+  Sha256 whole;
+  RecordImageParser parser(end);
+  for (size_t number = 0; number < files.size(); ++number) {
+    const auto on_piece = [&](absl::string_view piece) {
+      if (!single) whole.Add(piece);
+      session.ShowProgress(absl::StrCat("verify ", files[number].path), parser.position(), total);
+    };
+    const auto on_entry = [&](const ImageEntry& entry) {
+      if (visit) visit(number, entry);
+    };
+    if (auto error = ScanPart(files[number], parser, on_piece, on_entry)) return *error;
+  }
+  return single ? files[0].part.digest : whole.Finish();
+}
+
+Result<Digest> CheckRecords(const std::string& folder, const BackupTopic& topic, size_t index,
+                            const Session& session) {
+  const BackupPartition& partition = topic.partitions[index];
+  if (!partition.digest.has_value()) {
+    return Unusable(RecordsPath(folder, topic, index),
+                    "is incomplete: the backup has not finished");
+  }
+  return ScanFiles(FilesOf(folder, topic, index), partition.end, session);
+}
+
+UploadSource JoinFiles(std::vector<PartFile> files) {
+  const uint64_t size = BytesOfFiles(files);
+  return {size, [files = std::move(files)](uint64_t position, size_t count) {
+            return ReadJoined(files, position, count);
+          }};
+}
+
+void TellTopic(const std::string& outcome, const BackupTopic& topic, const Session& session) {
+  uint64_t records = 0;
+  uint64_t bytes = 0;
+  uint64_t from_base = 0;
+  Json ends = Json::array();
+  for (const BackupPartition& partition : topic.partitions) {
+    records += partition.copied.records;
+    bytes += partition.copied.bytes;
+    for (const BackupPart& part : partition.earlier) {
+      records += part.records;
+      bytes += part.bytes;
+      from_base += part.bytes;
+    }
+    ends.push_back(absl::StrCat(partition.end.value()));
+  }
+  Json object = {{"topic", topic.name},
+                 {"topicId", absl::StrCat(topic.id)},
+                 {"outcome", outcome},
+                 {"recordCount", absl::StrCat(records)},
+                 {"sizeBytes", absl::StrCat(bytes)},
+                 {"endOffsets", ends}};
+  std::string text =
+      absl::StrCat(outcome, " ", topic.name, " (topic id ", topic.id, "): partitions ",
+                   topic.partitions.size(), ", records ", records, ", bytes ", bytes);
+  if (from_base > 0) {
+    object["baseBytes"] = absl::StrCat(from_base);
+    absl::StrAppend(&text, " (", from_base, " from the base)");
+  }
+  session.Tell(object, text);
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,70 @@
+// The folder of a backup. The file `manifest` (manifest.h) describes all others. It is replaced in
+// one step, and names only bytes that are synced.
+//
+// The files of a partition, one after the other, are a RecordImage (record.proto), which a restore
+// uploads unchanged:
+//
+//   TOPIC_ID-INDEX.part1, .part2, ...  from an earlier backup, which may share them; never written
+//                                      in place
+//   TOPIC_ID-INDEX.records             read from the cluster by this backup
+//
+// Thread: the main thread.
+
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/error.h"
+#include "client/quorumctl/backup/manifest.h"
+#include "client/quorumctl/cli/session.h"
+#include "client/upload.h"
+#include "service/base/digest.h"
+#include "service/base/log/record_image.h"
+
+namespace quorum::client::quorumctl {
+
+inline constexpr char kManifestName[] = "manifest";
+// The next manifest, while it is written.
+inline constexpr char kPartialManifestName[] = "manifest.partial";
+
+// Accepts any file. The error says whether it is missing, damaged, or of a newer version.
+Result<Manifest> ReadManifest(const std::string& folder);
+[[nodiscard]] std::optional<Error> WriteManifest(const std::string& folder,
+                                                 const Manifest& manifest);
+
+std::string RecordsPath(const std::string& folder, const BackupTopic& topic, size_t index);
+// `part` is an index of BackupPartition::earlier.
+std::string EarlierPath(const std::string& folder, const BackupTopic& topic, size_t index,
+                        size_t part);
+
+struct PartFile {
+  std::string path;
+  BackupPart part;
+};
+
+// The complete files of a partition, the oldest first.
+std::vector<PartFile> FilesOf(const std::string& folder, const BackupTopic& topic, size_t index);
+
+// Gets each entry, with the index of its file.
+using EntryVisitor = std::function<void(size_t file, const ImageEntry& entry)>;
+
+// Reads the files, and checks their sizes, digests and records. Returns the digest of all their
+// bytes. After an error, the entries that `visit` has got may be damaged.
+Result<Digest> ScanFiles(const std::vector<PartFile>& files, Offset end, const Session& session,
+                         const EntryVisitor& visit = nullptr);
+
+// ScanFiles for a whole partition. Fails if the partition is not complete.
+Result<Digest> CheckRecords(const std::string& folder, const BackupTopic& topic, size_t index,
+                            const Session& session);
+
+// The bytes of the files, one after the other.
+UploadSource JoinFiles(std::vector<PartFile> files);
+
+// Prints what was done with the topic, such as "verified", and its size.
+void TellTopic(const std::string& outcome, const BackupTopic& topic, const Session& session);
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,48 @@
+// A series of backups: the folder of `quorumctl backup --into`.
+//
+//   2026-01-31T020000Z          a complete backup, named after its beginning in UTC
+//   2026-02-01T020000Z.partial  a backup that is being written or removed
+//
+// A rename begins and ends the life of a backup, so an interruption leaves only a partial folder.
+// All other entries belong to the user.
+//
+// Thread: the main thread.
+
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "client/error.h"
+#include "client/quorumctl/backup/manifest.h"
+#include "client/quorumctl/cli/session.h"
+
+namespace quorum::client::quorumctl {
+
+inline constexpr char kPartialSuffix[] = ".partial";
+
+// Names of folders, the oldest first. Links are left out.
+struct Series {
+  std::vector<std::string> dated;
+  std::vector<std::string> partial;
+};
+
+Result<Series> ListSeries(const std::string& folder);
+
+// The name for a backup that begins now. It sorts last, even if the clock was set back.
+std::string NextBackupName(const Series& series, int64_t now_ms);
+
+// True if a backup writes a file of this name.
+bool IsBackupFileName(const std::string& name);
+
+// True if `newer` makes `older` dispensable: both are complete, hold all topics, and are of the
+// same founding of a cluster. A cluster that was founded again must not push out the last backups
+// of its predecessor.
+bool Supersedes(const Manifest& newer, const Manifest& older);
+
+// The newest backup if `folder` is a series, which standard error is told. Otherwise `folder`.
+std::string ChooseBackup(const std::string& folder, const Session& session);
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,138 @@
+// `quorumctl snapshot upload` and `snapshot download`.
+
+#include <cstdint>
+#include <cstdio>
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "client/producer.h"
+#include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "client/read.h"
+#include "client/upload.h"
+#include "service/base/digest.h"
+
+namespace quorum::client::quorumctl {
+
+namespace {
+
+struct SnapshotFacts {
+  Offset end = {};
+  uint64_t size = 0;
+  Digest digest = {};
+};
+
+void Tell(const char* done, const PartitionName& partition, const SnapshotFacts& facts,
+          const Session& session) {
+  session.Tell(
+      {{"topic", partition.topic},
+       {"partition", partition.index},
+       {"endOffset", absl::StrCat(facts.end.value())},
+       {"sizeBytes", absl::StrCat(facts.size)},
+       {"sha256", facts.digest.ToHex()}},
+      absl::StrCat(done, " the snapshot of ", partition.ToString(), " before offset ",
+                   facts.end.value(), ": ", facts.size, " bytes, sha256 ", facts.digest.ToHex()));
+}
+
+Result<ProducerIdentity> IdentityOf(const SnapshotUpload& command, const Session& session) {
+  if (command.producer.empty()) {
+    return ProducerIdentity{command.producer_id, command.producer_epoch, std::nullopt,
+                            command.topic_id};
+  }
+  ProducerOptions options;
+  options.name = command.producer;
+  options.timeout = session.timeout;
+  if (command.topic_id.has_value()) options.topic_ids[command.partition.topic] = *command.topic_id;
+  return Producer(session.client, options).Init(command.partition);
+}
+
+// Fails with NOT_FOUND if the partition does not begin with uploaded bytes.
+Result<SnapshotFacts> Download(const PartitionName& partition, const Session& session, File* file) {
+  ReadSpec spec{partition};
+  spec.linearizable = true;
+  v1::TailResponse::Reset begin;
+  SnapshotFacts facts;
+  Sha256 hash;
+  do {
+    const Result<v1::ReadResponse> result = ReadLog(session.client, spec, session.Call());
+    if (!result.ok()) return result.error();
+    const v1::ReadResponse& page = result.value();
+    if (page.has_snapshot_begin()) {
+      begin = page.snapshot_begin();
+      facts = {Offset(begin.snapshot().end_offset())};
+      hash = Sha256();
+      if (auto error = file->Truncate(0)) return *error;
+    }
+    if (auto error = file->Append(page.snapshot_data())) return *error;
+    hash.Add(page.snapshot_data());
+    facts.size += page.snapshot_data().size();
+    session.ShowProgress("download", facts.size, begin.size_bytes());
+    // In a restored snapshot, the records that the uploaded bytes do not cover come after them.
+    if (!page.batches().empty()) {
+      facts.end = Offset(page.batches(0).base_offset());
+      break;
+    }
+    ContinueAfter(page, &spec);
+  } while (!spec.resume_token.empty());
+  facts.digest = hash.Finish();
+  const bool uploaded = begin.kind() == v1::SNAPSHOT_KIND_UPLOADED;
+  if (!uploaded && facts.size == 0) {
+    return ClientError(google::rpc::NOT_FOUND,
+                       "no application has uploaded a snapshot to the partition");
+  }
+  if (uploaded && facts.digest.bytes() != begin.sha256()) {
+    return ClientError(google::rpc::DATA_LOSS,
+                       "the bytes that arrived do not have the SHA-256 of the snapshot");
+  }
+  return facts;
+}
+
+}  // namespace
+
+ExitCode RunVerb(const SnapshotUpload& command, Session& session) {
+  const std::string name = command.partition.ToString();
+  const std::string what = absl::StrCat("upload a snapshot of ", name);
+  const std::string look = absl::StrCat("quorumctl quorum describe ", name);
+  const Result<File> file = File::Open(command.file, File::Mode::kRead);
+  if (!file.ok()) return session.GiveUp(what, file.error(), "name a readable file with --from");
+  const Result<ProducerIdentity> producer = IdentityOf(command, session);
+  if (!producer.ok()) return session.Fail(CallKind::kIdempotent, what, producer.error(), look);
+  UploadSpec spec{command.partition, command.end, file.value().AsSource(), producer.value()};
+  spec.on_progress = [&](uint64_t done) { session.ShowProgress("upload", done, spec.source.size); };
+  const Result<Digest> digest = UploadSnapshot(session.client, spec, session.Call());
+  if (!digest.ok()) {
+    const Error& error = digest.error();
+    // A leader that was lost may have left the adoption to its successor.
+    const bool open = error.attempts > 0 && (error.earlier_unproven ||
+                                             RetryPolicy::MayRepeat(CallKind::kIdempotent, error));
+    const ExitCode code = open ? ExitCode::kUnknown : ExitCodeOf(CallKind::kIdempotent, error);
+    session.Report(what, error, code, look);
+    return code;
+  }
+  Tell("uploaded", command.partition, {command.end, spec.source.size, digest.value()}, session);
+  return ExitCode::kDone;
+}
+
+ExitCode RunVerb(const SnapshotDownload& command, Session& session) {
+  const std::string name = command.partition.ToString();
+  const std::string what = absl::StrCat("download the snapshot of ", name);
+  const std::string partial = absl::StrCat(command.file, ".partial");
+  Result<File> file = File::Open(partial, File::Mode::kWritePrivate);
+  if (const auto error = file.ok() ? file.value().Lock() : file.error()) {
+    return session.GiveUp(what, *error, "name a writable file with --to");
+  }
+  const Result<SnapshotFacts> facts = Download(command.partition, session, &file.value());
+  if (const auto error = facts.ok() ? file.value().Publish(command.file) : facts.error()) {
+    std::remove(partial.c_str());
+    const ExitCode code = error->code == google::rpc::NOT_FOUND
+                              ? ExitCode::kNotFound
+                              : ExitCodeOf(CallKind::kRead, *error);
+    session.Report(what, *error, code, absl::StrCat("quorumctl quorum describe ", name));
+    return code;
+  }
+  Tell("downloaded", command.partition, facts.value(), session);
+  return ExitCode::kDone;
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,30 @@
+// Words for the names and the end of a certificate or a token.
+//
+// Thread: any.
+
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "client/credentials.h"
+#include "client/quorumctl/cli/session.h"
+#include "service/base/tls/certificate.h"
+#include "service/base/tls/names.h"
+
+namespace quorum::client::quorumctl {
+
+// The URIs, DNS names and IP addresses.
+std::vector<std::string> AlternativeNames(const tls::Names& names);
+
+// "expires at 2031-05-04T12:00:00Z", or "has expired at". Reads the clock.
+std::string ExpiryText(int64_t end_ms);
+
+// Those of the caller's own TLS folder. Empty if it has none.
+tls::Validities ValiditiesOf(Credentials& credentials);
+
+// Warns of each file that is due for renewal.
+void WarnOfDueFiles(const tls::Validities& validities, const Session& session);
+
+}  // namespace quorum::client::quorumctl

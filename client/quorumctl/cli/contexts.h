@@ -1,0 +1,44 @@
+// Contexts: named connections in a file of the user. The file holds paths, and never a secret.
+//
+//   {"current": "dev", "contexts": {"dev": {"bootstrap": "127.0.0.1:7101", "tlsDir":
+//   "/pki/admin"}}}
+//
+// Thread: the main thread.
+
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/quorumctl/cli/security_commands.h"
+
+namespace quorum::client::quorumctl {
+
+struct Contexts {
+  // Empty: none.
+  std::string current;
+  std::map<std::string, Connection> by_name;
+
+  // NOT_FOUND names the contexts that exist.
+  absl::StatusOr<Connection> Find(const std::string& name) const;
+};
+
+// quorum/contexts.json in $XDG_CONFIG_HOME, or else in ~/.config. Empty without both variables.
+std::string ContextsPath();
+
+// A missing file has no contexts. An error names the file.
+absl::StatusOr<Contexts> ReadContexts();
+
+// Chooses the connection from the flags, the QUORUM_ variables and a context. `flags` has the value
+// of each flag that was given, by its name with the dashes.
+//
+// A flag comes before its variable, and that before the context. But a token must not go to another
+// cluster than its own. So --context ignores all variables, --bootstrap ignores QUORUM_CONTEXT, and
+// the current context counts only without both --bootstrap and QUORUM_BOOTSTRAP.
+absl::StatusOr<Connection> ChooseConnection(const std::map<std::string, std::string>& flags);
+
+// The same from the flags alone.
+absl::StatusOr<Connection> ConnectionOfFlags(const std::map<std::string, std::string>& flags);
+
+}  // namespace quorum::client::quorumctl

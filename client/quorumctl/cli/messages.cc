@@ -1,0 +1,26 @@
+#include "client/quorumctl/cli/messages.h"
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/colour.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+
+std::string MessageLine(absl::string_view sentence) {
+  std::string line;
+  for (;;) {
+    const size_t end = sentence.find_first_of(" \\");
+    line += text::Shown(sentence.substr(0, end));
+    if (end == absl::string_view::npos) return line;
+    line += sentence[end];
+    sentence.remove_prefix(end + 1);
+  }
+}
+
+std::string FailureText(const std::string& what, const std::string& why, const std::string& advice,
+                        bool red) {
+  return absl::StrCat(Coloured("quorumctl: " + MessageLine(what), Colour::kRed, red),
+                      "\n  why: ", MessageLine(why), "\n  do:  ", MessageLine(advice), "\n");
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,118 @@
+#include "client/quorumctl/cli/node_views.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "client/quorumctl/cli/certificate_text.h"
+#include "service/base/mutex.h"
+#include "service/base/system_clock.h"
+#include "service/base/tls/certificate.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr Duration kSpreadTimeMax = std::chrono::seconds(2);
+constexpr Duration kSpreadPause = std::chrono::milliseconds(20);
+constexpr Duration kViewTimeMax = std::chrono::seconds(1);
+
+using NodeClients = std::map<int32_t, QuorumClient>;
+
+// Only the controller knows which nodes live. Without it, all count.
+NodeClients ClientsOfLiveNodes(const ClusterDescription& cluster, const Session& session) {
+  NodeClients clients;
+  const auto own_cluster = std::make_shared<const ClusterDescription>(cluster);
+  for (const ClusterDescription::Node& node : cluster.nodes()) {
+    const std::string address = AddressOf(node, /*peer=*/false);
+    if (address.empty() || (node.has_live() && !node.live())) continue;
+    ClientOptions options = session.OptionsFor(address);
+    options.cluster = own_cluster;
+    clients.try_emplace(node.node_id(), std::move(options));
+  }
+  return clients;
+}
+
+Result<v1::DescribeCallerResponse> ViewOf(const Admin& admin) {
+  CallOptions call;
+  call.timeout = kViewTimeMax;
+  return admin.DescribeCaller(call);
+}
+
+void WarnOfExpiry(const Result<v1::DescribeCallerResponse>& view, const Session& session) {
+  if (!view.ok() || !view.value().has_certificate_expire_time()) return;
+  const v1::DescribeCallerResponse& node = view.value();
+  int64_t end_ms = 1000 * node.due_certificate_expire_time().seconds();
+  if (!node.has_due_certificate_expire_time()) {
+    // A node of 0.2.0 tells only of the certificate that ends first.
+    end_ms = 1000 * node.certificate_expire_time().seconds();
+    const tls::Validity first = {1000 * node.certificate_start_time().seconds(), end_ms};
+    if (!first.IsDue(SystemClock().WallTimeMs())) return;
+  }
+  session.Warn(absl::StrCat("a certificate of node ", node.node_id(), " ", ExpiryText(end_ms),
+                            "; renew it, for example with quorumctl certs node --renew"));
+}
+
+}  // namespace
+
+std::string AddressOf(const ClusterDescription::Node& node, bool peer) {
+  for (const v1::Endpoint& endpoint : node.endpoints()) {
+    if (endpoint.listener() == (peer ? "peer" : "client")) return endpoint.address();
+  }
+  return node.endpoints().empty() ? "" : node.endpoints(0).address();
+}
+
+void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Session& session) {
+  if (session.options.direct) return;
+  const SystemClock clock;
+  const MonoTime deadline = clock.Now() + kSpreadTimeMax;
+  NodeClients waiting = ClientsOfLiveNodes(cluster, session);
+  Mutex mutex;
+  // Only for the pauses: nothing notifies it.
+  CondVar never;
+  for (;;) {
+    for (auto node = waiting.begin(); node != waiting.end();) {
+      const auto view = ViewOf(Admin(node->second));
+      // A node that refuses the caller knows that the caller has deleted its own token.
+      const bool shows =
+          view.ok() ? view.value().catalog_position() >= position : IsDenial(view.error());
+      node = shows ? waiting.erase(node) : std::next(node);
+    }
+    if (waiting.empty()) return;
+    if (clock.Now() >= deadline) break;
+    MutexLock lock(&mutex);
+    never.WaitFor(&mutex, kSpreadPause);
+  }
+  const auto id = [](std::string* out, const auto& node) { absl::StrAppend(out, node.first); };
+  session.Warn(absl::StrCat("the change is committed, but ",
+                            waiting.size() == 1 ? "node " : "nodes ",
+                            absl::StrJoin(waiting, ", ", id),
+                            " did not show it within 2 s, and may still use the old access"));
+}
+
+void WarnOfExpiringCertificates(const ClusterDescription& cluster, const Session& session) {
+  if (session.options.credentials == nullptr) return;
+  WarnOfDueFiles(ValiditiesOf(*session.options.credentials), session);
+  if (session.options.direct) return WarnOfExpiry(ViewOf(session.admin), session);
+  for (const auto& [node, client] : ClientsOfLiveNodes(cluster, session)) {
+    WarnOfExpiry(ViewOf(Admin(client)), session);
+  }
+}
+
+void WarnOfHiddenTopics(const Session& session) {
+  const auto view = session.admin.DescribeCaller(session.Call());
+  if (!view.ok() || view.value().access_mode() != "enforce") return;
+  const auto& grants = view.value().grants();
+  const bool sees_all = std::any_of(grants.begin(), grants.end(), [](const v1::AccessGrant& grant) {
+    return grant.topic().empty() || grant.topic() == "*";
+  });
+  if (sees_all || view.value().principal() == "node") return;
+  session.Warn(absl::StrCat("this covers only the topics on which ", view.value().principal(),
+                            " has a role; the cluster may have others"));
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,107 @@
+#include "client/quorumctl/cli/roles.h"
+
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+#include "service/access/entries.h"
+#include "service/access/role.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr char kRolePrefix[] = "ACCESS_ROLE_";
+
+bool IsTopicRole(v1::AccessRole role) {
+  return access::IsTopicRole(static_cast<access::Role>(role));
+}
+
+// A verb that needs a role for more than looking can also look with it.
+int RankOf(v1::AccessRole role) {
+  if (role == v1::ACCESS_ROLE_UNSPECIFIED) return -1;
+  return role == v1::ACCESS_ROLE_READ || role == v1::ACCESS_ROLE_OBSERVE ? 0 : role;
+}
+
+std::string DetailOf(const Error& error, const std::string& key) {
+  const auto found = error.metadata.find(key);
+  return found == error.metadata.end() ? "" : found->second;
+}
+
+}  // namespace
+
+std::string ShellWord(const std::string& word) {
+  const bool plain = std::all_of(word.begin(), word.end(), [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.:/@%+=,", c);
+  });
+  return plain ? word : absl::StrCat("'", absl::StrReplaceAll(word, {{"'", "'\\''"}}), "'");
+}
+
+std::vector<std::string> RoleNames() {
+  std::vector<std::string> names;
+  for (int role = v1::ACCESS_ROLE_READ; role <= v1::AccessRole_MAX; ++role) {
+    names.push_back(RoleName(static_cast<v1::AccessRole>(role)));
+  }
+  return names;
+}
+
+std::string RoleName(v1::AccessRole role) {
+  if (!v1::AccessRole_IsValid(role)) return absl::StrCat(static_cast<int>(role));
+  return absl::AsciiStrToLower(absl::StripPrefix(v1::AccessRole_Name(role), kRolePrefix));
+}
+
+std::optional<v1::AccessRole> ParseRole(const std::string& text) {
+  const std::string upper = absl::AsciiStrToUpper(text);
+  v1::AccessRole role = v1::ACCESS_ROLE_UNSPECIFIED;
+  const bool known =
+      v1::AccessRole_Parse(absl::StrCat(kRolePrefix, absl::StripPrefix(upper, kRolePrefix)), &role);
+  if (!known || role == v1::ACCESS_ROLE_UNSPECIFIED) return std::nullopt;
+  return role;
+}
+
+std::string FindGrantFault(const v1::AccessGrant& grant) {
+  const auto role = static_cast<access::Role>(grant.role());
+  return access::FindFault(access::AclEntry{grant.principal(), role, grant.topic()});
+}
+
+std::string GrantWords(const v1::AccessGrant& grant) {
+  return absl::StrCat(ShellWord(grant.principal()), " ", RoleName(grant.role()),
+                      grant.topic().empty() ? "" : " ", ShellWord(grant.topic()));
+}
+
+std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
+  if (error.origin != Error::Origin::kServer) {
+    return "this may be the peer port, which takes only a node's certificate; name the client port "
+           "in --bootstrap, or a node's folder in --tls-dir";
+  }
+  if (error.code == google::rpc::UNAUTHENTICATED) {
+    return has_token
+               ? "put a valid token into the file of --token-file; an administrator makes "
+                 "one with quorumctl token create NAME"
+               : "name a valid client certificate with --tls-dir, or a token with --token-file";
+  }
+  if (DetailOf(error, "role") == "node") {
+    return "only nodes may make this call, on their peer port";
+  }
+  const v1::AccessRole named =
+      ParseRole(DetailOf(error, "role")).value_or(v1::ACCESS_ROLE_UNSPECIFIED);
+  v1::AccessGrant grant;
+  grant.set_principal(DetailOf(error, "principal"));
+  if (grant.principal().empty()) grant.set_principal("PRINCIPAL");
+  grant.set_role(RankOf(named) > RankOf(need.role) ? named : need.role);
+  if (grant.role() == v1::ACCESS_ROLE_UNSPECIFIED) grant.set_role(v1::ACCESS_ROLE_OBSERVE);
+  if (IsTopicRole(grant.role())) {
+    grant.set_topic(DetailOf(error, "topic"));
+    if (grant.topic().empty()) grant.set_topic(need.topic.empty() ? "TOPIC" : need.topic);
+  }
+  // No grant can name a topic of the system.
+  if (absl::StartsWith(grant.topic(), "__")) {
+    grant.set_role(v1::ACCESS_ROLE_ADMIN);
+    grant.clear_topic();
+  }
+  return "quorumctl access grant " + GrantWords(grant);
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,234 @@
+#include "client/quorumctl/cli/session.h"
+
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "client/quorumctl/cli/handshake.h"
+#include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/topic_settings.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// Moves the cursor to the beginning of the line and erases the line.
+constexpr char kClearLine[] = "\r\033[K";
+
+std::string Verdict(ExitCode code) {
+  switch (code) {
+    case ExitCode::kRefused:
+      return "refused, nothing was changed";
+    case ExitCode::kDenied:
+      return "denied, nothing was changed";
+    case ExitCode::kUnknown:
+      return "outcome unknown, it may have been done";
+    case ExitCode::kNotFound:
+      return "not found, nothing was changed";
+    case ExitCode::kUnreachable:
+      return "no answer in time";
+    case ExitCode::kDone:
+    case ExitCode::kFailed:
+    case ExitCode::kUsage:
+    case ExitCode::kUnhealthy:
+    case ExitCode::kIncomplete:
+      return "failed";
+  }
+  return "failed";
+}
+
+}  // namespace
+
+std::string Advice(const Error& error, ExitCode code, const std::string& look) {
+  if (code == ExitCode::kUnreachable && error.origin == Error::Origin::kNotSent) {
+    return "nothing was sent; check --bootstrap, and that the nodes run";
+  }
+  if (code == ExitCode::kUnknown) {
+    return absl::StrCat("check what happened before you repeat it: ", look);
+  }
+  switch (error.reason) {
+    case v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION:
+      return "see which topics exist: quorumctl topic list";
+    case v1::ERROR_REASON_NOT_LEADER:
+    case v1::ERROR_REASON_LEADER_NOT_AVAILABLE:
+      return absl::StrCat("wait longer with --timeout, or see which node is missing: ", look);
+    case v1::ERROR_REASON_THROTTLED:
+      return "send less at a time, or wait longer with --timeout";
+    case v1::ERROR_REASON_STORAGE_FULL:
+      return "free space on the disks of the partition's nodes, for example with quorumctl topic "
+             "delete";
+    case v1::ERROR_REASON_RECORD_TOO_LARGE:
+      return "make the records smaller, or the batch shorter with --batch";
+    case v1::ERROR_REASON_OFFSET_OUT_OF_RANGE:
+      return absl::StrCat("name an offset that the log has, or read with --from=earliest: ", look);
+    case v1::ERROR_REASON_TOPIC_REPLACED:
+      return "discard the offsets and the state that came from the old topic, and begin again";
+    case v1::ERROR_REASON_RECORDS_LOST:
+      return "discard the offsets and the state that came from this partition, and begin again";
+    case v1::ERROR_REASON_RESTORING:
+      return "wait for quorumctl restore, or run it again if it was interrupted";
+    case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:
+      return "install the new program on all nodes, then run quorumctl cluster upgrade";
+    case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
+      return "see the topic's cleanup.policy with quorumctl topic describe";
+    case v1::ERROR_REASON_OFFSET_MISMATCH:
+      return absl::StrCat("read the new records, then use the new end as --expected-offset: ",
+                          look);
+    case v1::ERROR_REASON_PRODUCER_FENCED:
+      return absl::StrCat("another producer of that name has taken over; see what it did: ", look);
+    case v1::ERROR_REASON_MEMBER_REPLACED:
+      return absl::StrCat("give each running copy its own --member; see the others: ", look);
+    case v1::ERROR_REASON_TOPIC_ALREADY_EXISTS:
+      return absl::StrCat("see the existing topic: ", look);
+    case v1::ERROR_REASON_NOT_ENOUGH_NODES:
+      return "ask for fewer --replicas, or see which nodes are live: quorumctl cluster describe";
+    case v1::ERROR_REASON_UNKNOWN_NODE:
+    case v1::ERROR_REASON_NODE_UNFIT:
+      return "see the nodes and their states: quorumctl cluster describe";
+    case v1::ERROR_REASON_NODE_IN_USE:
+      return "move its replicas away first: quorumctl node drain NODE --wait";
+    case v1::ERROR_REASON_QUOTA_EXCEEDED:
+      return "ask for fewer --partitions, or raise the limit with quorumctl quota set --topic";
+    default:
+      return absl::StrCat("see the current state: ", look);
+  }
+}
+
+std::string WhyLine(const Error& error) {
+  // ToString alone would show the carriage return of a name as a blank.
+  Error escaped = error;
+  escaped.message = MessageLine(error.message);
+  for (std::string& violation : escaped.violations) violation = MessageLine(violation);
+  std::string line = escaped.ToString();
+  const LeaderHint hint = error.leader();
+  if (hint.node.has_value()) {
+    absl::StrAppend(&line, " (leader: node ", hint.node->value());
+    if (!hint.address.empty()) absl::StrAppend(&line, " at ", hint.address);
+    if (hint.epoch.has_value()) absl::StrAppend(&line, ", epoch ", hint.epoch->value());
+    absl::StrAppend(&line, ")");
+  }
+  if (error.attempts > 1) absl::StrAppend(&line, " (attempts: ", error.attempts, ")");
+  return MessageLine(line);
+}
+
+ClientOptions Session::OptionsFor(const std::string& address) const {
+  ClientOptions one;
+  one.bootstrap = {address};
+  one.credentials = options.credentials;
+  one.direct = true;
+  return one;
+}
+
+absl::Status Session::UseInput(const std::string& path,
+                               const std::function<absl::Status(text::ByteSource&)>& use) const {
+  absl::Status status;
+  if (path == "-") {
+    text::StreamSource stream(streams.in);
+    status = use(streams.in_source != nullptr ? *streams.in_source : stream);
+  } else {
+    const auto source = text::DescriptorSource::Open(path);
+    status = source.ok() ? use(**source) : source.status();
+  }
+  if (status.ok()) return status;
+  return absl::Status(
+      status.code(),
+      absl::StrCat(path == "-" ? "standard input" : text::Shown(path), ": ", status.message()));
+}
+
+CallOptions Session::Call() const {
+  CallOptions call;
+  call.timeout = timeout;
+  if (streams.err_is_terminal) {
+    call.on_retry = [&err = streams.err](const RetryNotice& notice) {
+      err << kClearLine << "trying again: " << MessageLine(notice.error.ToString()) << std::flush;
+    };
+  }
+  return call;
+}
+
+void Session::ClearProgress() const {
+  if (streams.err_is_terminal) streams.err << kClearLine << std::flush;
+}
+
+void Session::Explain(const std::string& what, const std::string& why,
+                      const std::string& advice) const {
+  ClearProgress();
+  // Both streams may lead to one file, where the data must come first.
+  streams.out.flush();
+  streams.err << FailureText(what, why, advice, streams.err_has_colour);
+}
+
+void Session::Explain(const std::string& what, const Error& error, const std::string& advice,
+                      const std::string& why) const {
+  const std::string reason = why.empty() ? WhyLine(error) : why;
+  Credentials* const credentials = options.credentials.get();
+  if (IsDenial(error)) {
+    const bool has_token = credentials != nullptr && !credentials->options().token_file.empty();
+    return Explain(what, reason, DenialAdvice(error, need, has_token));
+  }
+  const std::optional<HandshakeFault> fault = FindHandshakeFault(error.unreached, credentials);
+  if (!fault.has_value()) return Explain(what, reason, advice);
+  Explain(what, absl::StrCat(reason, "; ", fault->cause), fault->advice);
+}
+
+void Session::Warn(const std::string& warning) const {
+  ClearProgress();
+  streams.err << "warning: " << MessageLine(warning) << "\n";
+}
+
+void Session::Report(const std::string& what, const Error& error, ExitCode code,
+                     const std::string& look) const {
+  const std::string verdict = absl::StrCat(what, ": ", Verdict(code));
+  const std::string advice = Advice(error, code, look);
+  // A missing grant matters less than an attempt that may have been executed.
+  if (code == ExitCode::kUnknown) return Explain(verdict, WhyLine(error), advice);
+  Explain(verdict, error, advice);
+}
+
+ExitCode Session::Fail(CallKind kind, const std::string& what, const Error& error,
+                       const std::string& look) const {
+  const ExitCode code = ExitCodeOf(kind, error);
+  Report(what, error, code, look);
+  return code;
+}
+
+void Session::ShowProgress(const std::string& what, uint64_t done, uint64_t total) const {
+  if (!streams.err_is_terminal) return;
+  constexpr size_t kWidth = 25;
+  const size_t percent =
+      done >= total
+          ? 100
+          : static_cast<size_t>(100 * static_cast<double>(done) / static_cast<double>(total));
+  const size_t filled = percent * kWidth / 100;
+  streams.err << kClearLine << "[" << std::string(filled, '#') << std::string(kWidth - filled, ' ')
+              << "] " << percent << "% " << MessageLine(what) << std::flush;
+}
+
+void Session::Tell(const Json& object, const std::string& text) const {
+  ClearProgress();
+  if (json) {
+    streams.out << Line(object);
+  } else {
+    const std::vector<std::string> lines = absl::StrSplit(text, '\n');
+    for (const std::string& line : lines) streams.out << MessageLine(line) << "\n";
+  }
+  streams.out.flush();
+}
+
+ExitCode Session::FailSettings(const std::string& what, const Error& error,
+                               const TopicConfig& settings, const std::string& look) const {
+  const ExitCode code = ExitCodeOf(CallKind::kChange, error);
+  const std::string units =
+      error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "";
+  Explain(absl::StrCat(what, ": ", Verdict(code)), error,
+          units.empty() ? Advice(error, code, look) : units);
+  return code;
+}
+
+ExitCode Session::GiveUp(const std::string& what, const Error& error,
+                         const std::string& advice) const {
+  Explain(absl::StrCat(what, ": failed"), error, advice);
+  return ExitCodeOf(CallKind::kRead, error);
+}
+
+}  // namespace quorum::client::quorumctl

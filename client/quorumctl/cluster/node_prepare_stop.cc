@@ -1,0 +1,193 @@
+// `quorumctl node prepare-stop`. The decision is in stop_verdict.h.
+//
+// Two commands that run at the same moment would each find that their node alone may stop. So a
+// command that finds this first marks its stop as begun, and then asks the other nodes again. Each
+// writes before it reads, so at least one of the two sees the other and goes on waiting.
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cluster/assignments.h"
+#include "client/quorumctl/cli/handshake.h"
+#include "client/quorumctl/cli/node_views.h"
+#include "client/quorumctl/cluster/probes.h"
+#include "client/quorumctl/cluster/status_rows.h"
+#include "client/quorumctl/cluster/stop_verdict.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/waiting.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// A node that gives no answer for this long carries no majority.
+constexpr Duration kStopSilenceMax = std::chrono::seconds(10);
+
+class StopPreparation {
+ public:
+  StopPreparation(const NodePrepareStop& command, const Session& session)
+      : self_(command.node.value()),
+        http_(command.http),
+        session_(session),
+        waiting_(session, session.timeout) {}
+
+  ExitCode Run() {
+    Step step = Look();
+    while (!step.may_stop && !shut_out_.has_value() && waiting_.Pause(step.why)) {
+      // A round without an answer must not hide the partitions of the one before it.
+      Step next = Look();
+      if (next.may_stop || !next.partitions.empty() || step.partitions.empty())
+        step = std::move(next);
+    }
+    EndOwnDrain();
+    if (step.may_stop) {
+      session_.Tell({{"nodeId", self_}, {"mayStop", true}, {"reason", step.why}},
+                    absl::StrCat("node ", self_, " may stop: ", step.why));
+      return ExitCode::kDone;
+    }
+    Notify("none");
+    if (shut_out_.has_value()) {
+      return session_.Fail(CallKind::kRead, absl::StrCat("prepare the stop of node ", self_),
+                           *shut_out_, "quorumctl status");
+    }
+    if (session_.json) {
+      session_.Tell({{"nodeId", self_},
+                     {"mayStop", false},
+                     {"reason", step.why},
+                     {"partitions", step.partitions}},
+                    "");
+    }
+    session_.Explain(absl::StrCat("node ", self_, " should not stop, and the time is over"),
+                     step.why, "bring back the missing nodes; quorumctl status shows them");
+    return ExitCode::kFailed;
+  }
+
+ private:
+  struct Step {
+    bool may_stop = false;
+    std::string why;
+    std::vector<std::string> partitions = {};
+  };
+
+  Step Look() {
+    const Noticed noticed = SetStopNotice(http_, "wanted");
+    // Strangers can flood the HTTP port of a secured node, so its silence proves nothing.
+    if (noticed == Noticed::kSilent && session_.options.credentials == nullptr) return Silent();
+    if (NobodyRunsAt(session_.options.bootstrap)) {
+      if (noticed == Noticed::kRefused) return {true, "it does not run"};
+      return {false, "the node runs, but no node is at the addresses of --bootstrap"};
+    }
+    const Result<ClusterDescription> cluster = session_.admin.DescribeCluster(waiting_.Call());
+    if (!cluster.ok()) return Failed(cluster.error());
+    const auto& nodes = cluster.value().nodes();
+    const auto own = std::find_if(nodes.begin(), nodes.end(),
+                                  [this](const auto& node) { return node.node_id() == self_; });
+    if (own == nodes.end()) return {true, "it has not joined the cluster"};
+    // With a wrong --http the node may run all the same, so its own port decides.
+    address_ = AddressOf(*own, session_.options.direct);
+    if (noticed == Noticed::kRefused && !address_.empty() && NobodyRunsAt({address_})) {
+      return {true, "it does not run"};
+    }
+    if (!Notify("wanted")) return Silent();
+    Result<std::vector<StatusRow>> rows = ReadRows(session_.admin, {}, waiting_.Call());
+    if (!rows.ok()) return Failed(rows.error());
+    if (const auto error =
+            AddAssignments(session_.admin, waiting_.Call(), SIZE_MAX, &rows.value())) {
+      return Failed(*error);
+    }
+    const auto judge = [&] {
+      return JudgeStop(self_, cluster.value(), rows.value(),
+                       AskNeighbours(cluster.value(), self_, session_.options));
+    };
+    StopVerdict verdict = judge();
+    if (verdict.partitions.empty()) {
+      if (!Notify("begun")) return Silent();
+      verdict = judge();
+    }
+    silent_since_.reset();
+    if (verdict.drain && !own->draining()) BeginOwnDrain();
+    return {verdict.partitions.empty(), verdict.why, verdict.partitions};
+  }
+
+  // Sets the notice by a call, or else through the page. Returns false if neither is answered.
+  bool Notify(const std::string& stage) {
+    const Noticed called = address_.empty()
+                               ? Noticed::kSilent
+                               : CallStopNotice(address_, self_, stage, session_.options);
+    if (called == Noticed::kYes) return true;
+    const Noticed page = SetStopNotice(http_, stage);
+    if (page == Noticed::kSilent && called == Noticed::kSilent) return false;
+    if (stage == "none" || (page == Noticed::kYes && called != Noticed::kDenied)) return true;
+    if (std::exchange(warned_, true)) return true;
+    session_.Warn(page == Noticed::kYes
+                      ? "without the role operate, the notice of this stop only delays other "
+                        "nodes, so they wait even if all nodes are stopping"
+                      : absl::StrCat("no node takes the notice of this stop at ", http_,
+                                     ", so another node may stop at the same time"));
+    return true;
+  }
+
+  Step Silent() { return Unanswered("the node does not answer at " + http_); }
+
+  // Wrong credentials say nothing about the cluster, so they must not pass for its silence.
+  Step Failed(const Error& error) {
+    Credentials* const credentials = session_.options.credentials.get();
+    if (!IsDenial(error) && !FindHandshakeFault(error.unreached, credentials).has_value()) {
+      return Unanswered(WhyLine(error));
+    }
+    shut_out_ = error;
+    return {false, WhyLine(error)};
+  }
+
+  Step Unanswered(const std::string& why) {
+    if (!silent_since_.has_value()) silent_since_ = waiting_.elapsed();
+    if (waiting_.elapsed() - *silent_since_ < std::min(kStopSilenceMax, session_.timeout / 2)) {
+      return {false, why};
+    }
+    return {true, "nobody can tell whether it is needed: " + why};
+  }
+
+  // After a refusal, the next round tries again.
+  void BeginOwnDrain() {
+    const auto left = session_.admin.DrainNode(NodeId(self_), Drain::kMove, waiting_.Call());
+    if (!left.ok() && IsDenial(left.error())) shut_out_ = left.error();
+    if ((!left.ok() && !MayHaveHappened(left.error())) || std::exchange(drains_, true)) return;
+    session_.streams.err << "a higher node is gone, so node " << self_
+                         << " is drained until it may stop\n";
+  }
+
+  // The node may come back, and must get replicas again then. A drain that somebody else has begun
+  // stays, because the disk may be deleted next.
+  void EndOwnDrain() const {
+    if (!drains_) return;
+    const auto ended = session_.admin.DrainNode(NodeId(self_), Drain::kCancel, waiting_.Call());
+    if (ended.ok()) return;
+    session_.Warn(absl::StrCat("the node may still be draining; run quorumctl node drain ", self_,
+                               " --cancel if it returns"));
+  }
+
+  const int32_t self_;
+  const std::string http_;
+  // The node's gRPC port. Empty until the cluster has named it.
+  std::string address_;
+  const Session& session_;
+  Waiting waiting_;
+  std::optional<Duration> silent_since_;
+  // The failure that shows that the credentials are not good enough.
+  std::optional<Error> shut_out_;
+  bool warned_ = false;
+  bool drains_ = false;
+};
+
+}  // namespace
+
+ExitCode RunVerb(const NodePrepareStop& command, Session& session) {
+  return StopPreparation(command, session).Run();
+}
+
+}  // namespace quorum::client::quorumctl

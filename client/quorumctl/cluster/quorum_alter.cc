@@ -1,0 +1,244 @@
+// The verbs `quorum alter`, `quorum add-voter` and `quorum remove-voter`. Each changes assignments
+// in one call. It then watches the quorums itself, because a move may take longer than a call may.
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cluster/moves.h"
+#include "client/quorumctl/cli/verbs.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// The assignments that a verb has made in one topic.
+struct Plans {
+  std::string topic;
+  // The node ids, by partition.
+  std::map<uint32_t, std::vector<int32_t>> nodes = {};
+  // No plan of the verb has a higher version.
+  int64_t version = 0;
+};
+
+template <typename Replicas>
+std::vector<int32_t> IdsOf(const Replicas& replicas) {
+  std::vector<int32_t> ids;
+  for (const auto& replica : replicas) ids.push_back(replica.node_id());
+  return ids;
+}
+
+std::string LookAtMoves(const Target& target) {
+  return absl::StrCat("quorumctl quorum describe ", target.ToString());
+}
+
+// The partitions of a target before a change.
+struct Assigned {
+  std::vector<uint32_t> indexes;
+  // The number of assigned voters, by partition. Empty if the catalog has not told them.
+  std::map<uint32_t, size_t> voters = {};
+};
+
+// Returns the exit code if the verb cannot go on.
+std::variant<Assigned, ExitCode> LookAtTarget(const std::string& what, const Target& target,
+                                              const Session& session) {
+  Assigned assigned{PartitionsOf(target)};
+  const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
+  if (topic.ok()) {
+    for (const auto& partition : topic.value().partitions()) {
+      assigned.voters[partition.partition()] = static_cast<size_t>(partition.replicas_size());
+    }
+    if (target.partition.has_value()) return assigned;
+    for (uint32_t i = 0; i < topic.value().partition_count(); ++i) assigned.indexes.push_back(i);
+    return assigned;
+  }
+  const Error& error = topic.error();
+  if (!target.partition.has_value()) {
+    return session.Fail(CallKind::kRead, what, error, LookAtMoves(target));
+  }
+  // A change of one partition has the exit codes of a change. It reports its own refusal, unless
+  // the time-out is used up.
+  if (ExitCodeOf(CallKind::kRead, error) != ExitCode::kUnreachable) return assigned;
+  const ExitCode code =
+      error.origin == Error::Origin::kServer ? ExitCode::kRefused : ExitCode::kUnreachable;
+  session.Report(what, error, code, LookAtMoves(target));
+  return code;
+}
+
+// Warns in one line, because a topic may have thousands of partitions.
+void WarnOfFewerVoters(const Assigned& before, const Plans& plans, const std::string& hint,
+                       const Session& session) {
+  std::string first;
+  size_t count = 0;
+  for (const auto& [index, nodes] : plans.nodes) {
+    const auto voters = before.voters.find(index);
+    if (voters == before.voters.end() || voters->second <= nodes.size() || ++count > 1) continue;
+    first = absl::StrCat(plans.topic, ":", index, " goes from ", voters->second, " voters to ",
+                         nodes.size(), nodes.size() == 1 ? " (node " : " (nodes ",
+                         absl::StrJoin(nodes, ","), ")");
+  }
+  if (count == 0) return;
+  const std::string where = count == 1 ? "" : absl::StrCat(" in ", count, " partitions");
+  session.Warn(absl::StrCat("the change leaves fewer voters", where, ": ", first, hint));
+}
+
+// `verb` stands between a partition and its nodes.
+ExitCode TellPlans(const Plans& plans, const char* verb, bool done, const Session& session) {
+  for (const auto& [index, nodes] : plans.nodes) {
+    session.Tell(
+        {{"topic", plans.topic}, {"partition", index}, {"replicas", nodes}, {"done", done}},
+        absl::StrCat(plans.topic, ":", index, " ", verb, " ", absl::StrJoin(nodes, ",")));
+  }
+  return ExitCode::kDone;
+}
+
+// Removes from `open` the partitions that have arrived.
+Standing LookAtPlans(const std::string& what, Plans* open, const Session& session) {
+  std::vector<uint32_t> indexes;
+  for (const auto& [index, nodes] : open->nodes) indexes.push_back(index);
+  const Result<TopicQuorums> quorums =
+      session.admin.DescribeTopicQuorums(open->topic, indexes, View::kLeader, session.Call());
+  const std::string look = LookAtMoves({open->topic, {}});
+  if (!quorums.ok() && quorums.error().reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) {
+    session.Explain(absl::StrCat(what, ": failed"), "somebody has deleted the topic",
+                    "see which topics exist: quorumctl topic list");
+    return {ExitCode::kFailed};
+  }
+  if (!quorums.ok()) return AfterFailedLook(what, quorums.error(), session);
+  std::string why;
+  for (const PartitionQuorum& quorum : quorums.value().partitions()) {
+    const std::string name = absl::StrCat(open->topic, ":", quorum.partition());
+    const auto plan = open->nodes.find(quorum.partition());
+    if (plan == open->nodes.end()) continue;
+    // A leader with an older plan has not read the change yet.
+    const bool ours = IdsOf(quorum.target_replicas()) == plan->second;
+    if (!ours && quorum.plan_version() > open->version) {
+      session.Explain(absl::StrCat(what, ": failed"),
+                      absl::StrCat("a later change has assigned ", name, " to ",
+                                   NodesOf(quorum.target_replicas())),
+                      absl::StrCat("see the current state: ", look));
+      return {ExitCode::kFailed};
+    }
+    if (ours && !quorum.moving()) {
+      open->nodes.erase(plan);
+    } else if (why.empty()) {
+      why = quorum.has_error() ? absl::StrCat(name, ": ", WhyLine(*EntryErrorOf(quorum)))
+                               : MoveLine(open->topic, quorum);
+    }
+  }
+  if (open->nodes.empty()) return {ExitCode::kDone};
+  return {{}, open->nodes.size(), why};
+}
+
+ExitCode AwaitPlans(const std::string& what, const Plans& plans, std::optional<Duration> limit,
+                    const Session& session) {
+  Plans open = plans;
+  const ExitCode code =
+      AwaitChange(session, what, limit, [&] { return LookAtPlans(what, &open, session); });
+  return code == ExitCode::kDone ? TellPlans(plans, "has the voters", true, session) : code;
+}
+
+// The voters in force as an assignment. The preferred leader stays if it is one of them.
+std::vector<NodeId> PresentVoters(const PartitionQuorum& quorum) {
+  const std::vector<int32_t> ids = IdsOf(quorum.current_voters());
+  std::vector<NodeId> nodes(ids.begin(), ids.end());
+  if (quorum.target_replicas().empty()) return nodes;
+  const NodeId preferred(quorum.target_replicas(0).node_id());
+  std::stable_partition(nodes.begin(), nodes.end(), [&](NodeId node) { return node == preferred; });
+  return nodes;
+}
+
+// Returns the changes that end the moves of the target, and names the partitions that have none.
+Result<std::vector<Reassignment>> Cancellations(const Target& target, const Session& session) {
+  const Result<TopicQuorums> quorums = session.admin.DescribeTopicQuorums(
+      target.topic, PartitionsOf(target), View::kLeader, session.Call());
+  if (!quorums.ok()) return quorums.error();
+  std::vector<Reassignment> changes;
+  for (const PartitionQuorum& quorum : quorums.value().partitions()) {
+    if (auto error = EntryErrorOf(quorum)) return *std::move(error);
+    const PartitionName name{target.topic, quorum.partition()};
+    if (quorum.moving()) {
+      changes.push_back({name, PresentVoters(quorum), quorum.plan_version()});
+      continue;
+    }
+    session.Tell({{"topic", name.topic},
+                  {"partition", name.index},
+                  {"replicas", IdsOf(quorum.target_replicas())},
+                  {"done", true}},
+                 absl::StrCat(name.ToString(), " does not move"));
+  }
+  return changes;
+}
+
+}  // namespace
+
+ExitCode RunVerb(const QuorumAlter& command, Session& session) {
+  const Target& target = command.target;
+  const std::string what = absl::StrCat("alter quorum ", target.ToString());
+  Assigned before;
+  std::vector<Reassignment> changes;
+  if (command.replicas.empty()) {
+    const Result<std::vector<Reassignment>> ends = Cancellations(target, session);
+    if (!ends.ok()) return session.Fail(CallKind::kRead, what, ends.error(), LookAtMoves(target));
+    changes = ends.value();
+  } else {
+    const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
+    if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
+    before = std::get<Assigned>(looked);
+    for (const uint32_t index : before.indexes) {
+      changes.push_back({{target.topic, index}, command.replicas});
+    }
+  }
+  if (changes.empty()) return ExitCode::kDone;
+  const Result<int64_t> version =
+      session.admin.AlterQuorum(changes, command.dry_run, session.Call());
+  if (!version.ok())
+    return session.Fail(CallKind::kChange, what, version.error(), LookAtMoves(target));
+  Plans plans{target.topic, {}, version.value()};
+  for (const Reassignment& change : changes) {
+    std::vector<int32_t>& nodes = plans.nodes[change.partition.index];
+    for (const NodeId node : change.replicas) nodes.push_back(node.value());
+  }
+  const bool like_a_count = command.replicas.size() == 1;
+  WarnOfFewerVoters(before, plans, like_a_count ? "; --nodes takes node ids, not a count" : "",
+                    session);
+  if (command.wait) return AwaitPlans(what, plans, session.wait_limit, session);
+  return TellPlans(plans, command.dry_run ? "can move to" : "moves to", false, session);
+}
+
+ExitCode RunVerb(const ChangeVoter& command, Session& session) {
+  const Target& target = command.target;
+  const std::string what =
+      absl::StrCat(command.add ? "add" : "remove", " voter ", command.node.value(),
+                   command.add ? " to " : " from ", target.ToString());
+  const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
+  if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
+  const Assigned& before = std::get<Assigned>(looked);
+  std::vector<VoterChange> changes;
+  for (const uint32_t index : before.indexes) {
+    changes.push_back({{target.topic, index}, command.node});
+  }
+  const auto results = command.add
+                           ? session.admin.AddVoters(changes, Wait::kAccepted, session.Call())
+                           : session.admin.RemoveVoters(changes, Wait::kAccepted, session.Call());
+  if (!results.ok())
+    return session.Fail(CallKind::kChange, what, results.error(), LookAtMoves(target));
+  Plans plans{target.topic};
+  for (const v1::VoterChangeResult& result : results.value()) {
+    plans.nodes[result.partition()] = IdsOf(result.voters());
+    plans.version = std::max(plans.version, result.plan_version());
+  }
+  WarnOfFewerVoters(before, plans, "", session);
+  if (command.wait) return AwaitPlans(what, plans, session.timeout, session);
+  return TellPlans(plans, "moves to", false, session);
+}
+
+}  // namespace quorum::client::quorumctl

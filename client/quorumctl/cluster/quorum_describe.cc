@@ -1,0 +1,180 @@
+#include <string>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/strip.h"
+#include "client/quorumctl/cli/colour.h"
+#include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cluster/moves.h"
+#include "client/quorumctl/cli/table.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+using ReplicaState = v1::DescribeQuorumResponse::ReplicaState;
+
+std::string RoleOf(const ReplicaState& replica) {
+  // REPLICA_ROLE_LEADER -> leader.
+  constexpr char kPrefix[] = "REPLICA_ROLE_";
+  if (replica.role() == v1::REPLICA_ROLE_UNSPECIFIED) return "";
+  const std::string name = v1::ReplicaRole_Name(replica.role());
+  return name.empty() ? "" : absl::AsciiStrToLower(name.substr(sizeof(kPrefix) - 1));
+}
+
+std::string Age(bool present, const google::protobuf::Duration& age) {
+  if (!present) return "";
+  return absl::StrFormat(
+      "%.2fs", static_cast<double>(age.seconds()) + static_cast<double>(age.nanos()) / 1e9);
+}
+
+std::string RepairOf(const ReplicaState& replica) {
+  return absl::StrCat(replica.refilling() ? " (refilling)" : "",
+                      replica.has_loading_snapshot() ? " (loading)" : "");
+}
+
+// The lines about the beginning of the log; none if the log is whole.
+std::string StartOf(const PartitionQuorum& partition) {
+  std::string text;
+  if (partition.restoring()) {
+    text = "restoring: the records of the backup have not arrived yet\n";
+  } else if (partition.has_image()) {
+    const v1::ImageId& image = partition.image();
+    text = absl::StrCat(
+        "image ",
+        absl::AsciiStrToLower(absl::StripPrefix(v1::ImageKind_Name(image.kind()), "IMAGE_KIND_")),
+        "  end ", image.end_offset(), "  bytes ", image.size());
+    if (!image.digest().empty()) {
+      absl::StrAppend(&text, "  sha256 ", absl::BytesToHexString(image.digest().substr(0, 6)));
+    }
+    if (partition.has_image_distance()) {
+      absl::StrAppend(&text, "  distance ", partition.image_distance());
+    }
+    if (partition.has_log_bytes()) absl::StrAppend(&text, "  log bytes ", partition.log_bytes());
+    text += "\n";
+  }
+  if (partition.loading() && !partition.restoring())
+    text += "loading: this replica is far behind\n";
+  if (!partition.alarm().empty())
+    absl::StrAppend(&text, "alarm: ", text::Escaped(partition.alarm()), "\n");
+  return text;
+}
+
+// The lines about a change of the voters; none if the partition does not move.
+std::string MoveOf(const PartitionQuorum& partition) {
+  if (!partition.moving()) return "";
+  std::string text =
+      absl::StrCat("moving: ", RouteOf(partition), "  plan version ", partition.plan_version(),
+                   partition.move_reason().empty() ? "" : "  because ",
+                   text::Escaped(partition.move_reason()), "\n");
+  if (partition.has_pending_change()) {
+    const auto& change = partition.pending_change();
+    const bool add = change.kind() == v1::DescribeQuorumResponse::PendingChange::KIND_ADD;
+    absl::StrAppend(&text, "pending: ", add ? "add" : "remove", " node ",
+                    change.replica().node_id(), " at offset ", change.offset(), "\n");
+  }
+  if (partition.has_plan_wait()) {
+    absl::StrAppend(&text, "waits: ", text::Escaped(partition.plan_wait().text()), "\n");
+  }
+  return text;
+}
+
+void AddReplica(const PartitionQuorum& partition, const ReplicaState& replica, const char* kind,
+                Table* table) {
+  const bool lag_known = partition.has_log_end_offset() && replica.has_log_end_offset();
+  table->AddRow({absl::StrCat(replica.node_id()), kind, RoleOf(replica) + RepairOf(replica),
+                 Cell(replica.has_log_end_offset(), replica.log_end_offset()),
+                 Cell(lag_known, partition.log_end_offset() - replica.log_end_offset()),
+                 Age(replica.has_last_fetch_age(), replica.last_fetch_age()),
+                 Age(replica.has_last_caught_up_age(), replica.last_caught_up_age()),
+                 replica.directory_id()});
+}
+
+// Facts in one line, and a table of the replicas.
+std::string OnePartition(const std::string& topic, const PartitionQuorum& partition) {
+  using Align = Table::Align;
+  const auto fact = [](bool present, int64_t value) {
+    return present ? absl::StrCat(value) : std::string("-");
+  };
+  std::string text = absl::StrCat(
+      topic, ":", partition.partition(), "  leader ",
+      fact(partition.has_leader_id(), partition.leader_id()), "  epoch ",
+      fact(partition.has_leader_epoch(), partition.leader_epoch()), "  high watermark ",
+      fact(partition.has_high_watermark(), partition.high_watermark()), "  log ",
+      fact(partition.has_log_start_offset(), partition.log_start_offset()), " to ",
+      fact(partition.has_log_end_offset(), partition.log_end_offset()),
+      partition.stale() ? "  (stale: not the leader's view)" : "", "\n", StartOf(partition),
+      MoveOf(partition), "\n");
+  Table table({{"NODE", Align::kRight},
+               {"KIND"},
+               {"ROLE"},
+               {"LOG END", Align::kRight},
+               {"LAG", Align::kRight},
+               {"FETCHED", Align::kRight},
+               {"CAUGHT UP", Align::kRight},
+               {"DIRECTORY"}});
+  for (const auto& replica : partition.current_voters()) {
+    AddReplica(partition, replica, "voter", &table);
+  }
+  for (const auto& replica : partition.observers()) {
+    AddReplica(partition, replica, "observer", &table);
+  }
+  return text + table.ToString();
+}
+
+// A table with a line per partition.
+std::string ManyPartitions(const TopicQuorums& topic, bool has_colour) {
+  using Align = Table::Align;
+  Table table({{"PARTITION"},
+               {"LEADER", Align::kRight},
+               {"EPOCH", Align::kRight},
+               {"START", Align::kRight},
+               {"HIGH WATERMARK", Align::kRight},
+               {"LOG END", Align::kRight},
+               {"VOTERS"},
+               {"OBSERVERS"},
+               {"ERROR"}});
+  std::string moves;
+  for (const PartitionQuorum& partition : topic.partitions()) {
+    const std::string error = partition.has_error()
+                                  ? ErrorFromStatus(partition.error()).ReasonName()
+                                  : text::Escaped(partition.alarm());
+    table.AddRow({absl::StrCat(topic.topic(), ":", partition.partition()),
+                  Cell(partition.has_leader_id(), partition.leader_id()),
+                  Cell(partition.has_leader_epoch(), partition.leader_epoch()),
+                  Cell(partition.has_log_start_offset(), partition.log_start_offset()),
+                  Cell(partition.has_high_watermark(), partition.high_watermark()),
+                  Cell(partition.has_log_end_offset(), partition.log_end_offset()),
+                  NodesOf(partition.current_voters()), NodesOf(partition.observers()),
+                  Coloured(error, Colour::kRed, has_colour)});
+    if (partition.moving()) absl::StrAppend(&moves, MoveLine(topic.topic(), partition), "\n");
+  }
+  return absl::StrCat(table.ToString(), moves.empty() ? "" : "\n", moves);
+}
+
+}  // namespace
+
+ExitCode RunVerb(const QuorumDescribe& command, Session& session) {
+  const Target& target = command.target;
+  const Result<TopicQuorums> result = session.admin.DescribeTopicQuorums(
+      target.topic, PartitionsOf(target), command.stale_ok ? View::kAnyNode : View::kLeader,
+      session.Call());
+  if (!result.ok()) {
+    return session.Fail(CallKind::kRead, absl::StrCat("describe quorum ", target.ToString()),
+                        result.error(), "quorumctl topic list");
+  }
+  session.ClearProgress();
+  const TopicQuorums& topic = result.value();
+  if (session.json) {
+    WriteJson(target, topic, session);
+  } else if (!target.partition.has_value()) {
+    session.streams.out << ManyPartitions(topic, session.streams.out_has_colour);
+  } else if (!topic.partitions(0).has_error()) {
+    session.streams.out << OnePartition(topic.topic(), topic.partitions(0));
+  }
+  return EntriesCode("describe quorum", topic, session);
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,252 @@
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/quorumctl/cli/colour.h"
+#include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cluster/moves.h"
+#include "client/quorumctl/cli/node_views.h"
+#include "client/quorumctl/cluster/status_rows.h"
+#include "client/quorumctl/cli/table.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "service/base/mutex.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// Moves the cursor to the top left corner and erases the screen.
+constexpr char kClearScreen[] = "\033[H\033[2J";
+// Lines that are not rows of the table: two of the summary, an empty one, the titles, the
+// remainder, the prompt, and one to spare.
+constexpr size_t kOtherLines = 7;
+
+// The state of the cluster at one moment.
+struct Look {
+  ClusterDescription cluster;
+  std::vector<StatusRow> rows;
+};
+
+Result<Look> LookAt(const Status& command, const Session& session) {
+  Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
+  if (!cluster.ok()) return cluster.error();
+  Result<std::vector<StatusRow>> rows = ReadRows(session.admin, command.topic, session.Call());
+  if (!rows.ok()) return rows.error();
+  return Look{std::move(cluster.value()), std::move(rows.value())};
+}
+
+using State = StatusRow::State;
+
+int64_t Count(const Look& look, State state) {
+  return std::count_if(look.rows.begin(), look.rows.end(),
+                       [state](const StatusRow& row) { return row.state == state; });
+}
+
+int64_t CountShort(const Look& look) {
+  return Count(look, State::kShortOfVoters) + Count(look, State::kAtLastMajority);
+}
+
+// "2 restoring, " for a state that is rare; empty if no partition has it.
+std::string CountIfAny(const Look& look, State state, const char* name) {
+  const int64_t count = Count(look, state);
+  return count == 0 ? "" : absl::StrCat(count, " ", name, ", ");
+}
+
+// A drained node may stop permanently, so the cluster does not miss it.
+bool IsSwitchedOff(const ClusterDescription::Node& node) {
+  return node.drained() && node.has_live() && !node.live();
+}
+
+// " (silent: 2, 3)"; empty if the controller hears all nodes, or if nobody knows.
+std::string NameSilent(const ClusterDescription& cluster) {
+  std::string names;
+  for (const auto& node : cluster.nodes()) {
+    if (!node.has_live() || node.live() || IsSwitchedOff(node)) continue;
+    absl::StrAppend(&names, names.empty() ? "" : ", ", node.node_id());
+  }
+  return names.empty() ? "" : absl::StrCat(" (silent: ", names, ")");
+}
+
+std::string Summary(const Look& look) {
+  const ClusterDescription& cluster = look.cluster;
+  // Only a controller knows which nodes are alive.
+  const bool known = std::any_of(cluster.nodes().begin(), cluster.nodes().end(),
+                                 [](const auto& node) { return node.has_live(); });
+  const auto live = std::count_if(cluster.nodes().begin(), cluster.nodes().end(),
+                                  [](const auto& node) { return node.live(); });
+  const auto expected = cluster.nodes_size() - std::count_if(cluster.nodes().begin(),
+                                                             cluster.nodes().end(), IsSwitchedOff);
+  const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
+  // Only a leader knows which voters are alive. Two zeros alone would hide a lost majority.
+  const auto leaderless = Count(look, State::kLeaderless);
+  const std::string uncounted =
+      leaderless == 0 ? ""
+                      : absl::StrCat("  not counted, because they have no leader: ", leaderless);
+  return absl::StrCat(
+      "partitions with fewer live voters than assigned: ", CountShort(look),
+      "  would lose their majority with one more node: ", Count(look, State::kAtLastMajority),
+      uncounted, "\ncluster ", text::Escaped(cluster.cluster_id()), FoundingText(cluster),
+      "  nodes ", known ? absl::StrCat(live) : "?", " of ", expected, " live", NameSilent(cluster),
+      "  controller ", controller.empty() ? "-" : controller, "  partitions ", look.rows.size(),
+      ": ", Count(look, State::kLeaderless), " leaderless, ", CountShort(look),
+      " short of voters, ", CountIfAny(look, State::kRestoring, "restoring"),
+      CountIfAny(look, State::kAlarm, "with an alarm"), CountIfAny(look, State::kMoving, "moving"),
+      Count(look, State::kBehind), " behind, ", Count(look, State::kWell), " well\n");
+}
+
+Colour ColourOf(State state) {
+  switch (state) {
+    case State::kLeaderless:
+    case State::kAtLastMajority:
+      return Colour::kRed;
+    case State::kShortOfVoters:
+    case State::kRestoring:
+    case State::kAlarm:
+    case State::kBehind:
+      return Colour::kYellow;
+    case State::kMoving:
+    case State::kWell:
+      return Colour::kNone;
+  }
+  return Colour::kNone;
+}
+
+std::string RowsTable(const Look& look, size_t rows_max, bool has_colour) {
+  using Align = Table::Align;
+  Table table({{"PARTITION"},
+               {"STATE"},
+               {"LEADER", Align::kRight},
+               {"EPOCH", Align::kRight},
+               {"START", Align::kRight},
+               {"HIGH WATERMARK", Align::kRight},
+               {"LAG", Align::kRight},
+               {"VOTERS"},
+               {"OBSERVERS"}});
+  for (size_t i = 0; i < std::min(rows_max, look.rows.size()); ++i) {
+    const StatusRow& row = look.rows[i];
+    const PartitionQuorum& quorum = row.quorum;
+    table.AddRow({row.partition.ToString(),
+                  Coloured(StateName(row), ColourOf(row.state), has_colour),
+                  Cell(quorum.has_leader_id(), quorum.leader_id()),
+                  Cell(quorum.has_leader_epoch(), quorum.leader_epoch()),
+                  Cell(quorum.has_log_start_offset(), quorum.log_start_offset()),
+                  Cell(quorum.has_high_watermark(), quorum.high_watermark()),
+                  Cell(row.lag.has_value(), row.lag.value_or(0)),
+                  HeardNodesOf(quorum.current_voters()), HeardNodesOf(quorum.observers())});
+  }
+  std::string text = table.ToString();
+  if (look.rows.size() > rows_max) {
+    absl::StrAppend(&text, "and ", look.rows.size() - rows_max, " more\n");
+  }
+  return text;
+}
+
+// The replicas that are assigned to nodes which the cluster does not list, by node. Such a node was
+// removed as lost, so the controller has no entry in which it could say why they wait.
+std::map<int32_t, int64_t> CountOrphans(const Look& look) {
+  std::map<int32_t, int64_t> counts;
+  if (look.cluster.nodes().empty()) return counts;
+  for (const StatusRow& row : look.rows) {
+    // A partition that moves has a line of its own.
+    if (row.quorum.moving()) continue;
+    for (const auto& replica : row.quorum.target_replicas()) ++counts[replica.node_id()];
+  }
+  for (const auto& node : look.cluster.nodes()) counts.erase(node.node_id());
+  return counts;
+}
+
+// One line for each node that is drained, held or missed, and for each partition that moves, in any
+// state. At most `lines_max` of them, and one for the remainder.
+std::vector<std::string> MoveLines(const Look& look, size_t lines_max) {
+  std::vector<std::string> lines;
+  for (const auto& node : look.cluster.nodes()) {
+    std::string line = IsSwitchedOff(node)
+                           ? absl::StrCat("node ", node.node_id(), " is drained and has stopped")
+                           : DrainLine(node);
+    if (!line.empty()) lines.push_back(std::move(line));
+  }
+  for (const auto& [node, count] : CountOrphans(look)) {
+    lines.push_back(absl::StrCat("node ", node, " is not in the cluster: ", count,
+                                 count == 1 ? " replica waits" : " replicas wait",
+                                 " for another node"));
+  }
+  for (const StatusRow& row : look.rows) {
+    if (row.quorum.moving()) lines.push_back(MoveLine(row.partition.topic, row.quorum));
+  }
+  if (lines.size() <= lines_max) return lines;
+  const size_t more = lines.size() - lines_max;
+  lines.resize(lines_max);
+  lines.push_back(absl::StrCat("and ", more, " more"));
+  return lines;
+}
+
+// Fits a terminal of `screen` lines, of which the moves get a third. 0 means no limit.
+std::string TextOf(const Look& look, size_t screen, bool has_colour) {
+  const std::vector<std::string> moves = MoveLines(look, screen == 0 ? SIZE_MAX : screen / 3);
+  const size_t other = kOtherLines + (moves.empty() ? 0 : 1 + moves.size());
+  const size_t rows_max = screen == 0 ? SIZE_MAX : screen - std::min(screen - 1, other);
+  std::string text = absl::StrCat(Summary(look), "\n", RowsTable(look, rows_max, has_colour),
+                                  moves.empty() ? "" : "\n");
+  for (const std::string& line : moves) absl::StrAppend(&text, line, "\n");
+  return text;
+}
+
+std::string JsonOf(const Look& look) {
+  Json partitions = Json::array();
+  for (const StatusRow& row : look.rows) {
+    Json entry = {{"topic", row.partition.topic},
+                  {"partition", row.partition.index},
+                  {"state", StateName(row)}};
+    if (row.lag.has_value()) entry["lag"] = absl::StrCat(*row.lag);
+    partitions.push_back(Merged(std::move(entry), ToJson(row.quorum)));
+  }
+  Json json;
+  json["partitionsShortOfVoters"] = CountShort(look);
+  json["partitionsAtLastMajority"] = Count(look, State::kAtLastMajority);
+  json["partitionsMoving"] = std::count_if(
+      look.rows.begin(), look.rows.end(), [](const StatusRow& row) { return row.quorum.moving(); });
+  json["cluster"] = ToJson(look.cluster);
+  json["partitions"] = std::move(partitions);
+  return Line(json);
+}
+
+ExitCode ShowOnce(const Status& command, Session& session) {
+  const Result<Look> look = LookAt(command, session);
+  session.ClearProgress();
+  const bool redraw = command.watch.has_value() && session.streams.out_rows > 0 && !session.json;
+  if (redraw) session.streams.out << kClearScreen;
+  if (!look.ok()) {
+    return session.Fail(CallKind::kRead, "status", look.error(), "quorumctl cluster describe");
+  }
+  session.streams.out << (session.json ? JsonOf(look.value())
+                                       : TextOf(look.value(), session.streams.out_rows,
+                                                session.streams.out_has_colour))
+                      << std::flush;
+  WarnOfExpiringCertificates(look.value().cluster, session);
+  const auto& rows = look.value().rows;
+  const bool leaderless = !rows.empty() && rows.front().state == StatusRow::State::kLeaderless;
+  return leaderless ? ExitCode::kUnhealthy : ExitCode::kDone;
+}
+
+}  // namespace
+
+ExitCode RunVerb(const Status& command, Session& session) {
+  if (!command.watch.has_value()) return ShowOnce(command, session);
+  Mutex mutex;
+  // Only for the pause between two outputs: nothing notifies it.
+  CondVar never;
+  for (;;) {
+    const ExitCode code = ShowOnce(command, session);
+    // The program that read the pipe has ended.
+    if (!session.streams.out) return code;
+    if (code == ExitCode::kNotFound || code == ExitCode::kDenied) return code;
+    MutexLock lock(&mutex);
+    never.WaitFor(&mutex, *command.watch);
+    if (!session.json && session.streams.out_rows == 0) session.streams.out << "\n";
+  }
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,143 @@
+#include "client/quorumctl/cluster/status_rows.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// The number of partitions in one answer. It keeps the answer well below the largest message.
+constexpr size_t kPartitionsPerCall = 2'000;
+
+// The topics in groups; one call asks for each group.
+Result<std::vector<std::vector<std::string>>> Questions(const Admin& admin,
+                                                        const std::optional<std::string>& only,
+                                                        const CallOptions& call) {
+  std::vector<std::vector<std::string>> questions;
+  if (only.has_value()) {
+    questions.push_back({*only});
+    return questions;
+  }
+  const auto listed = admin.ListTopics(/*internal=*/true, call);
+  if (!listed.ok()) return listed.error();
+  size_t room = 0;
+  for (const Topic& topic : listed.value()) {
+    if (questions.empty() || topic.partition_count() > room) {
+      questions.emplace_back();
+      room = kPartitionsPerCall;
+    }
+    questions.back().push_back(topic.name());
+    room -= std::min<size_t>(room, topic.partition_count());
+  }
+  return questions;
+}
+
+StatusRow RowOf(const std::string& topic, PartitionQuorum quorum) {
+  StatusRow row;
+  row.partition = {topic, quorum.partition()};
+  const int voters = quorum.current_voters_size();
+  int sound = 0;
+  bool all_heard = quorum.has_log_end_offset() && voters > 0;
+  int64_t lag = 0;
+  for (const auto& voter : quorum.current_voters()) {
+    sound += IsSound(voter) ? 1 : 0;
+    all_heard = all_heard && (IsSound(voter) || !WeaknessOf(voter.soundness()).empty());
+    lag = std::max(lag, quorum.log_end_offset() - voter.log_end_offset());
+  }
+  if (all_heard) row.lag = lag;
+  if (quorum.has_error() || !quorum.has_leader_id()) {
+    row.state = StatusRow::State::kLeaderless;
+  } else if (sound < std::max(voters, quorum.target_replicas_size())) {
+    const int majority = voters / 2 + 1;
+    row.state =
+        sound > majority ? StatusRow::State::kShortOfVoters : StatusRow::State::kAtLastMajority;
+  } else if (quorum.restoring()) {
+    row.state = StatusRow::State::kRestoring;
+  } else if (!quorum.alarm().empty()) {
+    row.state = StatusRow::State::kAlarm;
+  } else if (quorum.moving()) {
+    row.state = StatusRow::State::kMoving;
+  } else if (!all_heard || lag > kLagMax) {
+    row.state = StatusRow::State::kBehind;
+  }
+  row.quorum = std::move(quorum);
+  return row;
+}
+
+}  // namespace
+
+std::string WeaknessOf(v1::Soundness soundness) {
+  if (soundness == v1::SOUNDNESS_NO_ROOM) return "(no-room)";
+  if (soundness == v1::SOUNDNESS_ROLLED_BACK) return "(rolled-back)";
+  if (soundness == v1::SOUNDNESS_STALLED) return "(stalled)";
+  if (soundness == v1::SOUNDNESS_BEHIND) return "(behind)";
+  if (soundness == v1::SOUNDNESS_UNREACHABLE) return "(unreachable)";
+  return "";
+}
+
+bool IsSound(const v1::DescribeQuorumResponse::ReplicaState& voter) {
+  if (voter.soundness() != v1::SOUNDNESS_UNSPECIFIED) {
+    return voter.soundness() == v1::SOUNDNESS_SOUND;
+  }
+  // A leader of an earlier version does not judge its voters.
+  return voter.has_log_end_offset() && voter.last_fetch_age().seconds() < kSilenceMaxSeconds &&
+         !voter.refilling() && !voter.has_loading_snapshot();
+}
+
+Result<std::vector<StatusRow>> ReadRows(const Admin& admin, const std::optional<std::string>& topic,
+                                        const CallOptions& call) {
+  const auto questions = Questions(admin, topic, call);
+  if (!questions.ok()) return questions.error();
+  std::vector<StatusRow> rows;
+  for (const std::vector<std::string>& topics : questions.value()) {
+    auto quorums = admin.DescribeQuorums(topics, View::kLeader, call);
+    if (!quorums.ok()) return quorums.error();
+    for (TopicQuorums& answered : quorums.value()) {
+      const std::optional<Error> error = EntryErrorOf(answered);
+      // The topic was deleted in the meantime, which is not a problem.
+      const bool gone = !topic.has_value() && error.has_value() &&
+                        error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
+      if (error.has_value() && !gone) return *error;
+      AddRows(std::move(answered), &rows);
+    }
+  }
+  SortRows(&rows);
+  return rows;
+}
+
+void AddRows(TopicQuorums topic, std::vector<StatusRow>* rows) {
+  for (PartitionQuorum& quorum : *topic.mutable_partitions()) {
+    rows->push_back(RowOf(topic.topic(), std::move(quorum)));
+  }
+}
+
+void SortRows(std::vector<StatusRow>* rows) {
+  std::sort(rows->begin(), rows->end(), [](const StatusRow& a, const StatusRow& b) {
+    return std::tie(a.state, a.partition) < std::tie(b.state, b.partition);
+  });
+}
+
+std::string StateName(const StatusRow& row) {
+  switch (row.state) {
+    case StatusRow::State::kLeaderless:
+      return "leaderless";
+    case StatusRow::State::kAtLastMajority:
+      return "last-majority";
+    case StatusRow::State::kShortOfVoters:
+      return "short-of-voters";
+    case StatusRow::State::kRestoring:
+      return "restoring";
+    case StatusRow::State::kAlarm:
+      return "alarm";
+    case StatusRow::State::kMoving:
+      return "moving";
+    case StatusRow::State::kBehind:
+      return "behind";
+    case StatusRow::State::kWell:
+      return "well";
+  }
+  return "";
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,156 @@
+#include "client/quorumctl/cluster/stop_verdict.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// Fewer replicas survive no stop, and a cluster is not made smaller than this by mistake.
+constexpr int kSurvivableReplicas = 3;
+constexpr size_t kNeedyNamedMax = 5;
+
+// Why other nodes cannot be relied on, by node id.
+using Excuses = std::map<int32_t, std::string>;
+
+Neighbour StateOfNeighbour(const Neighbours& neighbours, int32_t node) {
+  const auto found = neighbours.find(node);
+  return found == neighbours.end() ? Neighbour::kDown : found->second;
+}
+
+// Empty if the node will run while `self` is away.
+std::string AbsenceOf(int32_t node, int32_t self, const Neighbours& neighbours) {
+  switch (StateOfNeighbour(neighbours, node)) {
+    case Neighbour::kStays:
+      return "";
+    case Neighbour::kWantsToStop:
+      return node > self ? "stops first" : "";
+    case Neighbour::kStops:
+      return "is stopping";
+    case Neighbour::kDown:
+      return "does not answer";
+  }
+  return "";
+}
+
+// No leader judges the voters, so each assigned node that runs counts.
+bool LeaderlessNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& neighbours,
+                     Excuses* excuses) {
+  const int majority = quorum.target_replicas_size() / 2 + 1;
+  bool assigned = false;
+  int running = 0;
+  int staying = 0;
+  for (const v1::ReplicaName& replica : quorum.target_replicas()) {
+    const int32_t node = replica.node_id();
+    assigned = assigned || node == self;
+    if (node == self || StateOfNeighbour(neighbours, node) != Neighbour::kDown) ++running;
+    if (node == self) continue;
+    const std::string absence = AbsenceOf(node, self, neighbours);
+    if (absence.empty()) ++staying;
+    if (!absence.empty()) excuses->emplace(node, absence);
+  }
+  return assigned && running >= majority && staying < majority;
+}
+
+// The rule of the page /stoppable. A weak voter still votes, so it may stop beside other weak ones.
+bool LedNeeds(int32_t self, const PartitionQuorum& quorum, const Neighbours& neighbours,
+              Excuses* excuses) {
+  bool self_sound = false;
+  bool self_weak = false;
+  int sound = 0;
+  int weak = 0;
+  for (const auto& voter : quorum.current_voters()) {
+    const std::string weakness = WeaknessOf(voter.soundness());
+    if (voter.node_id() == self) {
+      self_sound = self_sound || IsSound(voter);
+      self_weak = self_weak || !weakness.empty();
+    } else if (std::string absence = AbsenceOf(voter.node_id(), self, neighbours);
+               !absence.empty()) {
+      excuses->emplace(voter.node_id(), std::move(absence));
+    } else if (IsSound(voter)) {
+      ++sound;
+    } else {
+      if (!weakness.empty()) ++weak;
+      excuses->emplace(voter.node_id(),
+                       weakness.empty() ? "has not caught up" : "is weak " + weakness);
+    }
+  }
+  const int majority = quorum.current_voters_size() / 2 + 1;
+  return self_sound ? sound < majority : self_weak && sound + weak < majority;
+}
+
+bool AlwaysNeeds(int32_t self, const PartitionQuorum& quorum) {
+  const auto& assigned = quorum.target_replicas();
+  return assigned.size() < kSurvivableReplicas &&
+         std::any_of(assigned.begin(), assigned.end(),
+                     [self](const v1::ReplicaName& replica) { return replica.node_id() == self; });
+}
+
+bool AllNodesStop(const ClusterDescription& cluster, const Neighbourhood& around) {
+  bool any = false;
+  for (const ClusterDescription::Node& node : cluster.nodes()) {
+    const auto found = around.states.find(node.node_id());
+    if (found == around.states.end()) continue;
+    // A node that the controller hears may only have been slow to answer here.
+    const bool down = found->second == Neighbour::kDown;
+    const bool stays =
+        found->second == Neighbour::kStays || around.unauthorized.count(node.node_id()) > 0;
+    if (down ? node.live() : stays) return false;
+    any = any || !down;
+  }
+  return any;
+}
+
+std::string WhyNeeded(const std::vector<std::string>& partitions, const Excuses& excuses) {
+  const size_t named = std::min(partitions.size(), kNeedyNamedMax);
+  std::string why = absl::StrJoin(partitions.begin(),
+                                  partitions.begin() + static_cast<std::ptrdiff_t>(named), ", ");
+  if (named < partitions.size()) absl::StrAppend(&why, " and ", partitions.size() - named, " more");
+  absl::StrAppend(&why, " would lose the majority, because ");
+  if (excuses.empty()) return why + "a change of the voters is not finished";
+  return why + absl::StrJoin(excuses, " and ", [](std::string* out, const auto& excuse) {
+           absl::StrAppend(out, "node ", excuse.first, " ", excuse.second);
+         });
+}
+
+}  // namespace
+
+StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
+                      const std::vector<StatusRow>& rows, const Neighbourhood& around) {
+  const Neighbours& neighbours = around.states;
+  if (neighbours.size() + 1 < kSurvivableReplicas) {
+    return {{}, "a cluster of one or two nodes survives no stop, so waiting does not help"};
+  }
+  if (AllNodesStop(cluster, around)) return {{}, "all nodes are stopping"};
+  StopVerdict verdict;
+  Excuses excuses;
+  size_t small = 0;
+  for (const StatusRow& row : rows) {
+    if (AlwaysNeeds(self, row.quorum)) {
+      ++small;
+      continue;
+    }
+    Excuses own;
+    const auto needs = row.state == StatusRow::State::kLeaderless ? LeaderlessNeeds : LedNeeds;
+    if (!needs(self, row.quorum, neighbours, &own)) continue;
+    verdict.partitions.push_back(row.partition.ToString());
+    excuses.merge(own);
+  }
+  if (verdict.partitions.empty()) {
+    verdict.why = "no partition loses its majority by that";
+    if (small > 0) absl::StrAppend(&verdict.why, ", except ", small, " with one or two replicas");
+    return verdict;
+  }
+  verdict.why = WhyNeeded(verdict.partitions, excuses);
+  verdict.drain = self > kSurvivableReplicas &&
+                  std::any_of(excuses.upper_bound(self), excuses.end(), [&](const auto& excuse) {
+                    return StateOfNeighbour(neighbours, excuse.first) == Neighbour::kDown;
+                  });
+  return verdict;
+}
+
+}  // namespace quorum::client::quorumctl

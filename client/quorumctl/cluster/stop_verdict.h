@@ -1,0 +1,52 @@
+// The decision of `quorumctl node prepare-stop`: may this node stop now?
+//
+// A node must wait only if waiting can make its stop safer. So it need not wait for a partition
+// that is too small to survive any stop, or that has lost its majority already. And it need not
+// wait if all nodes are about to stop.
+//
+// The leaders notice a lost voter only after seconds, and cannot know that one is about to stop. So
+// a voter counts only if its node also answers a direct question, and has not begun to stop. Of two
+// nodes that both want to stop, the one with the higher id goes first.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "client/admin.h"
+#include "client/quorumctl/cluster/status_rows.h"
+
+namespace quorum::client::quorumctl {
+
+// Another node, by its own answer. A later value is further from running.
+enum class Neighbour { kStays, kWantsToStop, kStops, kDown };
+// By node id, without the drained nodes.
+using Neighbours = std::map<int32_t, Neighbour>;
+
+struct Neighbourhood {
+  Neighbours states;
+  // The nodes without an authorized notice. Everybody could have set their state, so it may delay
+  // a stop, but must not allow one.
+  std::set<int32_t> unauthorized = {};
+};
+
+struct StopVerdict {
+  // The partitions that would lose their majority. The node may stop if there is none.
+  std::vector<std::string> partitions;
+  // One sentence for people, also if the node may stop.
+  std::string why;
+  // True if the node should move its replicas away. If somebody lowers the number of pods without
+  // a drain, the higher nodes do not return, and only a move lets this one stop safely.
+  bool drain = false;
+};
+
+// A row without a leader must name its assignment in `target_replicas`.
+StopVerdict JudgeStop(int32_t self, const ClusterDescription& cluster,
+                      const std::vector<StatusRow>& rows, const Neighbourhood& around);
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,239 @@
+// `quorumctl console`: the answers that the page asks for. console/page/api.js describes them. Each
+// is {"value": ...} or {"error": TEXT}. The cluster is called only while a page asks.
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cluster/assignments.h"
+#include "client/quorumctl/console/server.h"
+#include "client/quorumctl/diagnosis/findings.h"
+#include "client/quorumctl/cluster/moves.h"
+#include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cluster/status_rows.h"
+#include "client/quorumctl/diagnosis/survey.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "client/read.h"
+#include "client/tail_cursor.h"
+#include "service/base/mutex.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// For each call, unless the user gives a time-out. A node waits 2 s for a missing leader.
+constexpr Duration kConsoleCallTime = std::chrono::seconds(4);
+constexpr size_t kConsoleMovesMax = 20;
+constexpr size_t kConsolePartitionsOfFindingMax = 5;
+constexpr int64_t kConsoleOffsetsMax = 100;
+constexpr int kConsoleHeadersMax = 8;
+// Of each key, value and header.
+constexpr size_t kConsoleBytesMax = 300;
+
+std::string ConsoleValue(Json value) { return Line(Json{{"value", std::move(value)}}); }
+
+std::string ConsoleReason(const Error& error) {
+  return error.code == google::rpc::UNIMPLEMENTED ? "The node runs a release that cannot tell this."
+                                                  : WhyLine(error);
+}
+
+std::string ConsoleFailure(const Error& error) {
+  return Line(Json{{"error", ConsoleReason(error)}, {"denied", IsDenial(error)}});
+}
+
+std::string ConsoleMistake(const char* why) { return Line(Json{{"error", why}}); }
+
+// Two arrays for each topic, because an object for each partition would make a large answer.
+Json ConsoleTopics(const std::vector<StatusRow>& rows) {
+  std::map<std::string, std::map<uint32_t, const StatusRow*>> topics;
+  for (const StatusRow& row : rows) topics[row.partition.topic][row.partition.index] = &row;
+  Json all = Json::array();
+  for (const auto& [name, partitions] : topics) {
+    std::vector<std::string> states;
+    std::vector<int32_t> leaders;
+    for (const auto& [index, row] : partitions) {
+      states.push_back(StateName(*row));
+      leaders.push_back(row->state == StatusRow::State::kLeaderless ? 0 : row->quorum.leader_id());
+    }
+    all.push_back({{"name", name}, {"states", states}, {"leaders", leaders}});
+  }
+  return all;
+}
+
+Json ConsoleFindings(const Survey& survey) {
+  Json all = Json::array();
+  for (Finding& finding : Diagnose(survey)) {
+    finding.partitions.resize(std::min(finding.partitions.size(), kConsolePartitionsOfFindingMax));
+    all.push_back(FindingJson(finding));
+  }
+  return all;
+}
+
+// The page adds these words to each command. Without them, a copied command could change another
+// cluster than the one that the page shows.
+std::string ConsoleConnection(const Console& command) {
+  std::string words;
+  for (const auto& [name, value] : command.options) {
+    if (name == "--port" || name == "--output" || name == "--timeout") continue;
+    const bool bare = value.empty() && (name == "--tls" || name == "--direct");
+    absl::StrAppend(&words, " ", name, bare ? "" : "=" + ShellWord(value));
+  }
+  return words;
+}
+
+std::string ConsoleState(const Console& command, const Survey& survey) {
+  Json nodes = Json::array();
+  bool any_report = false;
+  for (const SurveyedNode& node : survey.nodes) {
+    Json entry = {{"nodeId", node.entry.node_id()}};
+    if (node.report.has_value()) {
+      entry["report"] = ToJson(*node.report);
+      any_report = true;
+    } else {
+      entry["error"] = node.error.has_value() ? ConsoleReason(*node.error)
+                                              : "With --direct, only --bootstrap is asked.";
+    }
+    nodes.push_back(std::move(entry));
+  }
+  if (survey.cluster_error.has_value() && !any_report) return ConsoleFailure(*survey.cluster_error);
+  Json moves = Json::array();
+  size_t move_count = 0;
+  for (const StatusRow& row : survey.partitions) {
+    if (!row.quorum.moving() || ++move_count > kConsoleMovesMax) continue;
+    moves.push_back({{"partition", row.partition.ToString()},
+                     {"route", RouteOf(row.quorum)},
+                     {"reason", row.quorum.move_reason()},
+                     {"wait", row.quorum.plan_wait().text()}});
+  }
+  Json state = {{"cluster", ToJson(survey.cluster)},
+                {"nodes", std::move(nodes)},
+                {"findings", ConsoleFindings(survey)},
+                {"moves", std::move(moves)},
+                {"moveCount", move_count},
+                {"connection", ConsoleConnection(command)}};
+  // A cluster always has the partition of its catalog.
+  if (!survey.partitions.empty()) state["topics"] = ConsoleTopics(survey.partitions);
+  return ConsoleValue(std::move(state));
+}
+
+std::string ConsolePartition(console::Query query, const Admin& admin, const CallOptions& call) {
+  const auto name = PartitionName::Parse(query["partition"]);
+  if (!name.has_value()) return ConsoleMistake("partition must be TOPIC:PARTITION");
+  auto topic = admin.DescribeTopicQuorums(name->topic, {name->index}, View::kLeader, call);
+  if (!topic.ok()) return ConsoleFailure(topic.error());
+  std::vector<StatusRow> rows;
+  AddRows(std::move(topic.value()), &rows);
+  StatusRow& row = rows.front();
+  const std::optional<Error> error = EntryErrorOf(row.quorum);
+  if (error.has_value() && error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) {
+    return ConsoleFailure(*error);
+  }
+  if (row.state == StatusRow::State::kLeaderless) {
+    const auto old = admin.DescribeQuorum(*name, View::kAnyNode, call);
+    if (old.ok()) row.quorum = old.value();
+    if (row.quorum.target_replicas().empty()) AddAssignments(admin, call, 1, &rows);
+    row.quorum.clear_error();
+    row.quorum.set_stale(true);
+  }
+  return ConsoleValue({{"state", StateName(row)}, {"quorum", ToJson(row.quorum)}});
+}
+
+Json ConsoleBytes(const std::string& bytes) {
+  return {{"size", bytes.size()}, {"head", absl::Base64Escape(bytes.substr(0, kConsoleBytesMax))}};
+}
+
+Json ConsoleRecord(const TailRecord& taken) {
+  const v1::Record& record = taken.record;
+  Json json = {{"offset", absl::StrCat(taken.offset.value())},
+               {"timestampMs", absl::StrCat(taken.timestamp_ms)},
+               {"headers", Json::array()},
+               {"headerCount", record.headers_size()}};
+  if (record.has_key()) json["key"] = ConsoleBytes(record.key());
+  if (record.has_value()) json["value"] = ConsoleBytes(record.value());
+  for (int i = 0; i < std::min(record.headers_size(), kConsoleHeadersMax); ++i) {
+    Json header = {{"name", ConsoleBytes(record.headers(i).name())}};
+    if (record.headers(i).has_value()) header["value"] = ConsoleBytes(record.headers(i).value());
+    json["headers"].push_back(std::move(header));
+  }
+  return json;
+}
+
+std::string ConsoleRecords(console::Query query, const QuorumClient& client,
+                           const CallOptions& call) {
+  const auto name = PartitionName::Parse(query["partition"]);
+  int64_t start = 0;
+  int64_t end = 0;
+  if (!name.has_value() || !absl::SimpleAtoi(query["start"], &start) ||
+      !absl::SimpleAtoi(query["end"], &end) || start < 0 || end <= start ||
+      end - start > kConsoleOffsetsMax) {
+    return ConsoleMistake("records need a partition, and a short range from start to end");
+  }
+  ReadSpec spec{*name, Offset(start), Offset(end)};
+  // A replica that lags would leave the newest records out.
+  spec.min_offset = spec.end;
+  Json records = Json::array();
+  for (bool more = true; more;) {
+    Result<v1::ReadResponse> page = ReadLog(client, spec, call);
+    if (!page.ok()) return ConsoleFailure(page.error());
+    // A snapshot may be very large.
+    if (page.value().has_snapshot_begin()) return ConsoleMistake("The log begins later by now.");
+    more = ContinueAfter(page.value(), &spec);
+    for (v1::RecordBatch& batch : *page.value().mutable_batches()) {
+      for (const TailRecord& record : TakeRecords(&batch)) {
+        const int64_t offset = record.offset.value();
+        if (offset >= start && offset < end) records.push_back(ConsoleRecord(record));
+      }
+    }
+  }
+  return ConsoleValue(std::move(records));
+}
+
+std::string ConsoleOwners(console::Query query, const Admin& admin, const CallOptions& call) {
+  const auto owners = admin.DescribeOwners(query["topic"], query["group"], call);
+  return owners.ok() ? ConsoleValue(ToJson(owners.value())) : ConsoleFailure(owners.error());
+}
+
+}  // namespace
+
+ExitCode RunVerb(const Console& command, Session& session) {
+  // A wrong address or a missing grant is told in the terminal.
+  const auto first = session.admin.DescribeNode(/*with_details=*/false, session.Call());
+  session.ClearProgress();
+  if (!first.ok() && first.error().code != google::rpc::UNIMPLEMENTED) {
+    return session.Fail(CallKind::kRead, "console", first.error(), "quorumctl doctor");
+  }
+  CallOptions call;
+  call.timeout = session.wait_limit.value_or(kConsoleCallTime);
+  Mutex surveying;
+  Surveyor surveyor(session.options);
+  const auto state = [&](const console::Query&) {
+    MutexLock lock(&surveying);
+    return ConsoleState(command, surveyor.Take({call.timeout}));
+  };
+  using console::Query;
+  const console::Answers answers = {
+      {"state", state},
+      {"partition", [&](Query q) { return ConsolePartition(std::move(q), session.admin, call); }},
+      {"records", [&](Query q) { return ConsoleRecords(std::move(q), session.client, call); }},
+      {"owners", [&](Query q) { return ConsoleOwners(std::move(q), session.admin, call); }}};
+  const absl::Status status = console::Serve(command.port, answers, [&](const std::string& url) {
+    if (session.streams.err_is_terminal) {
+      session.streams.err << "Open this address, and keep it secret. Ctrl-C ends the console.\n";
+    }
+    session.Tell({{"url", url}}, url);
+    return !session.streams.out.flush().fail();
+  });
+  if (status.ok()) return ExitCode::kDone;
+  session.Explain(absl::StrCat("console: cannot serve port ", command.port, " of 127.0.0.1"),
+                  std::string(status.message()), "name another --port, or none for a free one");
+  return ExitCode::kFailed;
+}
+
+}  // namespace quorum::client::quorumctl

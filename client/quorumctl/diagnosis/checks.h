@@ -1,0 +1,68 @@
+// The checks of Diagnose (findings.h), and the words for numbers that they share with the output of
+// `quorumctl doctor`. Each check adds its findings.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/quorumctl/diagnosis/findings.h"
+#include "client/quorumctl/diagnosis/survey.h"
+
+namespace quorum::client::quorumctl {
+
+using Findings = std::vector<Finding>;
+
+// checks_of_nodes.cc
+void CheckVersions(const Survey& survey, Findings* found);
+void CheckClocks(const Survey& survey, Findings* found);
+void CheckSyncs(const Survey& survey, Findings* found);
+void CheckRoom(const Survey& survey, Findings* found);
+void CheckCertificates(const Survey& survey, Findings* found);
+// Must follow the other checks, because it is silent about nodes whose fault is named already.
+void CheckReadiness(const Survey& survey, Findings* found);
+// Must be the last check, because it replaces the findings whose advice cannot help.
+void CheckRestoredDisks(const Survey& survey, Findings* found);
+
+// checks_of_links.cc
+void CheckAnswers(const Survey& survey, Findings* found);
+void CheckLinks(const Survey& survey, Findings* found);
+void CheckPacketLoss(const Survey& survey, Findings* found);
+
+// checks_of_partitions.cc
+void CheckPartitions(const Survey& survey, Findings* found);
+void CheckLogTimes(const Survey& survey, Findings* found);
+void CheckRacks(const Survey& survey, Findings* found);
+
+// From here on, retention by time stops (the alarm clocks_disagree).
+inline constexpr double kClockFarApartSeconds = 600;
+// The offset and the doubt (SurveyedNode) of the clock in the middle. It counts as right, because
+// that of this machine may be the wrong one.
+std::pair<Duration, Duration> MiddleClock(const Survey& survey);
+
+// True if the node has answered this process, another node or the controller, or if none of them
+// has asked it.
+bool SeemsToRun(const Survey& survey, const SurveyedNode& node);
+// The ids of all such nodes.
+std::set<int32_t> RunningNodes(const Survey& survey);
+
+// The time that three quarters of the node's recent syncs have not exceeded, in seconds. Empty if
+// there are too few.
+std::optional<double> RecentSyncSeconds(const SurveyedNode& node);
+
+// "0.4 ms", "310 ms", "2.5 s", "12 minutes", "23 hours", "29 days".
+std::string RoughTime(double seconds);
+// "512 B", "1.5 GiB".
+std::string RoughSize(double bytes);
+// "node 1", "nodes 1, 2", and for many "nodes 1, ... and 7 more".
+std::string NodesNamed(const std::set<int32_t>& nodes);
+// "1 partition", "2 partitions".
+std::string Counted(size_t count, const std::string& noun);
+
+}  // namespace quorum::client::quorumctl

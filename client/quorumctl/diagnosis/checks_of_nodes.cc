@@ -1,0 +1,389 @@
+// The checks that judge the reports of single nodes. Their limits for room and certificates are
+// those of deploy/chart/monitoring/rules.yaml.
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <cstddef>
+#include <map>
+#include <numeric>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "client/quorumctl/diagnosis/checks.h"
+#include "client/quorumctl/cli/roles.h"
+#include "service/base/tls/certificate.h"
+#include "service/base/tls/tls_files.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr double kClockApartSeconds = 1;
+
+// A sync is slow above the first time. Above the second one, it is slow if the other nodes are
+// faster by the factor.
+constexpr double kSlowSyncSeconds = 0.128;
+constexpr double kSuspectSyncSeconds = 0.032;
+constexpr double kSuspectSyncFactor = 8;
+// With fewer syncs, a single slow one would decide.
+constexpr uint64_t kJudgedSyncsMin = 4;
+// The default of --fetch-timeout-ms, after which a node hands over its leaderships.
+constexpr int64_t kHangingSyncSeconds = 2;
+
+// A certificate that is due for renewal is critical for this time before its end.
+constexpr double kCertificateEndsSeconds = 2 * 86400;
+// A node of 0.2.0 reports no start. With this lifetime, the warning comes a week before the end.
+constexpr int64_t kAssumedLifetimeSeconds = int64_t{35} * 86400;
+
+// The lower one of an even number. `values` is not empty.
+double MiddleValue(std::vector<double> values) {
+  std::sort(values.begin(), values.end());
+  return values[(values.size() - 1) / 2];
+}
+
+double InSeconds(Duration time) { return std::chrono::duration<double>(time).count(); }
+
+std::string AheadOrBehind(double seconds) {
+  return absl::StrCat(RoughTime(std::abs(seconds)), seconds > 0 ? " ahead of" : " behind");
+}
+
+// A finding about one node, whose summary begins with the node's name.
+Finding& AddAbout(const SurveyedNode& node, Severity severity, const char* check,
+                  const std::string& summary, Findings* found) {
+  Finding& finding = found->emplace_back();
+  finding.severity = severity;
+  finding.check = check;
+  finding.nodes = {node.entry.node_id()};
+  finding.summary = absl::StrCat("node ", node.entry.node_id(), ": ", summary);
+  return finding;
+}
+
+bool HasReplicaOn(const StatusRow& row, const SurveyedNode& node) {
+  const auto& replicas = row.quorum.target_replicas();
+  return std::any_of(replicas.begin(), replicas.end(), [&node](const v1::ReplicaName& replica) {
+    return replica.node_id() == node.entry.node_id();
+  });
+}
+
+// The cluster refuses a drain if the other nodes cannot hold all replicas.
+bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
+  const auto others =
+      std::count_if(survey.nodes.begin(), survey.nodes.end(), [&](const SurveyedNode& other) {
+        return &other != &node && !other.entry.draining() && SeemsToRun(survey, other);
+      });
+  const auto fits = [&](const StatusRow& row) {
+    return !HasReplicaOn(row, node) || row.quorum.target_replicas_size() <= others;
+  };
+  return !survey.partitions.empty() &&
+         std::all_of(survey.partitions.begin(), survey.partitions.end(), fits);
+}
+
+// Replaces the command of a finding about a disk, if a drain would work.
+void OfferDrain(const Survey& survey, const SurveyedNode& node, Finding* finding) {
+  if (!OthersCanTakeOver(survey, node)) return;
+  finding->advice += "; or move its replicas to the other nodes";
+  finding->command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
+}
+
+std::optional<Finding> JudgeCertificate(const std::string& file, tls::Validity validity,
+                                        int64_t now_ms) {
+  if (!validity.IsDue(now_ms)) return std::nullopt;
+  const double left = static_cast<double>(validity.end_ms - now_ms) / 1000;
+  Finding finding;
+  finding.severity = left < kCertificateEndsSeconds ? Severity::kCritical : Severity::kWarning;
+  finding.check = "certificates";
+  finding.summary = absl::StrCat("the certificate ", file,
+                                 left > 0 ? " ends in " + RoughTime(left) + "," : " has ended",
+                                 " at ", tls::ShownTime(validity.end_ms));
+  finding.advice = "replace the file, because new connections fail after its end";
+  finding.command = "openssl x509 -noout -subject -enddate -in " + ShellWord(file);
+  finding.heading = "A certificate ends";
+  return finding;
+}
+
+void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* found) {
+  for (const auto& certificate : node.report->certificates()) {
+    const int64_t end = certificate.expire_time().seconds();
+    const int64_t start = certificate.has_start_time() ? certificate.start_time().seconds()
+                                                       : end - kAssumedLifetimeSeconds;
+    std::optional<Finding> finding =
+        JudgeCertificate(certificate.file(), {1000 * start, 1000 * end}, now_ms);
+    if (!finding.has_value()) continue;
+    finding->nodes = {node.entry.node_id()};
+    finding->summary.insert(0, absl::StrCat("node ", node.entry.node_id(), ": "));
+    finding->advice += "; the node needs no restart";
+    if (absl::EndsWith(certificate.file(), tls::kCertificateFile)) {
+      finding->advice +=
+          "; if the nodes share it, as in the chart, give --shared in place of the id";
+      finding->command =
+          absl::StrCat("quorumctl certs node ", node.entry.node_id(), " --dir=pki --renew");
+    }
+    found->push_back(*std::move(finding));
+  }
+  for (const std::string& refusal : node.report->refused_credentials()) {
+    Finding& refused = AddAbout(node, Severity::kWarning, "certificates",
+                                "it has refused a caller in the last minutes: " + refusal, found);
+    refused.advice = "the AUDIT lines of its log have the caller's address";
+    refused.heading = "UNAUTHENTICATED or ACCESS_DENIED";
+  }
+  if (!node.report->credentials_stale()) return;
+  const auto& faults = node.report->credential_faults();
+  Finding& stale = AddAbout(
+      node, Severity::kWarning, "certificates",
+      faults.empty() ? "it has refused new TLS or JWKS files" : absl::StrJoin(faults, "; "), found);
+  stale.advice =
+      "fix that fault; the node keeps its last good files and keys only until it restarts";
+  stale.command = "quorumctl doctor --bundle=quorum-bundle.json";
+  stale.heading = "New credentials are not used";
+}
+
+void AddRefusal(const SurveyedNode& node, Findings* found) {
+  const auto name = [](std::string* out, const v1::ReplicaKey& voter) {
+    absl::StrAppend(out, "node ", voter.node_id());
+  };
+  Finding& finding =
+      AddAbout(node, Severity::kCritical, "nodes",
+               "it does not vote, because its disk has forgotten writes, as proven by " +
+                   absl::StrJoin(node.report->refused_by(), " and ", name),
+               found);
+  finding.advice =
+      "start all nodes, and replace this disk when the partitions have leaders. Only if the "
+      "refusing nodes are lost permanently, stop this node and run the command on its directory, "
+      "which can lose acknowledged records";
+  finding.command = "quorumd recover unfence --data-dir=DIR";
+  finding.heading = "A peer refuses the data directory";
+}
+
+}  // namespace
+
+std::optional<double> RecentSyncSeconds(const SurveyedNode& node) {
+  if (!node.report.has_value()) return std::nullopt;
+  const v1::DurationHistogram& times = node.report->disk().recent_sync_times();
+  const uint64_t syncs = std::accumulate(times.counts().begin(), times.counts().end(), uint64_t{0});
+  return syncs < kJudgedSyncsMin ? std::nullopt : QuantileOf(times, 0.75);
+}
+
+void CheckVersions(const Survey& survey, Findings* found) {
+  std::map<std::string, std::set<int32_t>> by_version;
+  std::optional<uint32_t> level_of_all;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (node.entry.drained() && !SeemsToRun(survey, node)) continue;
+    if (!node.version().empty()) by_version[node.version()].insert(node.entry.node_id());
+    level_of_all = std::min(level_of_all.value_or(UINT32_MAX), node.entry.format_level_max());
+  }
+  Finding finding;
+  finding.check = "versions";
+  finding.heading = "An upgrade is not finished";
+  if (by_version.size() > 1) {
+    const auto name = [](std::string* out, const auto& entry) {
+      absl::StrAppend(out, entry.first, " on ", NodesNamed(entry.second));
+    };
+    finding.summary = "the versions differ: " + absl::StrJoin(by_version, "; ", name);
+    finding.advice = "install one version on all nodes, one node at a time";
+    finding.command = "quorumctl cluster describe";
+    found->push_back(finding);
+  } else if (level_of_all.value_or(0) > survey.cluster.format_level() &&
+             survey.cluster.has_controller_id()) {
+    finding.severity = Severity::kNote;
+    finding.summary = absl::StrCat("the cluster has format level ", survey.cluster.format_level(),
+                                   ", and all nodes support ", *level_of_all);
+    finding.advice = "finish the upgrade when you no longer need the way back";
+    finding.command = "quorumctl cluster upgrade";
+    found->push_back(finding);
+  }
+}
+
+std::pair<Duration, Duration> MiddleClock(const Survey& survey) {
+  std::vector<std::pair<Duration, Duration>> clocks;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (node.report.has_value()) clocks.emplace_back(node.clock_offset, node.clock_doubt);
+  }
+  if (clocks.size() % 2 == 0) clocks.emplace_back(Duration::zero(), Duration::zero());
+  std::sort(clocks.begin(), clocks.end());
+  return clocks[clocks.size() / 2];
+}
+
+void CheckClocks(const Survey& survey, Findings* found) {
+  const auto [middle, doubt] = MiddleClock(survey);
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const double apart = InSeconds(node.clock_offset - middle);
+    const double at_least = std::abs(apart) - InSeconds(node.clock_doubt + doubt);
+    if (at_least <= kClockApartSeconds) continue;
+    Finding& finding = AddAbout(
+        node, at_least > kClockFarApartSeconds ? Severity::kCritical : Severity::kWarning, "clocks",
+        absl::StrCat("its clock is ", AheadOrBehind(apart), " the others"), found);
+    finding.advice = "synchronise its machine: times of records, retention and tokens depend on it";
+    finding.command = "timedatectl status";
+    finding.heading = "A clock is wrong";
+  }
+  if (std::abs(InSeconds(middle)) - InSeconds(doubt) <= kClockApartSeconds) return;
+  Finding& own = found->emplace_back();
+  own.severity = Severity::kNote;
+  own.check = "clocks";
+  own.summary = absl::StrCat("the clock of this machine is ", AheadOrBehind(-InSeconds(middle)),
+                             " the nodes");
+  own.advice = "find out which side is wrong, and synchronise it";
+  own.command = "timedatectl status";
+  own.heading = "A clock is wrong";
+}
+
+void CheckSyncs(const Survey& survey, Findings* found) {
+  std::map<int32_t, double> times;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (const auto time = RecentSyncSeconds(node)) times[node.entry.node_id()] = *time;
+  }
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    std::vector<double> others;
+    for (const auto& [id, time] : times) {
+      if (id != node.entry.node_id()) others.push_back(time);
+    }
+    const double own = RecentSyncSeconds(node).value_or(0);
+    const double usual = others.empty() ? own : MiddleValue(others);
+    const int64_t outstanding = node.report->disk().sync_outstanding().seconds();
+    if (outstanding >= kHangingSyncSeconds) {
+      AddAbout(node, Severity::kCritical, "syncs",
+               absl::StrCat("its disk hangs: a sync has taken ", outstanding, " s so far"), found);
+    } else if (own > kSlowSyncSeconds ||
+               (own > kSuspectSyncSeconds && own > kSuspectSyncFactor * usual)) {
+      AddAbout(node, Severity::kWarning, "syncs",
+               absl::StrCat("its disk is slow: recent syncs take about ", RoughTime(own),
+                            others.empty() ? "" : ", and on the other nodes " + RoughTime(usual)),
+               found);
+    } else {
+      continue;
+    }
+    found->back().advice = "on its machine, look for other users of the disk and a used-up quota";
+    if (survey.cluster.controller_id() == node.entry.node_id() && survey.nodes.size() > 1) {
+      found->back().advice +=
+          "; changes of topics wait for this disk until you move the controller with `quorumctl "
+          "elect __metadata:0 --to=NODE`";
+    }
+    found->back().command = "iostat -dx 1 5";
+    found->back().heading = "A disk is slow";
+    OfferDrain(survey, node, &found->back());
+  }
+}
+
+void CheckRoom(const Survey& survey, Findings* found) {
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const v1::DescribeNodeResponse::Disk& disk = node.report->disk();
+    const auto free = static_cast<double>(disk.free_bytes());
+    const auto size = static_cast<double>(disk.size_bytes());
+    const std::string numbers =
+        absl::StrCat(RoughSize(free), " of ", RoughSize(size), " are free, and it needs ",
+                     RoughSize(static_cast<double>(disk.low_water_bytes())));
+    if (disk.room() == v1::DescribeNodeResponse::ROOM_NONE) {
+      AddAbout(node, Severity::kCritical, "room",
+               "its disk is full and takes no records: " + numbers, found);
+    } else if (disk.room() == v1::DescribeNodeResponse::ROOM_LOW) {
+      AddAbout(node, Severity::kCritical, "room", "its disk is nearly full: " + numbers, found);
+    } else if (free < size / 10) {
+      // A tenth of a large disk may last for months.
+      const bool soon = disk.free_bytes() / 2 < disk.low_water_bytes();
+      AddAbout(node, soon ? Severity::kWarning : Severity::kNote, "room",
+               "its disk is filling: " + numbers, found);
+    } else {
+      continue;
+    }
+    found->back().advice = "enlarge the disk, or delete or trim topics";
+    found->back().command = "quorumctl topic list";
+    found->back().heading = "STORAGE_FULL";
+    OfferDrain(survey, node, &found->back());
+  }
+}
+
+void CheckCertificates(const Survey& survey, Findings* found) {
+  for (const SurveyedNode& node : survey.nodes) {
+    if (node.report.has_value()) CheckCertificatesOf(node, survey.taken_ms, found);
+  }
+  for (const auto& [file, validity] : survey.own_certificates) {
+    std::optional<Finding> finding = JudgeCertificate(file, validity, survey.taken_ms);
+    if (!finding.has_value()) continue;
+    // The cluster is sound, and a person's certificate may be short-lived on purpose.
+    finding->severity = Severity::kNote;
+    finding->summary.insert(0, "this machine: ");
+    found->push_back(*std::move(finding));
+  }
+}
+
+void CheckReadiness(const Survey& survey, Findings* found) {
+  std::set<int32_t> explained;
+  for (const Finding& finding : *found) {
+    const bool is_cause = finding.check == "room" || finding.check == "links";
+    if (is_cause && finding.severity <= Severity::kWarning) {
+      explained.insert(finding.nodes.begin(), finding.nodes.end());
+    }
+  }
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value()) continue;
+    const v1::DescribeNodeResponse& report = *node.report;
+    if (report.refused_by_size() > 0) {
+      AddRefusal(node, found);
+      explained.insert(report.node_id());
+    }
+    const bool damaged = report.quarantined_replica_count() > 0;
+    if (damaged ||
+        (report.not_ready_reasons_size() > 0 && explained.count(report.node_id()) == 0)) {
+      Finding& finding =
+          AddAbout(node, damaged ? Severity::kCritical : Severity::kWarning, "nodes",
+                   "it is not ready: " + absl::StrJoin(report.not_ready_reasons(), "; "), found);
+      finding.advice = damaged ? "restart no other node until the damaged replicas are refilled"
+                               : "wait if it has just started, and restart no other node meanwhile";
+      finding.command = "quorumctl status";
+      finding.heading = damaged ? "A replica is quarantined" : "A node is not ready";
+    }
+    if (report.suspected_bug_count() == 0) continue;
+    Finding& bug = AddAbout(node, Severity::kWarning, "nodes",
+                            "it has met a state that should not exist, and continues", found);
+    bug.advice = "report that with a bundle";
+    bug.command = "quorumctl doctor --bundle=quorum-bundle.json";
+    bug.heading = "The node suspects a bug";
+  }
+}
+
+// A node refuses a disk that lacks writes of which it has heard. So after a restore of snapshots
+// from different moments, the disks that nobody refuses are the newest. One refused disk among
+// three is an ordinary lost disk, and a node that does not answer may have the newest one.
+void CheckRestoredDisks(const Survey& survey, Findings* found) {
+  if (!survey.partitions_error.has_value()) return;
+  std::set<int32_t> refused;
+  std::set<int32_t> newest;
+  std::string inspections;
+  std::string lost;
+  for (const SurveyedNode& node : survey.nodes) {
+    if (!node.report.has_value() || node.report->not_ready_reasons().empty()) return;
+    const bool is_old = !node.report->refused_by().empty();
+    (is_old ? refused : newest).insert(node.entry.node_id());
+    if (is_old) absl::StrAppend(&lost, " --lost=", ShellWord(node.report->directory_id()));
+    if (!is_old) absl::StrAppend(&inspections, " node", node.entry.node_id(), ".inspection");
+  }
+  if (newest.empty() || refused.size() < std::min<size_t>(2, newest.size())) return;
+  const auto is_effect = [](const Finding& finding) {
+    return finding.check == "partitions" || finding.heading == "A node is not ready" ||
+           finding.heading == "A peer refuses the data directory";
+  };
+  found->erase(std::remove_if(found->begin(), found->end(), is_effect), found->end());
+  Finding& finding = found->emplace_back();
+  finding.severity = Severity::kCritical;
+  finding.check = "nodes";
+  finding.nodes.assign(refused.begin(), refused.end());
+  finding.summary = absl::StrCat("the cluster cannot start: the disks of ", NodesNamed(refused),
+                                 " lack writes that others remember, as after a restore of volume "
+                                 "snapshots; the newest disk is on ",
+                                 NodesNamed(newest));
+  finding.advice =
+      absl::StrCat("waiting does not help: stop all nodes, run `quorumd recover inspect` on ",
+                   NodesNamed(newest),
+                   ", and recover with the older disks as lost. That loses each partition without "
+                   "a replica on the newest disk, so keep the older disks");
+  finding.command =
+      absl::StrCat("quorumctl recover plan", inspections, lost, " --to=recovery.plan");
+  finding.heading = "All volumes were restored from snapshots";
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,101 @@
+#include "client/quorumctl/diagnosis/findings.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "client/quorumctl/diagnosis/checks.h"
+
+namespace quorum::client::quorumctl {
+
+std::vector<Finding> Diagnose(const Survey& survey) {
+  Findings found;
+  // Causes come before their effects.
+  for (const auto check : {CheckAnswers, CheckLinks, CheckPacketLoss, CheckRoom, CheckSyncs,
+                           CheckCertificates, CheckClocks, CheckLogTimes, CheckVersions,
+                           CheckPartitions, CheckRacks, CheckReadiness, CheckRestoredDisks}) {
+    check(survey, &found);
+  }
+  std::stable_sort(found.begin(), found.end(),
+                   [](const Finding& a, const Finding& b) { return a.severity < b.severity; });
+  return found;
+}
+
+const char* SeverityName(Severity severity) {
+  switch (severity) {
+    case Severity::kCritical:
+      return "critical";
+    case Severity::kWarning:
+      return "warning";
+    case Severity::kUnchecked:
+      return "unchecked";
+    case Severity::kNote:
+      return "note";
+  }
+  return "";
+}
+
+Json FindingJson(const Finding& finding) {
+  Json partitions = Json::array();
+  for (const PartitionName& name : finding.partitions) partitions.push_back(name.ToString());
+  return {{"severity", SeverityName(finding.severity)},
+          {"check", finding.check},
+          {"nodeIds", finding.nodes},
+          {"partitions", std::move(partitions)},
+          {"summary", finding.summary},
+          {"advice", finding.advice},
+          {"command", finding.command},
+          {"heading", finding.heading}};
+}
+
+std::optional<double> QuantileOf(const v1::DurationHistogram& times, double share) {
+  const int bounds = times.bound_seconds_size();
+  if (bounds == 0 || times.counts_size() != bounds + 1) return std::nullopt;
+  double total = 0;
+  for (const uint64_t count : times.counts()) total += static_cast<double>(count);
+  if (total == 0) return std::nullopt;
+  double rank = share * total;
+  for (int i = 0; i < bounds; ++i) {
+    const auto count = static_cast<double>(times.counts(i));
+    const double lower = i == 0 ? 0 : times.bound_seconds(i - 1);
+    if (count > 0 && rank <= count) return lower + (times.bound_seconds(i) - lower) * rank / count;
+    rank -= count;
+  }
+  return times.bound_seconds(bounds - 1);
+}
+
+std::string RoughTime(double seconds) {
+  if (seconds < 0.01) return absl::StrFormat("%.1f ms", seconds * 1000);
+  if (seconds < 1) return absl::StrFormat("%.0f ms", seconds * 1000);
+  if (seconds < 120) return absl::StrFormat("%.1f s", seconds);
+  if (seconds < 2 * 3600) return absl::StrFormat("%.0f minutes", seconds / 60);
+  if (seconds < 2 * 86400) return absl::StrFormat("%.0f hours", seconds / 3600);
+  return absl::StrFormat("%.0f days", seconds / 86400);
+}
+
+std::string RoughSize(double bytes) {
+  if (bytes < 1024) return absl::StrFormat("%.0f B", bytes);
+  for (const char* unit : {"KiB", "MiB", "GiB", "TiB"}) {
+    bytes /= 1024;
+    if (bytes < 1024) return absl::StrFormat("%.1f %s", bytes, unit);
+  }
+  return absl::StrFormat("%.1f PiB", bytes / 1024);
+}
+
+std::string NodesNamed(const std::set<int32_t>& nodes) {
+  constexpr size_t kNamedMax = 10;
+  std::vector<int32_t> named(nodes.begin(), nodes.end());
+  named.resize(std::min(named.size(), kNamedMax));
+  const size_t more = nodes.size() - named.size();
+  return absl::StrCat(nodes.size() == 1 ? "node " : "nodes ", absl::StrJoin(named, ", "),
+                      more == 0 ? "" : absl::StrCat(" and ", more, " more"));
+}
+
+std::string Counted(size_t count, const std::string& noun) {
+  return absl::StrCat(count, " ", noun, count == 1 ? "" : "s");
+}
+
+}  // namespace quorum::client::quorumctl

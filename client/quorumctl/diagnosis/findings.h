@@ -1,0 +1,66 @@
+// Diagnose: finds the problems in a survey of a cluster, and says what helps. `quorumctl doctor`
+// and the console show the findings. docs/operations/monitoring.md, "Doctor" lists the checks.
+//
+// The texts of a finding are plain text with names and messages from the cluster. Escape them.
+//
+// Thread: pure functions.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/partition_name.h"
+#include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/diagnosis/survey.h"
+
+namespace quorum::client::quorumctl {
+
+enum class Severity {
+  // Clients are affected now, or will be after one more failure or within two days.
+  kCritical,
+  kWarning,
+  // A check could not be made, so a problem may be hidden.
+  kUnchecked,
+  // Worth knowing, but no fault.
+  kNote,
+};
+
+struct Finding {
+  Severity severity = Severity::kWarning;
+  // One of kChecks. Scripts rely on these names.
+  std::string check;
+  // The nodes at fault, if any. For a link: the caller first.
+  std::vector<int32_t> nodes;
+  // The partitions, if the finding is about some. One finding stands for all with the same problem.
+  std::vector<PartitionName> partitions;
+  // The problem, and the remedy.
+  std::string summary;
+  std::string advice;
+  // A command that helps, without the options for the connection. May be empty.
+  std::string command;
+  // A heading of kTroubleshootingPage. May be empty.
+  std::string heading;
+};
+
+inline constexpr const char* kChecks[] = {"nodes", "versions", "clocks",     "syncs",       "room",
+                                          "links", "racks",    "partitions", "certificates"};
+inline constexpr char kTroubleshootingPage[] = "docs/operations/troubleshooting.md";
+
+// The worst findings come first. A healthy cluster has none, or only notes. One survey is enough,
+// because the nodes report their recent syncs.
+std::vector<Finding> Diagnose(const Survey& survey);
+
+// "critical", "warning", "unchecked" or "note".
+const char* SeverityName(Severity severity);
+
+// {severity, check, nodeIds, partitions, summary, advice, command, heading}
+Json FindingJson(const Finding& finding);
+
+// The duration in seconds that this share of the durations does not exceed, as Prometheus estimates
+// it. Empty if the histogram is empty or malformed.
+std::optional<double> QuantileOf(const v1::DurationHistogram& times, double share);
+
+}  // namespace quorum::client::quorumctl

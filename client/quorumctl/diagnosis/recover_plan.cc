@@ -1,0 +1,208 @@
+// `quorumctl recover plan` (service/base/recovery_plan.h).
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <ctime>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/diagnosis/checks.h"
+#include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cli/table.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "service/base/cluster/recovery_files.h"
+#include "service/base/generation.h"
+#include "service/base/recovery/read_files.h"
+#include "service/base/recovery_plan.h"
+#include "service/base/text/byte_source.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr char kFailure[] = "no recovery plan was made";
+
+// An inspection knows no names of topics, because only the catalog has them.
+std::string NameOf(PartitionId partition) {
+  return absl::StrCat(partition.topic.value(), ":", partition.index);
+}
+
+std::string TimeText(int64_t time_ms) {
+  const std::time_t seconds = time_ms / 1000;
+  std::tm parts = {};
+  char text[64];
+  if (time_ms == 0 || gmtime_r(&seconds, &parts) == nullptr) return "";
+  return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts));
+}
+
+// Explains a failure itself.
+std::optional<Inspection> LoadInspection(const std::string& path, const Session& session) {
+  const auto source = text::DescriptorSource::Open(path);
+  absl::StatusOr<Inspection> inspection = source.ok() ? ReadInspection(**source) : source.status();
+  if (inspection.ok()) return *std::move(inspection);
+  const bool unread = absl::IsUnavailable(inspection.status());
+  session.Explain(
+      kFailure,
+      absl::StrCat(text::Shown(path), unread ? " cannot be read: " : " is no inspection: ",
+                   inspection.status().message()),
+      "give the unchanged output of quorumd recover inspect");
+  return std::nullopt;
+}
+
+std::optional<Error> WritePlanFile(const RecoveryPlan& plan, const std::string& path) {
+  Result<File> file = File::Open(path + ".new", File::Mode::kWrite);
+  if (!file.ok()) return file.error();
+  if (auto error = file.value().Truncate(0)) return error;
+  if (auto error = file.value().Append(EncodeRecoveryPlan(plan))) return error;
+  return file.value().Publish(path);
+}
+
+std::vector<int32_t> NodesOf(const PlannedRecovery& planned, bool superseded) {
+  std::vector<int32_t> nodes;
+  for (const Survivor& other : planned.others) {
+    if (other.superseded == superseded) nodes.push_back(other.key.id.value());
+  }
+  return nodes;
+}
+
+std::string ListText(const std::vector<int32_t>& nodes) {
+  std::string text;
+  for (const int32_t node : nodes) absl::StrAppend(&text, text.empty() ? "" : ",", node);
+  return text;
+}
+
+Json PlanJson(const RecoveryPlan& plan) {
+  Json json = {{"acceptLoss", plan.partitions.size()},
+               {"partitions", Json::array()},
+               {"withoutSoundSurvivor", Json::array()}};
+  for (const PlannedRecovery& planned : plan.partitions) {
+    json["partitions"].push_back({{"topicId", absl::StrCat(planned.partition.topic.value())},
+                                  {"partition", planned.partition.index},
+                                  {"generation", GenerationOf(planned.epoch)},
+                                  {"baseNodeId", planned.base.id.value()},
+                                  {"lostFrom", absl::StrCat(planned.committed.value())},
+                                  {"keptEnd", absl::StrCat(planned.end.offset.value())},
+                                  {"newestTimeMs", absl::StrCat(planned.newest_time_ms)},
+                                  {"followers", NodesOf(planned, false)},
+                                  {"superseded", NodesOf(planned, true)}});
+  }
+  for (const PartitionId id : plan.hopeless) json["withoutSoundSurvivor"].push_back(NameOf(id));
+  return json;
+}
+
+std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
+  constexpr Table::Align kRight = Table::Align::kRight;
+  Table table({{"PARTITION"},
+               {"BASE", kRight},
+               {"LOST FROM", kRight},
+               {"KEPT END", kRight},
+               {"NEWEST KEPT"},
+               {"FOLLOWERS"},
+               {"SUPERSEDED"}});
+  for (const PlannedRecovery& planned : plan.partitions) {
+    table.AddRow({NameOf(planned.partition), absl::StrCat(planned.base.id.value()),
+                  absl::StrCat(planned.committed.value()), absl::StrCat(planned.end.offset.value()),
+                  TimeText(planned.newest_time_ms), ListText(NodesOf(planned, false)),
+                  ListText(NodesOf(planned, true))});
+  }
+  std::string text = absl::StrCat(
+      table.ToString(),
+      "Acknowledged records at or above LOST FROM may be lost, and other records ",
+      "may have their offsets.\nThe log is kept up to KEPT END, but its records from LOST FROM on ",
+      "may never have been acknowledged.\n",
+      "Readers that send last_epoch are told of a loss, as those of this release do.\n",
+      "A reader with a bare offset above LOST FROM is not told, and must read the log again.\n");
+  if (plan.partitions.front().partition == kMetadataPartition) {
+    absl::StrAppend(&text, "1:0 is the catalog: topics that it has lost return as recovered-ID.\n");
+  }
+  std::vector<int32_t> nodes;
+  for (const ReplicaKey& key : plan.survivors) nodes.push_back(key.id.value());
+  return absl::StrCat(text, "To accept this, run for each inspected directory (node ",
+                      ListText(nodes), "):\n  quorumd recover apply ", text::Escaped(path),
+                      " --accept-loss=", plan.partitions.size(), " --data-dir=DIR");
+}
+
+// Inspections do not show that the nodes refuse each other's disks, so the advice for that case
+// comes with a condition. The newest disk is the one that has the greatest log most often.
+std::string AdviceForSnapshots(const RecoverPlan& command, const std::vector<Inspection>& disks) {
+  std::map<PartitionId, OffsetAndEpoch> greatest;
+  const auto is_sound = [](const InspectedReplica& replica) {
+    return replica.condition == InspectedReplica::Condition::kSound;
+  };
+  for (const Inspection& disk : disks) {
+    for (const InspectedReplica& replica : disk.replicas) {
+      if (!is_sound(replica)) continue;
+      greatest[replica.partition] = std::max(greatest[replica.partition], replica.end);
+    }
+  }
+  std::vector<size_t> leads;
+  for (const Inspection& disk : disks) {
+    size_t& count = leads.emplace_back(0);
+    for (const InspectedReplica& replica : disk.replicas) {
+      if (is_sound(replica) && replica.end == greatest[replica.partition]) ++count;
+    }
+  }
+  const auto newest =
+      static_cast<size_t>(std::max_element(leads.begin(), leads.end()) - leads.begin());
+  const std::vector<InspectedReplica>& kept = disks[newest].replicas;
+  const size_t lacked =
+      greatest.size() - static_cast<size_t>(std::count_if(kept.begin(), kept.end(), is_sound));
+  std::string text = absl::StrCat(
+      "start the nodes. If they run and refuse each other, as after a restore of volume "
+      "snapshots, keep only the newest disk, that of node ",
+      disks[newest].key.id.value());
+  if (lacked > 0) {
+    absl::StrAppend(&text, " (it lacks ", Counted(lacked, "partition"), ", which would be lost)");
+  }
+  absl::StrAppend(&text, ": quorumctl recover plan ", ShellWord(command.inspections[newest]));
+  for (const Inspection& disk : disks) {
+    if (&disk != &disks[newest]) absl::StrAppend(&text, " --lost=", disk.key.directory.ToString());
+  }
+  return absl::StrCat(text, " --to=", ShellWord(command.plan_file));
+}
+
+}  // namespace
+
+ExitCode RunVerb(const RecoverPlan& command, Session& session) {
+  std::vector<Inspection> inspections;
+  for (const std::string& path : command.inspections) {
+    std::optional<Inspection> inspection = LoadInspection(path, session);
+    if (!inspection.has_value()) return ExitCode::kFailed;
+    inspections.push_back(*std::move(inspection));
+  }
+  const absl::StatusOr<RecoveryPlan> plan = PlanRecovery(inspections, command.lost);
+  if (!plan.ok()) {
+    session.Explain(kFailure, text::Escaped(plan.status().message()),
+                    "see quorumctl recover plan --help");
+    return ExitCode::kRefused;
+  }
+  for (const PartitionId id : plan->hopeless) {
+    session.streams.err << "warning: partition " << NameOf(id)
+                        << " has no sound survivor; restore its topic from a backup\n";
+  }
+  if (plan->partitions.empty()) {
+    session.Explain(kFailure, "each partition with a sound survivor still has its majority",
+                    command.lost.empty() && inspections.size() > 1
+                        ? AdviceForSnapshots(command, inspections)
+                        : "start the nodes, and replace the lost disks");
+    return ExitCode::kRefused;
+  }
+  if (const std::optional<Error> error = WritePlanFile(*plan, command.plan_file)) {
+    return session.GiveUp(kFailure, *error, "name another file with --to");
+  }
+  if (plan->partitions.front().partition == kMetadataPartition) {
+    session.Warn(
+        "the catalog may lose its last changes, so revoked grants and deleted tokens may return; "
+        "check quorumctl access list after the recovery");
+  }
+  session.Tell(PlanJson(*plan), PlanText(*plan, command.plan_file));
+  return ExitCode::kDone;
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,242 @@
+#include "client/quorumctl/diagnosis/survey.h"
+
+#include <google/protobuf/util/time_util.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/calls.h"
+#include "client/quorumctl/cluster/assignments.h"
+#include "client/quorumctl/cli/certificate_text.h"
+#include "client/quorumctl/cli/node_views.h"
+#include "client/waiter.h"
+#include "service/base/system_clock.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// Each further node that is asked for the partitions may take seconds.
+constexpr size_t kViewsOfPartitionsMax = 5;
+// Each topic takes a call, and so many are enough to find the nodes at fault.
+constexpr size_t kLeaderlessTopicsMax = 50;
+// A node that hangs must leave time for the next one.
+constexpr Duration kSurveyAttemptTime = std::chrono::seconds(3);
+constexpr Duration kSurveyConnectTime = std::chrono::seconds(5);
+
+ClientOptions WithShortAttempts(ClientOptions options) {
+  options.attempt_timeout = std::min(options.attempt_timeout, kSurveyAttemptTime);
+  return options;
+}
+
+CallOptions SurveyCall(const SurveyOptions& options) {
+  CallOptions call;
+  call.timeout = options.timeout;
+  return call;
+}
+
+// Gives `answered` a node without its entry.
+void AskForReport(const QuorumClient& client, const std::string& address,
+                  const SurveyOptions& options, Waiter<SurveyedNode>* answered) {
+  using Report = v1::DescribeNodeResponse;
+  v1::DescribeNodeRequest request;
+  request.set_with_details(options.with_details);
+  CallSettings settings{CallKind::kRead, std::nullopt, SurveyCall(options)};
+  // A dead node must not cost the whole time-out. The first attempt may meet an old connection.
+  settings.may_repeat = [repeated = false]() mutable { return !std::exchange(repeated, true); };
+  const auto done = [address, answered, sent_ms = SystemClock().WallTimeMs()](Result<Report> got) {
+    SurveyedNode node;
+    node.address = address;
+    if (got.ok()) {
+      const int64_t half_ms = (SystemClock().WallTimeMs() - sent_ms + 1) / 2;
+      const int64_t its_ms =
+          google::protobuf::util::TimeUtil::TimestampToMilliseconds(got.value().time());
+      node.clock_offset = std::chrono::milliseconds(its_ms - sent_ms - half_ms);
+      node.clock_doubt = std::chrono::milliseconds(half_ms);
+      node.report = std::move(got.value());
+    } else {
+      node.error = got.error();
+    }
+    answered->Give(std::move(node));
+  };
+  StartCall<v1::DescribeNodeRequest, Report>(client.core(), std::move(settings), request,
+                                             StepsOf<v1::DescribeNodeRequest, Report>(done));
+}
+
+// The answer at a node's own address must come from that node.
+void RefuseStranger(const std::string& cluster_id, SurveyedNode* node) {
+  if (!node->report.has_value()) return;
+  const v1::DescribeNodeResponse& report = *node->report;
+  // Another cluster may have the same ids. A node with a new disk has another directory too, but is
+  // not ready before the catalog names that.
+  const bool is_twin =
+      report.directory_id() != node->entry.directory_id() && report.not_ready_reasons().empty();
+  if (report.node_id() == node->entry.node_id() && report.cluster_id() == cluster_id && !is_twin) {
+    return;
+  }
+  node->error = ClientError(
+      google::rpc::FAILED_PRECONDITION,
+      absl::StrCat("node ", report.node_id(), is_twin ? " of another cluster " : " of the cluster ",
+                   report.cluster_id(), " answers there"));
+  node->report.reset();
+}
+
+// Adds a node that has answered at an address of the bootstrap. The cluster may not list it, if the
+// node that was asked has not read the catalog.
+void AddAnswerOfBootstrap(SurveyedNode answer, std::vector<SurveyedNode>* nodes) {
+  const int32_t id = answer.report->node_id();
+  const auto known = std::find_if(nodes->begin(), nodes->end(), [id](const SurveyedNode& node) {
+    return node.entry.node_id() == id;
+  });
+  if (known == nodes->end()) {
+    answer.entry.set_node_id(id);
+    answer.entry.set_software_version(answer.report->software_version());
+    answer.entry.set_rack(answer.report->rack());
+    nodes->push_back(std::move(answer));
+  } else if (!known->report.has_value()) {
+    answer.entry = known->entry;
+    *known = std::move(answer);
+  }
+}
+
+// Takes the rows of `second` for the partitions in which only it knows a leader.
+void AddLeaders(std::vector<StatusRow> second, std::vector<StatusRow>* rows) {
+  std::map<PartitionName, StatusRow*> led;
+  for (StatusRow& row : second) {
+    if (row.state != StatusRow::State::kLeaderless) led[row.partition] = &row;
+  }
+  for (StatusRow& row : *rows) {
+    const auto found = led.find(row.partition);
+    if (row.state == StatusRow::State::kLeaderless && found != led.end()) {
+      row = std::move(*found->second);
+    }
+  }
+  SortRows(rows);
+}
+
+std::set<int32_t> ReachedBy(const SurveyedNode& node) {
+  std::set<int32_t> reached = {node.entry.node_id()};
+  if (!node.report.has_value()) return reached;
+  for (const auto& peer : node.report->peers()) {
+    if (peer.reached()) reached.insert(peer.node_id());
+  }
+  return reached;
+}
+
+}  // namespace
+
+Surveyor::Surveyor(ClientOptions options)
+    : options_(std::move(options)), client_(WithShortAttempts(options_)) {}
+
+Survey Surveyor::Take(const SurveyOptions& options) {
+  Survey survey;
+  survey.taken_ms = SystemClock().WallTimeMs();
+  if (options_.credentials != nullptr)
+    survey.own_certificates = ValiditiesOf(*options_.credentials);
+  Result<ClusterDescription> cluster = Admin(client_).DescribeCluster(SurveyCall(options));
+  if (cluster.ok()) {
+    cluster_ = std::move(cluster.value());
+  } else {
+    survey.cluster_error = cluster.error();
+  }
+  survey.cluster = cluster_;
+  survey.nodes = AskNodes(options);
+  if (options.with_partitions) AskPartitions(options, &survey);
+  return survey;
+}
+
+const QuorumClient& Surveyor::ClientOf(const std::string& address) {
+  ClientOptions one;
+  one.bootstrap = {address};
+  one.credentials = options_.credentials;
+  one.direct = true;
+  one.connect_timeout = kSurveyConnectTime;
+  return node_clients_.try_emplace(address, std::move(one)).first->second;
+}
+
+std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
+  std::vector<SurveyedNode> nodes;
+  std::map<std::string, Waiter<SurveyedNode>> calls;
+  bool lacks_address = cluster_.nodes().empty();
+  for (const ClusterDescription::Node& entry : cluster_.nodes()) {
+    SurveyedNode& node = nodes.emplace_back();
+    node.entry = entry;
+    if (!options_.direct) node.address = AddressOf(entry, /*peer=*/false);
+    lacks_address = lacks_address || node.address.empty();
+    if (!node.address.empty()) calls.try_emplace(node.address);
+  }
+  const std::vector<std::string> bootstrap =
+      lacks_address ? options_.bootstrap : std::vector<std::string>();
+  for (const std::string& address : bootstrap) calls.try_emplace(address);
+  for (auto kept = node_clients_.begin(); kept != node_clients_.end();) {
+    kept = calls.count(kept->first) == 0 ? node_clients_.erase(kept) : std::next(kept);
+  }
+  for (auto& [address, call] : calls) AskForReport(ClientOf(address), address, options, &call);
+  std::map<std::string, SurveyedNode> answers;
+  for (auto& [address, call] : calls) {
+    const std::optional<Error>& error = (answers[address] = call.Take()).error;
+    // The cluster that this client has met first may have been the wrong one.
+    if (error.has_value() && error->reason == v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID) {
+      node_clients_.erase(address);
+    }
+  }
+  for (SurveyedNode& node : nodes) {
+    if (node.address.empty()) continue;
+    SurveyedNode answer = answers[node.address];
+    answer.entry = node.entry;
+    RefuseStranger(cluster_.cluster_id(), &answer);
+    node = std::move(answer);
+  }
+  for (const std::string& address : bootstrap) {
+    const SurveyedNode& answer = answers[address];
+    if (!answer.report.has_value()) continue;
+    if (cluster_.cluster_id().empty() || answer.report->cluster_id() == cluster_.cluster_id()) {
+      AddAnswerOfBootstrap(answer, &nodes);
+    }
+  }
+  return nodes;
+}
+
+// A node shows a partition as leaderless if it does not reach the leader. So the node that reaches
+// most is asked first, and the nodes that it does not reach may contradict it.
+void Surveyor::AskPartitions(const SurveyOptions& options, Survey* survey) {
+  std::vector<std::pair<std::set<int32_t>, const SurveyedNode*>> views;
+  for (const SurveyedNode& node : survey->nodes) {
+    if (node.report.has_value() || node.IsOfEarlierRelease()) {
+      views.emplace_back(ReachedBy(node), &node);
+    }
+  }
+  std::stable_sort(views.begin(), views.end(),
+                   [](const auto& a, const auto& b) { return a.first.size() > b.first.size(); });
+  std::vector<StatusRow>& rows = survey->partitions;
+  std::set<int32_t> covered;
+  const auto take = [&](const QuorumClient& client) {
+    Result<std::vector<StatusRow>> read = ReadRows(Admin(client), {}, SurveyCall(options));
+    if (read.ok() && rows.empty()) {
+      rows = std::move(read.value());
+      // A failure only leaves the nodes at fault unnamed.
+      AddAssignments(Admin(client), SurveyCall(options), kLeaderlessTopicsMax, &rows);
+      survey->partitions_error.reset();
+    } else if (read.ok()) {
+      AddLeaders(std::move(read.value()), &rows);
+    } else if (rows.empty()) {
+      survey->partitions_error = read.error();
+    }
+    return read.ok();
+  };
+  if (views.empty()) {
+    survey->partitions_error = survey->cluster_error;
+    if (!survey->cluster_error.has_value()) take(client_);
+  }
+  size_t asked = 0;
+  for (const auto& [reached, node] : views) {
+    if (covered.count(node->entry.node_id()) > 0) continue;
+    if (take(ClientOf(node->address))) covered.insert(reached.begin(), reached.end());
+    const bool all_led = !rows.empty() && rows.front().state != StatusRow::State::kLeaderless;
+    if (all_led || ++asked == kViewsOfPartitionsMax) return;
+  }
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,97 @@
+// Survey: the state of a cluster at one moment, as far as it can be learned. It holds the nodes,
+// the report of each about itself, and the quorums of all partitions. Each part may be missing,
+// because a survey is needed most when the cluster is in trouble. Diagnose (findings.h) judges it.
+//
+//   Surveyor surveyor(options);
+//   for (const Finding& finding : Diagnose(surveyor.Take({}))) ...
+//
+// Thread: one thread at a time. Nothing here prints or ends the process.
+
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/admin.h"
+#include "client/client_options.h"
+#include "client/error.h"
+#include "client/quorum_client.h"
+#include "client/quorumctl/cluster/status_rows.h"
+#include "service/base/time.h"
+#include "service/base/tls/certificate.h"
+
+namespace quorum::client::quorumctl {
+
+struct SurveyedNode {
+  bool IsOfEarlierRelease() const {
+    return error.has_value() && error->code == google::rpc::UNIMPLEMENTED;
+  }
+  // The entry is old if the catalog has had no leader since the node's start.
+  const std::string& version() const {
+    return report.has_value() ? report->software_version() : entry.software_version();
+  }
+
+  // Its entry in the cluster.
+  ClusterDescription::Node entry;
+  // The address that was asked. Empty if the node was not asked: ClientOptions::direct allows only
+  // the addresses of the bootstrap, and the node has not answered at any of them.
+  std::string address;
+  // A node that was asked has one of these two.
+  std::optional<v1::DescribeNodeResponse> report;
+  std::optional<Error> error;
+  // The clock of the node minus that of this process. It may be wrong by `clock_doubt` in both
+  // directions, because the call takes time. Only with a report.
+  Duration clock_offset = Duration::zero();
+  Duration clock_doubt = Duration::zero();
+};
+
+struct Survey {
+  // The wall clock of this process at the beginning, in milliseconds since 1970.
+  int64_t taken_ms = 0;
+  // If no node has described the cluster, `cluster` is that of the Surveyor's last good survey, or
+  // empty.
+  std::optional<Error> cluster_error;
+  ClusterDescription cluster;
+  // In the order of `cluster`.
+  std::vector<SurveyedNode> nodes;
+  // `partitions` is empty with an error. Otherwise it is sorted by SortRows.
+  std::optional<Error> partitions_error;
+  std::vector<StatusRow> partitions;
+  // Those of the caller's own TLS folder.
+  tls::Validities own_certificates;
+};
+
+struct SurveyOptions {
+  // For each of the three steps: the cluster, the nodes together, and each call for partitions.
+  Duration timeout = std::chrono::seconds(5);
+  // False leaves `partitions` empty, which saves most of the work in a large cluster.
+  bool with_partitions = true;
+  // See DescribeNodeRequest.
+  bool with_details = false;
+};
+
+// Keeps its connections from one survey to the next.
+class Surveyor {
+ public:
+  explicit Surveyor(ClientOptions options);
+
+  Survey Take(const SurveyOptions& options);
+
+ private:
+  const QuorumClient& ClientOf(const std::string& address);
+  std::vector<SurveyedNode> AskNodes(const SurveyOptions& options);
+  void AskPartitions(const SurveyOptions& options, Survey* survey);
+
+  const ClientOptions options_;
+  QuorumClient client_;
+  ClusterDescription cluster_;
+  // By address. Each calls only that address.
+  std::map<std::string, QuorumClient> node_clients_;
+};
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,239 @@
+// The keeper is a fork of a process with threads, so it and the command's process before its exec
+// may only call functions that are safe in a signal handler. Neither allocates memory.
+
+#include "client/quorumctl/lead/kept_command.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <csignal>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "client/quorumctl/cli/standard_files.h"
+#include "service/base/system_clock.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// The keeper's end of the socket. It closes all higher descriptors.
+constexpr int kKeeperSocket = 3;
+
+struct KeeperOrder {
+  MonoTime kill_at;
+  bool terminate = false;
+};
+
+int ShellCodeOf(int status) {
+  return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+int PollMilliseconds(Duration time) {
+  const auto rounded = std::chrono::ceil<std::chrono::milliseconds>(time).count();
+  return static_cast<int>(std::clamp<decltype(+rounded)>(rounded, 0, 60'000));
+}
+
+[[noreturn]] void BecomeCommand(char* const* words, char* const* variables, int errors) {
+  setpgid(0, 0);
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGPIPE, SIGXFSZ}) std::signal(number, SIG_DFL);
+  sigset_t none;
+  sigemptyset(&none);
+  sigprocmask(SIG_SETMASK, &none, nullptr);
+  execvpe(words[0], words, variables);
+  const int error = errno;
+  [[maybe_unused]] const ssize_t written = write(errors, &error, sizeof(error));
+  _exit(error == ENOENT ? 127 : 126);
+}
+
+// Returns false if the keeper has no children, or the kernel does not list them.
+bool KillChildren() {
+  std::array<char, 4096> list = {};
+  const int file = open("/proc/thread-self/children", O_RDONLY);
+  const ssize_t size = read(file, list.data(), list.size());
+  close(file);
+  pid_t child = 0;
+  // A blank follows each number, so one that is cut off is not used.
+  for (size_t i = 0; static_cast<ssize_t>(i) < size; ++i) {
+    if (list[i] != ' ') {
+      child = 10 * child + (list[i] - '0');
+    } else if (child > 0) {
+      kill(std::exchange(child, 0), SIGKILL);
+    }
+  }
+  return size > 0;
+}
+
+// Reaps orphans that have ended. The command stays a zombie, so that its number is not given away.
+bool HasCommandEnded(pid_t command) {
+  for (;;) {
+    siginfo_t ended = {};
+    if (waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) != 0) return true;
+    if (ended.si_pid == 0 || ended.si_pid == command) return ended.si_pid == command;
+    waitpid(ended.si_pid, nullptr, 0);
+  }
+}
+
+// Returns when the command has ended or must be killed. The result is End::stopped.
+bool ObeyOrders(pid_t command, int child_signals, KeeperOrder order) {
+  bool terminated = false;
+  while (!HasCommandEnded(command)) {
+    std::array<pollfd, 2> sources = {{{kKeeperSocket, POLLIN, 0}, {child_signals, POLLIN, 0}}};
+    const MonoTime now = SystemClock().Now();
+    const int ready =
+        poll(sources.data(), sources.size(), PollMilliseconds(std::max(order.kill_at, now) - now));
+    if (ready == 0 && SystemClock().Now() >= order.kill_at) return true;
+    signalfd_siginfo unused;
+    if (sources[1].revents != 0 && read(child_signals, &unused, sizeof(unused)) < 0) return true;
+    if (sources[0].revents != 0 && recv(kKeeperSocket, &order, sizeof(order), 0) <= 0) return true;
+    if (order.terminate && !std::exchange(terminated, true)) kill(-command, SIGTERM);
+  }
+  return terminated;
+}
+
+// gRPC's fork handlers would disturb the connections. glibc 2.28 has no _Fork.
+pid_t ForkWithoutHandlers() { return static_cast<pid_t>(syscall(SYS_fork)); }
+
+// glibc 2.28 has no closefrom, and Linux has close_range only since 5.9.
+void CloseFrom(int first) {
+  constexpr long kCloseRange = 436;
+  if (syscall(kCloseRange, first, ~0u, 0) == 0) return;
+  for (long file = first, end = sysconf(_SC_OPEN_MAX); file < end; ++file) {
+    close(static_cast<int>(file));
+  }
+}
+
+// The connections to the nodes must end with quorumctl, because that tells them of its end.
+void KeepOnlyOwnFiles(int socket) {
+  dup3(socket, kKeeperSocket, 0);
+  fcntl(kKeeperSocket, F_SETFD, FD_CLOEXEC);
+  CloseFrom(kKeeperSocket + 1);
+  close(STDIN_FILENO);
+  // Takes the number that has just become free.
+  open("/dev/null", O_RDONLY);
+}
+
+// All signals are blocked.
+[[noreturn]] void BecomeKeeper(char* const* words, char* const* variables, int socket,
+                               MonoTime kill_at) {
+  // A signal for quorumctl by its group, its terminal or its name must not reach the keeper.
+  setsid();
+  prctl(PR_SET_NAME, "lead-keeper");
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
+  KeepOnlyOwnFiles(socket);
+  std::signal(SIGCHLD, SIG_DFL);
+  sigset_t of_children;
+  sigemptyset(&of_children);
+  sigaddset(&of_children, SIGCHLD);
+  const int child_signals = signalfd(-1, &of_children, SFD_CLOEXEC);
+  std::array<int, 2> errors = {};
+  const pid_t command =
+      child_signals >= 0 && pipe2(errors.data(), O_CLOEXEC) == 0 ? ForkWithoutHandlers() : -1;
+  if (command == 0) BecomeCommand(words, variables, errors[1]);
+  KeptCommand::End end{126, false, command < 0 ? errno : 0};
+  if (command > 0) {
+    close(errors[1]);
+    // Returns after the exec, so the process group exists from here on.
+    [[maybe_unused]] const ssize_t got = read(errors[0], &end.start_error, sizeof(end.start_error));
+    end.stopped = ObeyOrders(command, child_signals, {kill_at});
+    kill(-command, SIGKILL);
+    kill(command, SIGKILL);
+    int status = 0;
+    waitpid(command, &status, 0);
+    end.code = ShellCodeOf(status);
+    while (KillChildren() && wait(nullptr) > 0) {
+    }
+  }
+  send(kKeeperSocket, &end, sizeof(end), MSG_NOSIGNAL);
+  // A socket that is closed with unread orders would reset the connection, and lose that message.
+  for (KeeperOrder late; recv(kKeeperSocket, &late, sizeof(late), 0) > 0;) {
+  }
+  _exit(0);
+}
+
+std::vector<char*> PointersTo(std::vector<std::string>* texts) {
+  std::vector<char*> pointers;
+  for (std::string& one : *texts) pointers.push_back(one.data());
+  pointers.push_back(nullptr);
+  return pointers;
+}
+
+std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added) {
+  std::vector<std::string> all = added;
+  for (const std::string& own : InheritedVariables()) {
+    const auto replaces = [&own](const std::string& variable) {
+      return absl::StartsWith(own, variable.substr(0, variable.find('=') + 1));
+    };
+    if (std::none_of(added.begin(), added.end(), replaces)) all.push_back(own);
+  }
+  return all;
+}
+
+}  // namespace
+
+KeptCommand::KeptCommand(std::vector<std::string> words, std::vector<std::string> variables,
+                         MonoTime kill_at)
+    : kill_at_(kill_at) {
+  variables = WithOwnVariables(variables);
+  const std::vector<char*> word_pointers = PointersTo(&words);
+  const std::vector<char*> variable_pointers = PointersTo(&variables);
+  std::array<int, 2> sockets = {};
+  if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets.data()) != 0) {
+    start_error_ = errno;
+    return;
+  }
+  sigset_t all;
+  sigset_t before;
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before);
+  keeper_ = ForkWithoutHandlers();
+  if (keeper_ == 0) {
+    BecomeKeeper(word_pointers.data(), variable_pointers.data(), sockets[1], kill_at);
+  }
+  if (keeper_ < 0) start_error_ = errno;
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  close(sockets[1]);
+  socket_ = sockets[0];
+}
+
+KeptCommand::~KeptCommand() {
+  if (socket_ >= 0) close(socket_);
+  while (keeper_ > 0 && waitpid(keeper_, nullptr, 0) < 0 && errno == EINTR) {
+  }
+}
+
+void KeptCommand::Terminate() {
+  if (!std::exchange(terminate_, true)) Order();
+}
+
+void KeptCommand::KillAt(MonoTime time) {
+  if (std::exchange(kill_at_, time) != time) Order();
+}
+
+// If the keeper is gone, Await finds that.
+void KeptCommand::Order() {
+  const KeeperOrder order{kill_at_, terminate_};
+  send(socket_, &order, sizeof(order), MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+std::optional<KeptCommand::End> KeptCommand::Await(Duration time_max) {
+  if (start_error_ != 0) return End{126, false, start_error_};
+  pollfd source = {socket_, POLLIN, 0};
+  if (poll(&source, 1, PollMilliseconds(time_max)) <= 0) return std::nullopt;
+  // Without a message, somebody has killed the keeper, and the kernel has killed the command.
+  End end{128 + SIGKILL};
+  recv(socket_, &end, sizeof(end), 0);
+  return end;
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,211 @@
+// `quorumctl lead`. The member's thread for each partition runs the command. The main thread
+// decides when the member leaves.
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <cstring>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/strings/str_cat.h"
+#include "client/lead.h"
+#include "client/quorumctl/lead/kept_command.h"
+#include "client/quorumctl/cli/stop_signals.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "service/base/mutex.h"
+#include "service/base/system_clock.h"
+#include "service/base/text/byte_source.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// How often a thread looks at its shard while it waits for its command, and the main thread at all.
+constexpr Duration kLeadLook = std::chrono::milliseconds(50);
+
+std::vector<std::string> VariablesOf(const Grant& grant) {
+  return {absl::StrCat("QUORUM_LEAD_TOPIC=", grant.partition.topic),
+          absl::StrCat("QUORUM_LEAD_PARTITION=", grant.partition.index),
+          absl::StrCat("QUORUM_LEAD_MEMBER=", grant.member),
+          absl::StrCat("QUORUM_LEAD_TOKEN=", grant.token.value()),
+          absl::StrCat("QUORUM_LEAD_EPOCH=", grant.leader_epoch.value()),
+          absl::StrCat("QUORUM_LEAD_PRODUCER_ID=", grant.producer.producer_id),
+          absl::StrCat("QUORUM_LEAD_PRODUCER_EPOCH=", grant.producer.epoch)};
+}
+
+class LeadRun {
+ public:
+  LeadRun(const LeadCommand& command, Session& session)
+      : command_(command),
+        session_(session),
+        member_(session.client, command.topic, Options(), [this](Shard& shard) { Own(shard); }) {}
+
+  ExitCode Run(const StopSignals& signals);
+
+ private:
+  LeadOptions Options() const;
+  void Own(Shard& shard);
+  KeptCommand::End RunCommand(Shard& shard);
+  // Returns the exit code if the time to leave has come.
+  std::optional<ExitCode> Verdict();
+  // Whether a partition has no owner yet, or belongs to this member and has had no command yet.
+  bool ExpectsMore(const std::set<uint32_t>& succeeded);
+
+  const LeadCommand& command_;
+  Session& session_;
+  const SystemClock clock_;
+  std::atomic<bool> stopping_{false};
+
+  // Also guards the streams of the session.
+  Mutex mutex_;
+  size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
+  // The owned partitions whose commands have succeeded.
+  std::set<uint32_t> succeeded_ ABSL_GUARDED_BY(mutex_);
+  std::optional<MonoTime> first_start_ ABSL_GUARDED_BY(mutex_);
+  bool has_succeeded_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_stopped_ ABSL_GUARDED_BY(mutex_) = false;
+  std::optional<int> failure_ ABSL_GUARDED_BY(mutex_);
+  // The main thread's: since when the member has joined and runs no command.
+  std::optional<MonoTime> idle_since_;
+
+  // Declared last, because its threads use the members above.
+  client::Member member_;
+};
+
+LeadOptions LeadRun::Options() const {
+  LeadOptions options;
+  if (!command_.name.empty()) options.name = command_.name;
+  options.member = command_.member;
+  options.address = command_.address;
+  options.tables = false;
+  options.timeout = session_.timeout;
+  return options;
+}
+
+void LeadRun::Own(Shard& shard) {
+  if (stopping_) return;
+  const PartitionName& partition = shard.grant().partition;
+  {
+    MutexLock lock(&mutex_);
+    ++running_;
+    if (!first_start_.has_value()) first_start_ = clock_.Now();
+  }
+  KeptCommand::End end = RunCommand(shard);
+  // The keeper may have reached its deadline just before it heard that the lease was renewed.
+  while (end.stopped && !stopping_ && shard.state() == Shard::State::kOwned) {
+    end = RunCommand(shard);
+  }
+  {
+    MutexLock lock(&mutex_);
+    --running_;
+    if (end.start_error != 0) {
+      if (failure_.has_value()) return;
+      session_.Explain(absl::StrCat("lead ", command_.topic, ": the command did not start"),
+                       absl::StrCat(command_.words.front(), ": ", std::strerror(end.start_error)),
+                       "name a program that can run; for a line of the shell, use sh -c '...'");
+    } else if (end.stopped) {
+      has_stopped_ = true;
+      if (stopping_) return;
+      return session_.Warn(absl::StrCat(
+          partition.ToString(), shard.state() == Shard::State::kRevoked ? " moves" : " is lost",
+          ", so its command was stopped"));
+    }
+    if (end.code != 0) {
+      failure_ = failure_.value_or(end.code);
+      return;
+    }
+    has_succeeded_ = true;
+    succeeded_.insert(partition.index);
+  }
+  shard.AwaitEnd();
+  MutexLock lock(&mutex_);
+  succeeded_.erase(partition.index);
+}
+
+KeptCommand::End LeadRun::RunCommand(Shard& shard) {
+  KeptCommand kept(command_.words, VariablesOf(shard.grant()), shard.lease_end());
+  MonoTime kill_at = kNever;
+  for (;;) {
+    if (const auto end = kept.Await(kLeadLook)) return *end;
+    const Shard::State state = shard.state();
+    if (state == Shard::State::kLost) {
+      kill_at = std::min(kill_at, clock_.Now());
+    } else if (state == Shard::State::kRevoked || stopping_) {
+      kill_at = std::min(kill_at, clock_.Now() + command_.kill_after);
+      kept.Terminate();
+    }
+    kept.KillAt(std::min(kill_at, shard.lease_end()));
+  }
+}
+
+std::optional<ExitCode> LeadRun::Verdict() {
+  const MonoTime now = clock_.Now();
+  ExitCode code = ExitCode::kDone;
+  MonoTime due;
+  std::set<uint32_t> succeeded;
+  {
+    MutexLock lock(&mutex_);
+    if (failure_.has_value()) return static_cast<ExitCode>(*failure_);
+    if (running_ > 0 || !member_.has_joined()) {
+      idle_since_.reset();
+      return std::nullopt;
+    }
+    idle_since_ = idle_since_.value_or(now);
+    if (succeeded_.empty() && (has_stopped_ || !has_succeeded_)) {
+      if (!command_.give_up_after.has_value()) return std::nullopt;
+      code = has_stopped_ ? ExitCode::kUnknown : ExitCode::kRefused;
+      due = *idle_since_ + *command_.give_up_after;
+    } else {
+      due = std::max(*idle_since_, *first_start_ + command_.hold);
+    }
+    succeeded = succeeded_;
+  }
+  if (now < due || (now < due + session_.timeout && ExpectsMore(succeeded))) return std::nullopt;
+  // Cron would send any output as a mail.
+  if (code != ExitCode::kDone && session_.streams.err_is_terminal) {
+    MutexLock lock(&mutex_);
+    session_.Warn("this copy has got no partition in time");
+  }
+  return code;
+}
+
+// The grants of a topic come in several messages, and a short command may end between them. A
+// new coordinator grants nothing for a while, and then all copies of a cron job would give up.
+bool LeadRun::ExpectsMore(const std::set<uint32_t>& succeeded) {
+  const auto owners =
+      session_.admin.DescribeOwners(command_.topic, command_.name, {std::chrono::seconds(1), {}});
+  if (!owners.ok() || !owners.value().unowned().empty()) return true;
+  for (const v1::Owners::Member& member : owners.value().members()) {
+    if (member.member() != member_.id()) continue;
+    for (const v1::Holding& holding : member.partitions()) {
+      if (succeeded.count(holding.partition()) == 0) return true;
+    }
+  }
+  return false;
+}
+
+ExitCode LeadRun::Run(const StopSignals& signals) {
+  std::optional<ExitCode> code;
+  while (!code.has_value() && !signals.came() && !member_.AwaitEnd(kLeadLook)) code = Verdict();
+  stopping_ = true;
+  member_.Leave();
+  const std::optional<Error> error = member_.Wait();
+  if (code.has_value() || !error.has_value()) return code.value_or(ExitCode::kDone);
+  return session_.Fail(CallKind::kRead, absl::StrCat("lead ", command_.topic), *error,
+                       absl::StrCat("quorumctl owners ", command_.topic));
+}
+
+}  // namespace
+
+ExitCode RunVerb(const LeadCommand& command, Session& session) {
+  // Nothing waits for this input, so a signal has nobody to wake.
+  text::StreamSource unread(session.streams.in);
+  const StopSignals signals(unread);
+  return LeadRun(command, session).Run(signals);
+}
+
+}  // namespace quorum::client::quorumctl

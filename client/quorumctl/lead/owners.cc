@@ -1,0 +1,97 @@
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/owners_watch.h"
+#include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/table.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "service/base/mutex.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+// "0-3,7" for ascending indexes.
+template <typename Indexes>
+std::string IndexRanges(const Indexes& indexes) {
+  std::string ranges;
+  for (auto first = indexes.begin(); first != indexes.end();) {
+    auto end = first + 1;
+    while (end != indexes.end() && *end == *(end - 1) + 1) ++end;
+    absl::StrAppend(&ranges, ranges.empty() ? "" : ",", *first);
+    if (end - first > 1) absl::StrAppend(&ranges, "-", *(end - 1));
+    first = end;
+  }
+  return ranges;
+}
+
+std::string OwnersText(const ShowOwners& command, const v1::Owners& owners, bool json) {
+  if (json) {
+    const Json group = {{"topic", command.topic},
+                        {"name", command.name.empty() ? "lead" : command.name}};
+    return Line(Merged(group, ToJson(owners)));
+  }
+  Table table({{"MEMBER"},
+               {"STATE"},
+               {"ADDRESS"},
+               {"OWNS", Table::Align::kRight},
+               {"PARTITIONS"},
+               {"STANDBY"}});
+  for (const v1::Owners::Member& member : owners.members()) {
+    std::vector<uint32_t> owned;
+    for (const v1::Holding& holding : member.partitions()) owned.push_back(holding.partition());
+    const char* const connected = member.leaving() ? "leaving" : "live";
+    table.AddRow({text::Escaped(member.member()), member.disconnected() ? "away" : connected,
+                  text::Escaped(member.address()), absl::StrCat(owned.size()), IndexRanges(owned),
+                  IndexRanges(member.standby())});
+  }
+  if (!owners.unowned().empty()) {
+    table.AddRow({"", "unowned", "", absl::StrCat(owners.unowned_size()),
+                  IndexRanges(owners.unowned()), ""});
+  }
+  return table.ToString();
+}
+
+// Returns the error that ends the watch, unless the output fails first.
+std::optional<Error> FollowOwners(const ShowOwners& command, Session& session, std::string shown) {
+  // A write to standard error also flushes standard output.
+  Mutex output;
+  bool warned = false;
+  OwnersWatch watch(session.client, command.topic, command.name, [&](const RetryNotice& notice) {
+    MutexLock lock(&output);
+    if (std::exchange(warned, true)) return;
+    session.Warn(absl::StrCat("the owners may be old; trying again: ", notice.error.ToString()));
+  });
+  for (;;) {
+    const Result<v1::Owners> owners = watch.Next();
+    if (!owners.ok()) return owners.error();
+    const std::string text = OwnersText(command, owners.value(), session.json);
+    MutexLock lock(&output);
+    warned = false;
+    if (text == shown) continue;
+    shown = text;
+    if (!(session.streams.out << (session.json ? "" : "\n") << text).flush()) return std::nullopt;
+  }
+}
+
+}  // namespace
+
+ExitCode RunVerb(const ShowOwners& command, Session& session) {
+  const auto fail = [&](const Error& error) {
+    return session.Fail(CallKind::kRead, absl::StrCat("owners of ", command.topic), error,
+                        absl::StrCat("quorumctl quorum describe ", command.topic, ":0"));
+  };
+  const auto owners = session.admin.DescribeOwners(command.topic, command.name, session.Call());
+  if (!owners.ok()) return fail(owners.error());
+  session.ClearProgress();
+  const std::string text = OwnersText(command, owners.value(), session.json);
+  if (!(session.streams.out << text).flush() || !command.watch) return ExitCode::kDone;
+  const std::optional<Error> error = FollowOwners(command, session, text);
+  return error.has_value() ? fail(*error) : ExitCode::kDone;
+}
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,62 @@
+// LineParser: turns the lines of standard input into records. It reads and prints nothing.
+//
+// A carriage return before the line feed, and a byte order mark, belong to the file and not to the
+// record. But plain lines may be any bytes. So they lose these only if the first line has them too.
+//
+// Thread: one at a time.
+
+#pragma once
+
+#include <bitset>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "client/quorumctl/cli/command_line.h"
+#include "quorum/v1/record.pb.h"
+#include "service/base/text/line_reader.h"
+
+namespace quorum::client::quorumctl {
+
+// A record with the key and the headers that the command line gives to all its records.
+v1::Record RecordFor(const Append& command);
+
+// How to split the input into lines of this format.
+text::LineReader::Options ReaderOptionsFor(const LineFormat& format);
+
+class LineParser {
+ public:
+  // The command must outlive the parser.
+  explicit LineParser(const Append& command) : command_(command) {}
+
+  // Takes the lines in their order. Returns no record for a line that is skipped. The message of an
+  // error is the fault of the line, and begins with its number.
+  absl::StatusOr<std::optional<v1::Record>> Parse(const text::Line& line);
+
+  // The warnings since the last call. Each kind is given once, with the first line that has it.
+  std::vector<std::string> TakeWarnings() { return std::exchange(warnings_, {}); }
+
+ private:
+  enum class Warning { kReturn, kMark, kInnerReturn, kBase64, kCount };
+  // The most partitions that a topic can have. This index stands for lines without a partition.
+  static constexpr size_t kSourcesMax = 10'000;
+
+  absl::string_view ContentOf(const text::Line& line);
+  absl::StatusOr<std::optional<v1::Record>> ParseText(const text::Line& line);
+  absl::StatusOr<std::optional<v1::Record>> ParseJson(const text::Line& line);
+  void Warn(Warning kind, const text::Line& line, absl::string_view message);
+
+  const Append& command_;
+  bool drops_returns_ = true;
+  bool drops_marks_ = true;
+  // The partitions that the records so far were read from.
+  std::bitset<kSourcesMax + 1> sources_;
+  std::bitset<static_cast<size_t>(Warning::kCount)> warned_;
+  std::vector<std::string> warnings_;
+};
+
+}  // namespace quorum::client::quorumctl

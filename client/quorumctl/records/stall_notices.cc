@@ -1,0 +1,31 @@
+#include "client/quorumctl/records/stall_notices.h"
+
+#include <ostream>
+
+#include "client/error.h"
+#include "client/quorumctl/cli/messages.h"
+#include "service/base/system_clock.h"
+
+namespace quorum::client::quorumctl {
+
+void StallNotices::Note(const RetryNotice& notice) {
+  if (!IsStall(notice.error)) return;
+  MutexLock lock(&mutex_);
+  untold_ = MessageLine(notice.error.ToString());
+}
+
+void StallNotices::Tell(const Session& session) {
+  std::string text;
+  {
+    MutexLock lock(&mutex_);
+    text.swap(untold_);
+  }
+  if (text.empty()) return;
+  const MonoTime now = SystemClock().Now();
+  if (now < quiet_until_) return;
+  quiet_until_ = now + std::chrono::seconds(10);
+  session.ClearProgress();
+  session.streams.err << "trying another node: " << text << "\n" << std::flush;
+}
+
+}  // namespace quorum::client::quorumctl

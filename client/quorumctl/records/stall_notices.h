@@ -1,0 +1,36 @@
+// StallNotices tells the user that a node cannot vouch for being current. Without that, the output
+// of a tail or a table would look like that of an idle log.
+//
+// Thread: Note runs on the client's thread. Tell must run on the thread of the verb, because a
+// write to standard error also flushes standard output.
+
+#pragma once
+
+#include <chrono>
+#include <string>
+
+#include "absl/base/thread_annotations.h"
+#include "client/client_options.h"
+#include "client/quorumctl/cli/session.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+
+namespace quorum::client::quorumctl {
+
+class StallNotices {
+ public:
+  // A verb calls Tell at least this often.
+  static constexpr Duration kTellInterval = std::chrono::seconds(1);
+
+  // Ignores retries that have another cause.
+  void Note(const RetryNotice& notice);
+  // Writes a line about the newest stall, but at most one in 10 s.
+  void Tell(const Session& session);
+
+ private:
+  Mutex mutex_;
+  std::string untold_ ABSL_GUARDED_BY(mutex_);
+  MonoTime quiet_until_ = MonoTime::min();
+};
+
+}  // namespace quorum::client::quorumctl

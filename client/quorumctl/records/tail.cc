@@ -1,0 +1,344 @@
+// The verb `tail`. One consumer reads one partition, or all partitions of a topic, and the main
+// thread prints its events.
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "client/consumer.h"
+#include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/records/log_printer.h"
+#include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/records/stall_notices.h"
+#include "client/quorumctl/records/tail_cut.h"
+#include "client/quorumctl/records/tail_last.h"
+#include "client/quorumctl/records/tail_turns.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "service/base/system_clock.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+ConsumerOptions TailOptionsOf(const Tail& command, const Session& session, StallNotices* stalls) {
+  const CallOptions call = session.Call();
+  ConsumerOptions options;
+  options.timeout = call.timeout;
+  // Ends before the silence does, so that the user learns that no node serves the tail, instead of
+  // only that no record came.
+  if (command.silence_max.has_value()) options.timeout = *command.silence_max / 10 * 9;
+  options.on_retry = call.on_retry;
+  // A terminal shows every retry.
+  if (!options.on_retry) {
+    options.on_retry = [stalls](const RetryNotice& notice) { stalls->Note(notice); };
+  }
+  return options;
+}
+
+// One run of `quorumctl tail`. A step that returns an exit code ends the run.
+class TailRun {
+ public:
+  TailRun(const Tail& command, Session& session)
+      : command_(command),
+        session_(session),
+        topic_id_(command.topic_id),
+        records_left_(command.max_records),
+        awaited_ms_(command.until_ms),
+        consumer_(session.client, TailOptionsOf(command, session, &stalls_)) {}
+
+  ExitCode Run() {
+    std::optional<ExitCode> ended = Prepare();
+    while (!ended.has_value()) ended = Step();
+    if (*ended == ExitCode::kDone) session_.ClearProgress();
+    return *ended;
+  }
+
+ private:
+  // A partition that has not ended.
+  struct Part {
+    LogPrinter printer;
+    TailCut cut;
+    // With --last: the offsets at the start of the command.
+    Offset earliest = {};
+    Offset latest = {};
+    // The first high watermark that the stream has named.
+    std::optional<Offset> old_end = {};
+    std::string stalled = {};
+  };
+
+  std::optional<ExitCode> Prepare() {
+    if (command_.target.partition.has_value()) {
+      AddPart(*command_.target.partition);
+    } else {
+      const Result<Topic> topic =
+          session_.admin.DescribeTopic(command_.target.topic, session_.Call());
+      if (!topic.ok()) return Fail(command_.target.ToString(), topic.error());
+      if (!topic_id_.has_value()) topic_id_ = topic.value().topic_id();
+      for (uint32_t index = 0; index < topic.value().partition_count(); ++index) AddPart(index);
+    }
+    if (IsEndDue() && std::holds_alternative<TailFromLatest>(command_.from)) {
+      session_.streams.err << "--until lies in the past, so --from=latest finds no record\n";
+    }
+    if (command_.last.has_value() || IsEndDue()) {
+      if (const auto failed = ListOffsets()) return failed;
+    }
+    session_.ClearProgress();
+    PrintTitle(command_, session_);
+    return std::nullopt;
+  }
+
+  void AddPart(uint32_t index) {
+    parts_.emplace(index, Part{LogPrinter(command_, {command_.target.topic, index}, session_),
+                               TailCut(command_.until_ms)});
+  }
+
+  bool IsEndDue() const { return awaited_ms_.has_value() && clock_.WallTimeMs() >= *awaited_ms_; }
+
+  // Asks the leaders where their logs begin and end, and for the offsets of --until if it is due.
+  std::optional<ExitCode> ListOffsets() {
+    std::optional<int64_t> time_ms;
+    if (IsEndDue()) time_ms.swap(awaited_ms_);
+    const Result<TopicOffsets> listed = session_.admin.ListOffsetsAt(
+        command_.target.topic, PartitionsOf(command_.target), time_ms, session_.Call());
+    if (!listed.ok()) return Fail(command_.target.ToString(), listed.error());
+    const ExitCode code = EntriesCode("tail", listed.value(), session_);
+    if (code != ExitCode::kDone) return code;
+    if (!topic_id_.has_value() && listed.value().has_topic_id()) {
+      topic_id_ = listed.value().topic_id();
+    }
+    for (const PartitionOffsets& entry : listed.value().partitions()) {
+      if (time_ms.has_value() && !entry.has_timestamp_offset()) {
+        return Fail(command_.target.ToString(),
+                    ClientError(google::rpc::UNIMPLEMENTED,
+                                "the node runs an older program, which cannot find the offset of "
+                                "--until; update all nodes"));
+      }
+      const auto found = parts_.find(entry.partition());
+      if (found == parts_.end()) continue;
+      Part& part = found->second;
+      if (!offsets_listed_) {
+        part.earliest = Offset(entry.earliest_offset());
+        part.latest = Offset(entry.latest_offset());
+        if (command_.until_end) part.cut.EndAt(part.latest);
+      }
+      // A time inside a snapshot has the offset 0, but older records may lie anywhere in it.
+      if (time_ms.has_value()) {
+        part.cut.EndAt(Offset(std::max(entry.timestamp_offset(), entry.earliest_offset())));
+      }
+      if (part.cut.ended()) Close(entry.partition());
+    }
+    offsets_listed_ = true;
+    RestartSilence();
+    return std::nullopt;
+  }
+
+  std::optional<ExitCode> Step() {
+    if (const auto failed = OpenMore()) return failed;
+    if (parts_.empty()) return ExitCode::kDone;
+    const MonoTime began = clock_.Now();
+    if (began >= silence_end_) return EndOfSilence();
+    std::optional<ConsumerEvent> next = consumer_.Next(WaitMax(began));
+    turns_.NoteWait(clock_.Now() - began);
+    stalls_.Tell(session_);
+    // Comes before the event is printed, because its records may lie after the end.
+    if (IsEndDue()) {
+      if (const auto failed = ListOffsets()) return failed;
+    }
+    if (!next.has_value()) return std::nullopt;
+    const uint32_t index = next->partition.index;
+    const auto found = parts_.find(index);
+    if (found == parts_.end()) return std::nullopt;
+    Part& part = found->second;
+    turns_.NoteEvent(index);
+    const std::optional<ExitCode> ended =
+        std::visit([this, &part](auto& event) { return Take(event, part); }, next->event);
+    if (part.old_end.has_value() && part.cut.Reached(*part.old_end)) turns_.End(index);
+    if (part.cut.ended() || std::holds_alternative<TailEnd>(next->event)) Close(index);
+    return ended;
+  }
+
+  Duration WaitMax(MonoTime now) const {
+    const Duration wait = std::min(silence_end_ - now, StallNotices::kTellInterval);
+    if (!awaited_ms_.has_value()) return wait;
+    // Compared in milliseconds, because a distant time does not fit into a Duration.
+    const std::chrono::milliseconds left(std::max<int64_t>(0, *awaited_ms_ - clock_.WallTimeMs()));
+    return std::min(left, std::chrono::ceil<std::chrono::milliseconds>(wait));
+  }
+
+  std::optional<ExitCode> OpenMore() {
+    auto next = last_opened_.has_value() ? parts_.upper_bound(*last_opened_) : parts_.begin();
+    for (; next != parts_.end() && turns_.HasRoom(); ++next) {
+      Part& part = next->second;
+      TailSpec spec = SpecOf(part);
+      if (command_.last.has_value()) {
+        const Offset end = std::min(part.latest, part.cut.end().value_or(part.latest));
+        const Result<LastStart> start = FindLast(
+            {spec.partition, topic_id_, part.earliest, end, *command_.last}, part.cut, session_);
+        if (!start.ok()) return Fail(spec.partition.ToString(), start.error());
+        spec.start = start.value().first;
+        if (start.value().in_snapshot) {
+          spec.start = TailFromEarliest{};
+          part.cut.SkipInSnapshot(start.value().first);
+        }
+      }
+      consumer_.Add(spec);
+      // These streams have no old records, and must all begin now.
+      if (!std::holds_alternative<TailFromLatest>(command_.from)) turns_.Begin(next->first);
+      last_opened_ = next->first;
+      RestartSilence();
+    }
+    return std::nullopt;
+  }
+
+  TailSpec SpecOf(const Part& part) const {
+    TailSpec spec;
+    spec.partition = part.printer.partition();
+    spec.start = command_.from;
+    // The stream would also count the records that the cut leaves out.
+    if (!command_.last.has_value() && !command_.until_ms.has_value()) {
+      spec.max_records = records_left_;
+    }
+    // The watermark of a replica that lags may lie below a known end.
+    spec.until_high_watermark = command_.until_end && !part.cut.end().has_value();
+    spec.tell_replayed = false;
+    spec.stale_ok = command_.stale_ok;
+    spec.topic_id = topic_id_;
+    spec.linearizable = command_.linearizable;
+    spec.min_offset = command_.min_offset;
+    spec.last_epoch = command_.last_epoch;
+    return spec;
+  }
+
+  void Close(uint32_t index) {
+    consumer_.Remove({command_.target.topic, index});
+    turns_.End(index);
+    parts_.erase(index);
+  }
+
+  std::optional<ExitCode> Take(TailRecords& event, Part& part) {
+    part.cut.Take(&event);
+    if (records_left_.has_value()) {
+      event.records.resize(std::min(event.records.size(), static_cast<size_t>(*records_left_)));
+      *records_left_ -= static_cast<int64_t>(event.records.size());
+    }
+    if (!event.records.empty()) part.printer.Print(event.records);
+    RestartSilence();
+    // The output fails if the program that read the pipe has ended.
+    if (!session_.streams.out || records_left_ == 0) return ExitCode::kDone;
+    return std::nullopt;
+  }
+
+  std::optional<ExitCode> Take(const TailProgress& event, Part& part) {
+    part.cut.Take(event);
+    if (!part.old_end.has_value() && event.high_watermark.has_value()) {
+      part.old_end = event.high_watermark;
+      NoteBeyondEnd(part);
+    }
+    if (!event.stalled.empty()) turns_.End(part.printer.partition().index);
+    NoteStall(event, part);
+    ShowPosition(event);
+    return std::nullopt;
+  }
+
+  std::optional<ExitCode> Take(const TailReplayed&, Part&) { return std::nullopt; }
+
+  std::optional<ExitCode> Take(const TailReset& event, Part& part) {
+    if (part.cut.Take(event)) part.printer.Print(event);
+    return std::nullopt;
+  }
+
+  std::optional<ExitCode> Take(const TailSnapshotPiece&, Part& part) {
+    part.printer.NotePiece();
+    RestartSilence();
+    return std::nullopt;
+  }
+
+  std::optional<ExitCode> Take(const TailSnapshotEnd& event, Part& part) {
+    part.cut.Take(event);
+    return std::nullopt;
+  }
+
+  std::optional<ExitCode> Take(const TailEnd&, Part&) { return std::nullopt; }
+
+  std::optional<ExitCode> Take(const TailFailure& failure, Part& part) {
+    return Fail(part.printer.partition().ToString(), failure.error);
+  }
+
+  ExitCode Fail(const std::string& name, const Error& error) const {
+    return session_.Fail(CallKind::kRead, absl::StrCat("tail ", name), error,
+                         absl::StrCat("quorumctl offsets ", name));
+  }
+
+  void RestartSilence() {
+    if (command_.silence_max.has_value()) silence_end_ = clock_.Now() + *command_.silence_max;
+  }
+
+  // Without this note, the user could think that nobody appends.
+  void NoteBeyondEnd(const Part& part) const {
+    const Offset* from = std::get_if<Offset>(&command_.from);
+    if (from == nullptr || *from <= *part.old_end) return;
+    part.printer.Note(absl::StrCat("offset ", from->value(),
+                                   " is beyond the end of the log, which is ",
+                                   part.old_end->value()));
+  }
+
+  // These two kinds of tail do not leave a stalled node, so no retry tells the user.
+  void NoteStall(const TailProgress& event, Part& part) const {
+    if (!command_.stale_ok && !command_.until_end) return;
+    if (std::exchange(part.stalled, event.stalled) == event.stalled) return;
+    if (event.stalled.empty()) return;
+    part.printer.Note(absl::StrCat("the node may lack new records: ", event.stalled));
+  }
+
+  void ShowPosition(const TailProgress& event) const {
+    if (!session_.streams.err_is_terminal || !event.next_offset.has_value()) return;
+    session_.ClearProgress();
+    if (command_.target.partition.has_value()) {
+      session_.streams.err << (event.caught_up ? "waiting at offset " : "at offset ")
+                           << event.next_offset->value();
+    } else {
+      session_.streams.err << "partitions being read: " << parts_.size();
+    }
+    if (!event.stalled.empty()) session_.streams.err << " (" << MessageLine(event.stalled) << ")";
+    session_.streams.err << std::flush;
+  }
+
+  ExitCode EndOfSilence() const {
+    const std::string name = command_.target.ToString();
+    session_.Explain(absl::StrCat("tail ", name, ": ended by --timeout"),
+                     "no record came in that time",
+                     absl::StrCat("see where the log ends: quorumctl offsets ", name));
+    return ExitCode::kUnreachable;
+  }
+
+  const Tail& command_;
+  Session& session_;
+  const SystemClock clock_;
+  // All streams and offsets belong to this topic, even if it is created again meanwhile.
+  std::optional<uint64_t> topic_id_;
+  std::optional<int64_t> records_left_;
+  // The time of --until, as long as its offsets are not known.
+  std::optional<int64_t> awaited_ms_;
+  bool offsets_listed_ = false;
+  std::map<uint32_t, Part> parts_;
+  // The partitions above this index have no stream yet.
+  std::optional<uint32_t> last_opened_;
+  TailTurns turns_;
+  // The time at which the silence is too long.
+  MonoTime silence_end_ = kNever;
+  // Declared before the consumer, whose callback uses it.
+  StallNotices stalls_;
+  Consumer consumer_;
+};
+
+}  // namespace
+
+ExitCode RunVerb(const Tail& command, Session& session) { return TailRun(command, session).Run(); }
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,118 @@
+// `quorumctl access list` and `access whoami`.
+
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/certificate_text.h"
+#include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cli/table.h"
+#include "client/quorumctl/cli/verbs.h"
+#include "service/base/text/shown.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+template <typename Grants>
+std::string GrantsTable(const Grants& grants) {
+  Table table({{"PRINCIPAL"}, {"ROLE"}, {"TOPIC"}});
+  for (const v1::AccessGrant& grant : grants) {
+    table.AddRow(
+        {text::Escaped(grant.principal()), RoleName(grant.role()), text::Escaped(grant.topic())});
+  }
+  return table.ToString();
+}
+
+std::string QuotasTable(const std::vector<v1::PrincipalQuota>& quotas) {
+  constexpr Table::Align kRight = Table::Align::kRight;
+  Table table(
+      {{"QUOTA OF"}, {"WRITE BYTES/S", kRight}, {"READ BYTES/S", kRight}, {"CALLS", kRight}});
+  for (const v1::PrincipalQuota& quota : quotas) {
+    table.AddRow({text::Escaped(quota.principal()),
+                  Cell(quota.has_write_bytes_per_second(), quota.write_bytes_per_second()),
+                  Cell(quota.has_read_bytes_per_second(), quota.read_bytes_per_second()),
+                  Cell(quota.has_calls_max(), quota.calls_max())});
+  }
+  return table.ToString();
+}
+
+std::string EndText(const google::protobuf::Timestamp& end) {
+  return ExpiryText(1000 * end.seconds());
+}
+
+std::string AccessText(const v1::DescribeAccessResponse& lists) {
+  std::string text = GrantsTable(lists.grants());
+  if (lists.tokens_size() > 0) {
+    Table table({{"TOKEN"}, {"END"}});
+    for (const v1::StaticToken& token : lists.tokens()) {
+      table.AddRow({text::Escaped(token.name()),
+                    token.has_expire_time() ? EndText(token.expire_time()) : ""});
+    }
+    absl::StrAppend(&text, "\n", table.ToString());
+  }
+  if (lists.quotas_size() > 0) {
+    absl::StrAppend(&text, "\n", QuotasTable({lists.quotas().begin(), lists.quotas().end()}));
+  }
+  if (lists.topic_quotas_size() > 0) {
+    Table table({{"QUOTA OF TOPICS"}, {"PARTITIONS", Table::Align::kRight}});
+    for (const v1::TopicQuota& quota : lists.topic_quotas()) {
+      table.AddRow(
+          {text::Escaped(quota.topic()), Cell(quota.has_partitions_max(), quota.partitions_max())});
+    }
+    absl::StrAppend(&text, "\n", table.ToString());
+  }
+  return text;
+}
+
+std::string CallerText(const v1::DescribeCallerResponse& caller) {
+  std::string text = absl::StrCat("principal ", text::Escaped(caller.principal()), "\n");
+  if (caller.has_token_expire_time()) {
+    absl::StrAppend(&text, "the token ", EndText(caller.token_expire_time()), "\n");
+  }
+  absl::StrAppend(&text, "node ", caller.has_node_id() ? absl::StrCat(caller.node_id()) : "-",
+                  "  tls-mode ", text::Escaped(caller.tls_mode()), "  access ",
+                  text::Escaped(caller.access_mode()), "\n");
+  if (caller.grants_size() > 0) {
+    absl::StrAppend(&text, "\n", GrantsTable(caller.grants()));
+  } else if (caller.access_mode() == "off" || caller.principal() == "node") {
+    absl::StrAppend(&text, "no grant is needed\n");
+  } else {
+    absl::StrAppend(&text, caller.has_catalog_position()
+                               ? "no grants\n"
+                               : "the node has not read the grants yet\n");
+  }
+  if (caller.has_quota()) absl::StrAppend(&text, "\n", QuotasTable({caller.quota()}));
+  return text;
+}
+
+}  // namespace
+
+ExitCode RunVerb(const AccessList&, Session& session) {
+  const auto lists = session.admin.DescribeAccess(session.Call());
+  if (!lists.ok()) {
+    return session.Fail(CallKind::kRead, "list access", lists.error(), "quorumctl status");
+  }
+  session.ClearProgress();
+  if (!session.json) {
+    session.streams.out << AccessText(lists.value());
+    return ExitCode::kDone;
+  }
+  Json json = ToJson(lists.value());
+  json.erase("nextPageToken");
+  for (Json& token : json["tokens"]) token.erase("sha256");
+  session.streams.out << Line(json);
+  return ExitCode::kDone;
+}
+
+ExitCode RunVerb(const AccessWhoami&, Session& session) {
+  const auto caller = session.admin.DescribeCaller(session.Call());
+  if (!caller.ok()) {
+    return session.Fail(CallKind::kRead, "describe the caller", caller.error(), "quorumctl status");
+  }
+  session.ClearProgress();
+  session.streams.out << (session.json ? Line(ToJson(caller.value())) : CallerText(caller.value()));
+  return ExitCode::kDone;
+}
+
+}  // namespace quorum::client::quorumctl

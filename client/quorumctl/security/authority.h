@@ -1,0 +1,46 @@
+// Authority: the CA of `quorumctl certs`, in memory. All keys are P-256.
+//
+// Thread: one at a time.
+
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/quorumctl/cli/security_commands.h"
+#include "service/base/tls/openssl.h"
+
+namespace quorum::client::quorumctl {
+
+// PEM text. The key is PKCS#8, which all five languages read.
+struct KeyPair {
+  std::string certificate;
+  std::string key;
+};
+
+class Authority {
+ public:
+  // Makes a CA for ten years. Its certificate remembers the cluster.
+  static KeyPair Make(const std::string& cluster_id);
+
+  // The certificates may be several, as in the change of a CA. That of the key counts.
+  static absl::StatusOr<Authority> Of(const KeyPair& pair);
+
+  // Empty for a CA that another program has made.
+  const std::string& cluster_id() const { return cluster_id_; }
+
+  // The certificate ends after `days`, or with the CA. A node needs a cluster id.
+  KeyPair Issue(const Holder& holder, int32_t days) const;
+
+ private:
+  Authority() = default;
+
+  tls::OwnedX509 certificate_;
+  tls::OwnedKey key_;
+  std::string cluster_id_;
+};
+
+std::string PemOf(const X509& certificate);
+
+}  // namespace quorum::client::quorumctl

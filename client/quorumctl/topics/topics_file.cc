@@ -1,0 +1,168 @@
+#include "client/quorumctl/topics/topics_file.h"
+
+#include <cmath>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/json_file.h"
+#include "client/quorumctl/cli/topic_settings.h"
+#include "service/base/cleanup_policy.h"
+#include "service/base/format_level.h"
+#include "service/base/text/shown.h"
+#include "service/base/topics/topic_config.h"
+#include "service/base/topics/topic_name.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+template <typename... Parts>
+absl::Status TopicsFault(const Parts&... parts) {
+  return absl::InvalidArgumentError(absl::StrCat(parts...));
+}
+
+// Helm writes a large whole number with an exponent.
+std::string PlainText(const FileJson& value) {
+  if (value.is_string()) return value.get<std::string>();
+  if (value.is_number_float()) {
+    const double number = value.get<double>();
+    if (std::abs(number) < 0x1p53 && number == std::floor(number)) {
+      return absl::StrCat(static_cast<int64_t>(number));
+    }
+  }
+  return value.dump();
+}
+
+absl::Status ReadTopicCount(const std::string& name, const FileJson& value, uint32_t max,
+                            std::optional<uint32_t>* count) {
+  const double number = value.is_number() ? value.get<double>() : 0;
+  if (number < 1 || number > max || number != std::floor(number)) {
+    return TopicsFault(name, " must be a whole number in [1, ", max, "], not ",
+                       text::Shown(value.dump()));
+  }
+  *count = static_cast<uint32_t>(number);
+  return absl::OkStatus();
+}
+
+absl::Status ReadTopicSettings(const FileJson& object, TopicConfig* config) {
+  if (!object.is_object()) return TopicsFault("config must be an object of settings");
+  for (const auto& [name, value] : object.items()) {
+    if (value.is_null()) continue;
+    if (!value.is_string() && !value.is_number()) {
+      return TopicsFault("the setting ", text::Shown(name), " must be a string or a number");
+    }
+    (*config)[name] = SettingValue(name, PlainText(value));
+  }
+  // Without cleanup.policy or lead.timeout.ms, those of the present topic count, which are not
+  // known yet.
+  absl::Status status;
+  for (const auto kind : {CleanupPolicy::Kind::kCompact, CleanupPolicy::Kind::kDelete}) {
+    CleanupPolicy widest{kind};
+    widest.lead.timeout_ms = kLeadTimeoutMsMax;
+    status = topics::ParseTopicConfig(*config, widest).status();
+    if (status.ok()) return status;
+  }
+  const std::string units = UnitAdvice(*config);
+  return TopicsFault(status.message(), units.empty() ? "" : "; ", units);
+}
+
+absl::Status ReadTopicEntry(const FileJson& entry, TopicSpec* spec) {
+  const auto name = entry.find("name");
+  if (name == entry.end() || !name->is_string()) {
+    return TopicsFault("it must be an object whose \"name\" is a string");
+  }
+  spec->name = name->get<std::string>();
+  if (const std::string fault = topics::FindTopicNameFault(spec->name); !fault.empty()) {
+    return TopicsFault(fault);
+  }
+  for (const auto& [member, value] : entry.items()) {
+    absl::Status status;
+    if (member == "partitions") {
+      if (!value.is_null()) status = ReadTopicCount(member, value, 10000, &spec->partitions);
+    } else if (member == "replicas") {
+      if (!value.is_null()) status = ReadTopicCount(member, value, 1000, &spec->replicas);
+    } else if (member == "config") {
+      if (!value.is_null()) status = ReadTopicSettings(value, &spec->config);
+    } else if (member != "name") {
+      status = TopicsFault("\"", text::Shown(member),
+                           "\" is not known; a topic has name, partitions, replicas and config");
+    }
+    if (!status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckFixedCounts(const TopicSpec& wanted, const Topic& present) {
+  if (wanted.partitions.value_or(present.partition_count()) != present.partition_count()) {
+    return TopicsFault("it has ", present.partition_count(), " partitions and not ",
+                       *wanted.partitions, ", and that number cannot change");
+  }
+  // A topic keeps the count of its creation when `quorum alter` changes its assignments.
+  const uint32_t replicas = wanted.replicas.value_or(present.replica_count());
+  if (replicas == present.replica_count()) return absl::OkStatus();
+  for (const Topic::Partition& partition : present.partitions()) {
+    if (static_cast<uint32_t>(partition.replicas_size()) == replicas) continue;
+    return TopicsFault("partition ", partition.partition(), " has ", partition.replicas_size(),
+                       " replicas and not ", replicas,
+                       ", and only quorumctl quorum alter changes that");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source) {
+  const absl::StatusOr<FileJson> file = ReadJsonFile(source, kTopicsFileBytesMax);
+  if (!file.ok()) return file.status();
+  const auto list = file->find("topics");
+  if (list == file->end() || file->size() != 1 || !(list->is_array() || list->is_null())) {
+    return TopicsFault("it must be an object whose only member is the list \"topics\"");
+  }
+  std::vector<TopicSpec> specs;
+  std::set<std::string> names;
+  for (const FileJson& entry : *list) {
+    TopicSpec& spec = specs.emplace_back();
+    absl::Status status = ReadTopicEntry(entry, &spec);
+    if (status.ok() && !names.insert(spec.name).second) {
+      status = TopicsFault("an earlier topic has the same name");
+    }
+    if (status.ok()) continue;
+    return TopicsFault("topic ", specs.size(),
+                       spec.name.empty() ? "" : " (" + text::Shown(spec.name) + ")", ": ",
+                       status.message());
+  }
+  return specs;
+}
+
+absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
+                                        const std::optional<Topic>& present,
+                                        uint32_t format_level) {
+  CleanupPolicy before;
+  if (present.has_value()) {
+    if (absl::Status status = CheckFixedCounts(wanted, *present); !status.ok()) return status;
+    // A newer node may name settings that this program does not know. The file cannot list those.
+    // lead.grace.ms may be legal only after lead.timeout.ms, so it needs the second pass.
+    for (int pass = 0; pass < 2; ++pass) {
+      for (const auto& setting : TopicConfig(present->config().begin(), present->config().end())) {
+        before =
+            topics::ParseTopicConfig({setting}, before, /*segment_bytes_min=*/1).value_or(before);
+      }
+    }
+  }
+  const absl::StatusOr<CleanupPolicy> after = topics::ParseTopicConfig(wanted.config, before);
+  if (!after.ok()) return after.status();
+  if (*after == before) return present.has_value() ? TopicStep::kKeep : TopicStep::kCreate;
+  if (present.has_value()) {
+    if (absl::Status status = topics::CheckPolicyChange(before, *after); !status.ok())
+      return status;
+  }
+  if (!LevelAllows(format_level, topics::FeatureOf(*after))) {
+    return TopicsFault("its settings need a higher format level than ", format_level,
+                       "; run quorumctl cluster upgrade");
+  }
+  return present.has_value() ? TopicStep::kAlter : TopicStep::kCreate;
+}
+
+}  // namespace quorum::client::quorumctl
