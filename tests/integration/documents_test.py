@@ -242,7 +242,7 @@ class OperationsTest(unittest.TestCase):
             if document == "docs/reference.md":
                 # This page has the flags of quorumctl too.
                 client = "".join(read(path) for path in files()
-                                 if path.startswith("client/quorumctl/definitions"))
+                                 if re.fullmatch(r"client/quorumctl/.*\.cc", path))
                 named = [name for name in named if f'"--{name}"' not in client]
             self.assertLessEqual({name.replace("-", "_") for name in named}, flags, document)
 

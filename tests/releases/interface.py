@@ -125,10 +125,13 @@ def is_served(programs: Programs, flag: str) -> bool:
 def client_flags(programs: Programs, command: str = "quorumctl") -> list[str]:
     facts = [command]
     options = programs.output(f"{command} --help").partition("\nOptions:\n")[2].split("\n\n")[0]
-    for names, kind in re.findall(r"^  (-\S+)((?: [^ \n]+)*)", options, re.MULTILINE):
-        facts += [f"{command} {name}" for name in names.split(",")]
-        last = f"{command} {names.split(',')[-1]}"
-        facts += [f"{last} has the default {value}" for value in re.findall(r"=(\S+)", kind)]
+    # Up to 0.2.0 a line was "-o,--output TEXT=table". Now it is "-o, --output TEXT [table]".
+    line = re.compile(r"^ {2,6}((?:-\w, ?)?-\S+)((?: [^ \n]+)*)", re.MULTILINE)
+    for names, kind in line.findall(options):
+        facts += [f"{command} {name.strip()}" for name in names.split(",")]
+        last = f"{command} {names.split(',')[-1].strip()}"
+        defaults = re.findall(r"=(\S+)", kind) + re.findall(r" \[(\S+)\]", kind)
+        facts += [f"{last} has the default {value}" for value in defaults]
         for choices in re.findall(r"\{(.*?)\}", kind):
             facts += [f"{last}={choice}" for choice in choices.split(",")]
     for verb in programs.verbs(command):

@@ -12,9 +12,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/backup/manifest.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/json.h"
-#include "client/quorumctl/backup/manifest.h"
 #include "service/base/log/record_image.h"
 
 namespace quorum::client::quorumctl {
@@ -116,12 +116,7 @@ std::optional<Error> WriteManifest(const std::string& folder, const Manifest& ma
                        "the topics have too many partitions and parts for one backup; make "
                        "several, or one without --base");
   }
-  Result<File> file =
-      File::Open(absl::StrCat(folder, "/", kPartialManifestName), File::Mode::kWritePrivate);
-  if (!file.ok()) return file.error();
-  if (auto error = file.value().Truncate(0)) return error;
-  if (auto error = file.value().Append(text)) return error;
-  return file.value().Publish(absl::StrCat(folder, "/", kManifestName));
+  return ReplaceFile(absl::StrCat(folder, "/", kManifestName), text, File::Mode::kWritePrivate);
 }
 
 std::string RecordsPath(const std::string& folder, const BackupTopic& topic, size_t index) {

@@ -28,7 +28,7 @@
 namespace quorum::client::quorumctl {
 
 inline constexpr char kManifestName[] = "manifest";
-// The next manifest, while it is written.
+// The next manifest, while ReplaceFile writes it.
 inline constexpr char kPartialManifestName[] = "manifest.partial";
 
 // Accepts any file. The error says whether it is missing, damaged, or of a newer version.

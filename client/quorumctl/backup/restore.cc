@@ -18,15 +18,64 @@
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_series.h"
 #include "client/quorumctl/backup/manifest.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
 #include "client/upload.h"
 
 namespace quorum::client::quorumctl {
-
 namespace {
 
 constexpr char kBadBackupAdvice[] =
     "check the name of the folder, finish the backup if it was interrupted, or use another copy";
+
+constexpr char kRestoreHelp[] = R"(Create topics from a backup.
+
+Examples:
+  quorumctl restore --all --from=backups/monday
+  quorumctl restore orders --from=backups/monday --as=orders-monday
+  quorumctl restore orders --from=backups/monday --replace
+
+The files are verified first. Records keep their offsets, but each topic gets a new id, which fences
+the consumers and producers of the old topic. After an interruption, the same command resumes. After
+a success it changes nothing; use --replace-id to roll back to the same backup again. Given a
+directory of backup --into, the command uses the newest backup.)";
+
+struct Restore : Command {
+  // Empty: all topics of the backup.
+  std::vector<std::string> names;
+  bool all = false;
+  std::string folder;
+  // Empty: as in the backup.
+  std::optional<std::string> name;
+  std::optional<uint32_t> replicas;
+  bool replace = false;
+  std::optional<uint64_t> replace_id;
+
+  void Declare(Options& options) override {
+    options.Text("NAME", &names, "Topics of the backup; default: all").Utf8();
+    options.Flag("--all", &all, "All topics of the backup");
+    options.NonEmpty("--from", &folder, "The directory of the backup").Required();
+    options.NonEmpty("--as", &name, "Restore the topic under this name").Utf8();
+    options.Number("--replicas", &replicas, 1, 1000, "The replication factor; default: as before");
+    options.Flag("--replace", &replace,
+                 "Delete a topic of the same name, unless it was restored from this backup");
+    options
+        .TopicId("--replace-id", &replace_id, "Delete the topic of the same name if it has this id")
+        .Excludes("--replace");
+  }
+
+  std::string Check(const Globals&) override {
+    if (all && !names.empty()) return "name the topics, or give --all, but not both";
+    if (names.size() == 1 || (!name.has_value() && !replace_id.has_value())) return "";
+    return "--as and --replace-id are for one topic; name it";
+  }
+
+  Need Needs() const override {
+    return {v1::ACCESS_ROLE_MANAGE, name.value_or(names.empty()       ? "*"
+                                                  : names.size() == 1 ? names[0]
+                                                                      : "")};
+  }
+  ExitCode Run(Session& session) override;
+};
 
 // The topic that receives a backup.
 struct Destination {
@@ -191,51 +240,68 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
   return ExitCode::kDone;
 }
 
-}  // namespace
+struct Verify : Command {
+  std::string folder;
 
-ExitCode RunVerb(const Verify& command, Session& session) {
-  const std::string folder = ChooseBackup(command.folder, session);
-  const Result<Manifest> manifest = ReadManifest(folder);
-  if (!manifest.ok()) return session.GiveUp("verify", manifest.error(), kBadBackupAdvice);
-  ExitCode code = ExitCode::kDone;
-  for (const BackupTopic& topic : manifest.value().topics) {
-    if (CheckTopic(folder, topic, session).has_value()) {
-      TellTopic("verified", topic, session);
-    } else {
-      code = ExitCode::kFailed;
-    }
+  void Declare(Options& options) override {
+    options.NonEmpty("FOLDER", &folder, "The directory of the backup").Required();
   }
-  return code;
-}
+  bool NeedsCluster() const override { return false; }
 
-ExitCode RunVerb(const Restore& given, Session& session) {
-  Restore command = given;
-  command.folder = ChooseBackup(given.folder, session);
-  const Result<Manifest> manifest = ReadManifest(command.folder);
+  ExitCode Run(Session& session) override {
+    folder = ChooseBackup(folder, session);
+    const Result<Manifest> manifest = ReadManifest(folder);
+    if (!manifest.ok()) return session.GiveUp("verify", manifest.error(), kBadBackupAdvice);
+    ExitCode code = ExitCode::kDone;
+    for (const BackupTopic& topic : manifest.value().topics) {
+      if (CheckTopic(folder, topic, session).has_value()) {
+        TellTopic("verified", topic, session);
+      } else {
+        code = ExitCode::kFailed;
+      }
+    }
+    return code;
+  }
+};
+
+const Verb<Verify> kVerify("verify", R"(Verify the files of a backup.
+
+Examples:
+  quorumctl verify backups/monday
+
+The command needs no cluster. The exit code is 1 if the backup is incomplete or corrupt. Given a
+directory of backup --into, it verifies the newest backup.)");
+
+ExitCode Restore::Run(Session& session) {
+  folder = ChooseBackup(folder, session);
+  const Result<Manifest> manifest = ReadManifest(folder);
   if (!manifest.ok()) return session.GiveUp("restore", manifest.error(), kBadBackupAdvice);
   std::vector<const BackupTopic*> topics;
-  std::set<std::string> missing = command.topics;
+  std::set<std::string> missing(names.begin(), names.end());
   for (const BackupTopic& topic : manifest.value().topics) {
-    if (command.topics.empty() || missing.erase(topic.name) > 0) topics.push_back(&topic);
+    if (names.empty() || missing.erase(topic.name) > 0) topics.push_back(&topic);
   }
   if (!missing.empty()) {
     session.Explain("restore: not found, nothing was changed",
                     absl::StrCat("the backup has no topic ", *missing.begin()),
-                    absl::StrCat("see its topics: quorumctl verify ", command.folder));
+                    absl::StrCat("see its topics: quorumctl verify ", folder));
     return ExitCode::kNotFound;
   }
   // All files are checked first, so that a damaged backup never replaces a topic.
   std::vector<CheckedTopic> checked;
   for (const BackupTopic* topic : topics) {
-    std::optional<CheckedTopic> sound = CheckTopic(command.folder, *topic, session);
+    std::optional<CheckedTopic> sound = CheckTopic(folder, *topic, session);
     if (!sound.has_value()) return ExitCode::kFailed;
     checked.push_back(*std::move(sound));
   }
   for (const CheckedTopic& topic : checked) {
-    const ExitCode code = RestoreTopic(command, topic, session);
+    const ExitCode code = RestoreTopic(*this, topic, session);
     if (code != ExitCode::kDone) return code;
   }
   return ExitCode::kDone;
 }
 
+const Verb<Restore> kRestore("restore", kRestoreHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -2,19 +2,19 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <limits>
 #include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
 #include "client/producer.h"
 #include "client/quorumctl/cli/file.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
 #include "client/read.h"
 #include "client/upload.h"
 #include "service/base/digest.h"
 
 namespace quorum::client::quorumctl {
-
 namespace {
 
 struct SnapshotFacts {
@@ -35,13 +35,55 @@ void Tell(const char* done, const PartitionName& partition, const SnapshotFacts&
                    facts.end.value(), ": ", facts.size, " bytes, sha256 ", facts.digest.ToHex()));
 }
 
+struct SnapshotUpload : Command {
+  PartitionName partition;
+  std::string path;
+  Offset end;
+  // Empty: use the id and the epoch of a running producer.
+  std::string producer_name;
+  std::optional<int64_t> producer_id;
+  int32_t producer_epoch = 0;
+  std::optional<uint64_t> topic_id;
+
+  void Declare(Options& options) override {
+    options.Partition(&partition);
+    options.NonEmpty("--from", &path, "The file with the state").Required();
+    options
+        .Number("--before", &end, 1, kOffsetMax, "The state covers the records below this offset")
+        .Required();
+    options
+        .Text("--producer", &producer_name,
+              "Upload under this name, and fence its earlier producers")
+        .Utf8();
+    options
+        .Number("--producer-id", &producer_id, 0, std::numeric_limits<int64_t>::max(),
+                "Upload on behalf of this running producer")
+        .Excludes("--producer")
+        .Needs("--producer-epoch");
+    options
+        .Number("--producer-epoch", &producer_epoch, 0, std::numeric_limits<int32_t>::max(),
+                "The epoch of that producer")
+        .Needs("--producer-id");
+    options.TopicId("--id", &topic_id);
+  }
+
+  std::string Check(const Globals&) override {
+    if (producer_name.size() > 255) return "--producer: a name has 1 to 255 bytes";
+    if (!producer_name.empty() || producer_id.has_value()) return "";
+    return "an upload needs --producer, or --producer-id and --producer-epoch";
+  }
+
+  Need Needs() const override { return {v1::ACCESS_ROLE_FENCE, partition.topic}; }
+  ExitCode Run(Session& session) override;
+};
+
 Result<ProducerIdentity> IdentityOf(const SnapshotUpload& command, const Session& session) {
-  if (command.producer.empty()) {
-    return ProducerIdentity{command.producer_id, command.producer_epoch, std::nullopt,
+  if (command.producer_id.has_value()) {
+    return ProducerIdentity{*command.producer_id, command.producer_epoch, std::nullopt,
                             command.topic_id};
   }
   ProducerOptions options;
-  options.name = command.producer;
+  options.name = command.producer_name;
   options.timeout = session.timeout;
   if (command.topic_id.has_value()) options.topic_ids[command.partition.topic] = *command.topic_id;
   return Producer(session.client, options).Init(command.partition);
@@ -88,17 +130,15 @@ Result<SnapshotFacts> Download(const PartitionName& partition, const Session& se
   return facts;
 }
 
-}  // namespace
-
-ExitCode RunVerb(const SnapshotUpload& command, Session& session) {
-  const std::string name = command.partition.ToString();
+ExitCode SnapshotUpload::Run(Session& session) {
+  const std::string name = partition.ToString();
   const std::string what = absl::StrCat("upload a snapshot of ", name);
   const std::string look = absl::StrCat("quorumctl quorum describe ", name);
-  const Result<File> file = File::Open(command.file, File::Mode::kRead);
+  const Result<File> file = File::Open(path, File::Mode::kRead);
   if (!file.ok()) return session.GiveUp(what, file.error(), "name a readable file with --from");
-  const Result<ProducerIdentity> producer = IdentityOf(command, session);
+  const Result<ProducerIdentity> producer = IdentityOf(*this, session);
   if (!producer.ok()) return session.Fail(CallKind::kIdempotent, what, producer.error(), look);
-  UploadSpec spec{command.partition, command.end, file.value().AsSource(), producer.value()};
+  UploadSpec spec{partition, end, file.value().AsSource(), producer.value()};
   spec.on_progress = [&](uint64_t done) { session.ShowProgress("upload", done, spec.source.size); };
   const Result<Digest> digest = UploadSnapshot(session.client, spec, session.Call());
   if (!digest.ok()) {
@@ -110,29 +150,62 @@ ExitCode RunVerb(const SnapshotUpload& command, Session& session) {
     session.Report(what, error, code, look);
     return code;
   }
-  Tell("uploaded", command.partition, {command.end, spec.source.size, digest.value()}, session);
+  Tell("uploaded", partition, {end, spec.source.size, digest.value()}, session);
   return ExitCode::kDone;
 }
 
-ExitCode RunVerb(const SnapshotDownload& command, Session& session) {
-  const std::string name = command.partition.ToString();
-  const std::string what = absl::StrCat("download the snapshot of ", name);
-  const std::string partial = absl::StrCat(command.file, ".partial");
-  Result<File> file = File::Open(partial, File::Mode::kWritePrivate);
-  if (const auto error = file.ok() ? file.value().Lock() : file.error()) {
-    return session.GiveUp(what, *error, "name a writable file with --to");
-  }
-  const Result<SnapshotFacts> facts = Download(command.partition, session, &file.value());
-  if (const auto error = facts.ok() ? file.value().Publish(command.file) : facts.error()) {
-    std::remove(partial.c_str());
-    const ExitCode code = error->code == google::rpc::NOT_FOUND
-                              ? ExitCode::kNotFound
-                              : ExitCodeOf(CallKind::kRead, *error);
-    session.Report(what, *error, code, absl::StrCat("quorumctl quorum describe ", name));
-    return code;
-  }
-  Tell("downloaded", command.partition, facts.value(), session);
-  return ExitCode::kDone;
-}
+const VerbGroup kSnapshotGroup("snapshot", R"(Upload or download an application's snapshot.
 
+Examples:
+  quorumctl snapshot download jobs:0 --to=state.bin)",
+                               "upload download");
+
+const Verb<SnapshotUpload> kUpload("snapshot upload", R"(Replace a log prefix with a snapshot file.
+
+Examples:
+  quorumctl snapshot upload jobs:0 --from=state.bin --before=1000 --producer=scheduler
+
+The topic needs cleanup.policy=snapshot. The offset must be committed, and lie on a batch boundary.
+It is safe to retry the command.)");
+
+struct SnapshotDownload : Command {
+  PartitionName partition;
+  std::string path;
+
+  void Declare(Options& options) override {
+    options.Partition(&partition);
+    options.NonEmpty("--to", &path, "The file to write").Required();
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_READ, partition.topic}; }
+
+  ExitCode Run(Session& session) override {
+    const std::string name = partition.ToString();
+    const std::string what = absl::StrCat("download the snapshot of ", name);
+    const std::string partial = absl::StrCat(path, ".partial");
+    Result<File> file = File::Open(partial, File::Mode::kWritePrivate);
+    if (const auto error = file.ok() ? file.value().Lock() : file.error()) {
+      return session.GiveUp(what, *error, "name a writable file with --to");
+    }
+    const Result<SnapshotFacts> facts = Download(partition, session, &file.value());
+    if (const auto error = facts.ok() ? file.value().Publish(path) : facts.error()) {
+      std::remove(partial.c_str());
+      const ExitCode code = error->code == google::rpc::NOT_FOUND
+                                ? ExitCode::kNotFound
+                                : ExitCodeOf(CallKind::kRead, *error);
+      session.Report(what, *error, code, absl::StrCat("quorumctl quorum describe ", name));
+      return code;
+    }
+    Tell("downloaded", partition, facts.value(), session);
+    return ExitCode::kDone;
+  }
+};
+
+const Verb<SnapshotDownload> kDownload("snapshot download", R"(Save the uploaded snapshot to a file.
+
+Examples:
+  quorumctl snapshot download jobs:0 --to=state.bin
+
+The file appears only when it is complete. The exit code is 3 if nothing was uploaded.)");
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -12,8 +12,13 @@
 #include "client/quorumctl/cli/session.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/names.h"
+#include "service/base/tls/openssl.h"
 
 namespace quorum::client::quorumctl {
+
+bool IsIpAddress(const std::string& host);
+
+std::string PemOf(const X509& certificate);
 
 // The URIs, DNS names and IP addresses.
 std::vector<std::string> AlternativeNames(const tls::Names& names);

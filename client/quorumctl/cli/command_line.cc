@@ -1,239 +1,288 @@
 #include "client/quorumctl/cli/command_line.h"
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
-#include <iterator>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "client/bootstrap.h"
-#include "client/quorumctl/cli/arguments.h"
+#include "client/quorumctl/cli/completion.h"
 #include "client/quorumctl/cli/contexts.h"
-#include "client/quorumctl/cli/definitions.h"
-#include "client/quorumctl/cli/marked_words.h"
+#include "client/quorumctl/cli/line_scan.h"
 #include "client/quorumctl/cli/messages.h"
-#include "client/quorumctl/cli/verb_tree.h"
+#include "client/quorumctl/cli/nearest_verb.h"
+#include "client/version.h"
+#include "service/base/stamp/commit.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-// The completion script puts this word before the words that the user has typed.
-constexpr char kSuggestVerb[] = "__complete";
+constexpr char kProgramHelp[] =
+    R"(Manage topics, append and read records, and inspect a Quorum cluster.
 
-// The message of CLI11 for words that nothing takes would show their marks.
-std::string ReasonOf(const CLI::App& app, const CLI::Error& mistake) {
-  if (dynamic_cast<const CLI::ExtrasError*>(&mistake) == nullptr) return mistake.what();
-  std::string reason = "the command has no place for";
-  for (const std::string& word : app.remaining(/*recurse=*/true)) {
-    if (word != "--") absl::StrAppend(&reason, " \"", text::Shown(Unmarked(word)), "\"");
-  }
-  return reason;
-}
+Examples:
+  quorumctl topic create orders --partitions=3 --replicas=3
+  quorumctl append orders:0 --key=k1 v1
+  seq 1000 | quorumctl append orders:0 --batch=100
+  quorumctl tail orders:0 --from=earliest --max=10
+  quorumctl tail orders:0 --until-end -o raw >values
+  quorumctl quorum describe orders:0 -o json | jq .leaderId
+  quorumctl status --watch)";
 
-// The words that are sent as text, which protobuf takes only as UTF-8. Keys, values and paths are
-// bytes.
-std::vector<std::string> NamesIn(const Words& words, const Command& command) {
-  std::vector<std::string> names = {words.bootstrap, words.target, words.producer, words.name};
-  names.insert(names.end(), words.config.begin(), words.config.end());
-  for (const std::string& header : words.headers) {
-    names.push_back(header.substr(0, header.find('=')));
-  }
-  if (std::holds_alternative<Backup>(command) || std::holds_alternative<Restore>(command)) {
-    names.insert(names.end(), words.values.begin(), words.values.end());
-  }
-  return names;
-}
+const VerbGroup kProgram(
+    "", kProgramHelp,
+    "topic append tail read table offsets lead owners snapshot backup verify restore recover "
+    "quorum node cluster replica elect doctor console bench certs access token quota context "
+    "status completion");
 
-// A broken context or an expired certificate must not stop the verbs that mend them.
-bool NeedsCluster(const Command& command) {
-  return !std::holds_alternative<CertsIssue>(command) &&
-         !std::holds_alternative<CertsCheck>(command) &&
-         !std::holds_alternative<TokenNew>(command) &&
-         !std::holds_alternative<ContextVerb>(command) &&
-         !std::holds_alternative<Completion>(command) && !std::holds_alternative<Verify>(command) &&
-         !std::holds_alternative<RecoverPlan>(command);
-}
+constexpr char kExitCodesHelp[] =
+    R"(Data goes to standard output, everything else to standard error.
 
-// Completes `line`, whose command is set, from the connection flags.
-absl::Status TakeConnection(const WordsRead& read, CommandLine* line) {
-  line->bootstrap = *ParseBootstrap(kBootstrapDefault);
-  const absl::StatusOr<Connection> connection = NeedsCluster(line->command)
-                                                    ? ChooseConnection(read.options)
-                                                    : ConnectionOfFlags(read.options);
-  if (!connection.ok()) return connection.status();
-  if (!connection->bootstrap.empty()) line->bootstrap = *ParseBootstrap(connection->bootstrap);
-  if (NeedsCluster(line->command)) {
-    line->credentials = connection->credentials;
-    line->direct = connection->direct;
-  }
-  if (auto* console = std::get_if<Console>(&line->command)) console->options = read.options;
-  ContextVerb* const context = std::get_if<ContextVerb>(&line->command);
-  if (context == nullptr || context->action != ContextVerb::Action::kSet) return absl::OkStatus();
-  context->connection = *connection;
-  if (!connection->bootstrap.empty()) return absl::OkStatus();
-  return absl::InvalidArgumentError("context set needs --bootstrap");
-}
+Exit codes:
+  0  done; for append: committed
+  1  any other failure, such as output that could not be written
+  2  usage error
+  3  no such topic, partition, replica, node, key or snapshot; nothing was changed
+  4  no node was reachable and nothing was sent, or a read timed out
+  5  refused: the append or change did not take effect, and never will
+  6  unknown: the append or change may have taken effect; check before you retry
+  7  not authenticated, or denied by the ACL; the append or change did not take effect
+     (for an input of several records, 3 to 7 refer to the first one that was not committed)
+ 10  for status: a partition has no leader; for doctor: it found a problem
+ 11  for doctor: it found no problem, but could not run all checks)";
 
 class Parser {
  public:
-  Parser(std::ostream& out, std::ostream& err, bool red_mistakes)
-      : out_(out), err_(err), red_mistakes_(red_mistakes), tree_(definitions_.Tree()) {}
+  explicit Parser(Streams& streams);
 
-  std::variant<CommandLine, ExitCode> Parse(std::vector<std::string> words);
+  std::variant<CommandLine, ExitCode> Parse(const std::vector<std::string>& words);
+  CommandLine Complete(std::vector<std::string> words);
 
   // The macro CLI11_PARSE calls these two functions. It catches CLI11's exceptions.
-  void parse(const std::string* begin, const std::string* end) {
-    definitions_.app().parse(std::vector<std::string>(std::make_reverse_iterator(end),
-                                                      std::make_reverse_iterator(begin)));
+  void parse(const LineScan& scan) {
+    app_.parse(std::vector<std::string>(scan.marked.rbegin(), scan.marked.rend()));
   }
-  std::optional<ExitCode> exit(const CLI::ParseError& error) {
-    definitions_.app().failure_message([this](const CLI::App* app, const CLI::Error& mistake) {
-      return MistakeText(ReasonOf(*app, mistake));
-    });
-    return definitions_.app().exit(error, out_, err_) == 0 ? ExitCode::kDone : ExitCode::kUsage;
-  }
+  std::string exit(const CLI::ParseError& error) const;
 
  private:
-  // Handles a line without a verb or with an unknown one.
-  std::optional<ExitCode> CheckVerb(const std::vector<std::string>& words);
-  std::optional<ExitCode> Run(const std::vector<std::string>& words);
-  std::variant<CommandLine, ExitCode> Finish(const WordsRead& read);
-  CommandLine Complete(const std::vector<std::string>& words) const;
+  void Add(const Options& options, CLI::App* app);
+  // Adds the scanned verb, the groups above it and the verbs below it. Returns the verb.
+  CLI::App* AddVerb(const LineScan& scan);
+  // Without --help, this is only the list of verbs.
+  std::string Help(const LineScan& scan);
+  // These three return the usage error, or "".
+  std::string StoreValues(const LineScan& scan);
+  std::string TakeConnection();
+  std::string CheckLine();
+  ExitCode UnknownVerb(const LineScan& scan);
+  ExitCode UsageError(const std::string& why, const std::string& verb);
 
-  std::string MistakeText(
-      const std::string& why,
-      const std::string& advice = "quorumctl --help, or quorumctl VERB --help, shows examples") {
-    return FailureText("the command line is wrong", why, advice, red_mistakes_);
-  }
-  // Prints the fault of the command line.
-  ExitCode Mistake(const std::string& why) {
-    err_ << MistakeText(why);
-    return ExitCode::kUsage;
-  }
-
-  std::ostream& out_;
-  std::ostream& err_;
-  const bool red_mistakes_;
-  Definitions definitions_;
-  const VerbHelp tree_;
+  Streams& streams_;
+  CommandLine line_;
+  Options globals_;
+  std::string output_;
+  CLI::App app_{"", "quorumctl"};
+  // CLI11 needs variables, although Option::take stores the values.
+  std::string unused_;
+  std::vector<std::string> unused_list_;
 };
 
-// "help topic create" and "topic help create" are "topic create --help".
-std::vector<std::string> WithoutHelpVerb(const VerbHelp& tree, std::vector<std::string> words) {
-  for (size_t i = 0; i < words.size(); ++i) {
-    if (words[i] != "help") continue;
-    const WordsRead before = ReadWords(tree, {words.begin(), words.begin() + static_cast<long>(i)});
-    if (before.verb->verbs.empty() || before.awaiting != nullptr) break;
-    words.erase(words.begin() + static_cast<long>(i));
-    words.emplace_back("--help");
-    break;
-  }
-  return words;
+Parser::Parser(Streams& streams) : streams_(streams) {
+  globals_.Flag("-h,--help", nullptr, "Print this help");
+  globals_.Flag("--version", nullptr, "Print the version");
+  globals_
+      .Time("--timeout", &line_.timeout,
+            "How long to retry. At a prompt, the default is 1.5s while no node is reachable")
+      .Default("30s");
+  globals_
+      .Choice("-o,--output", &output_, {"table", "json", "json-text", "raw"},
+              "table for people, json for scripts, json-text for JSON with readable keys and "
+              "values, raw for bare values or names")
+      .Default("table");
+  DeclareConnection(globals_);
+  app_.set_help_flag();
+  app_.option_defaults()->group("Options");
 }
 
-// "create, delete, list": the verbs below this one.
-std::string NamesOf(const VerbHelp& verb) {
-  std::string names;
-  for (const VerbHelp& child : verb.verbs) {
-    absl::StrAppend(&names, names.empty() ? "" : ", ", child.name);
-  }
-  return names;
-}
-
-std::optional<ExitCode> Parser::CheckVerb(const std::vector<std::string>& words) {
-  const WordsRead read = ReadWords(tree_, words);
-  if (read.verb->verbs.empty() || read.awaiting != nullptr) return std::nullopt;
-  if (!read.arguments.empty()) {
-    const std::string& unknown = read.arguments.front();
-    const std::optional<std::string> nearest = NearestVerb(tree_, read, unknown);
-    std::string why =
-        absl::StrCat("there is no verb \"", read.path, read.path.empty() ? "" : " ", unknown, "\"");
-    if (nearest.has_value()) {
-      absl::StrAppend(&why, "; did you mean \"", *nearest, "\"?");
-      err_ << MistakeText(why, absl::StrCat("quorumctl ", *nearest, " --help shows examples"));
-    } else {
-      absl::StrAppend(&why, "; there are ", NamesOf(*read.verb));
-      err_ << MistakeText(why);
+void Parser::Add(const Options& options, CLI::App* app) {
+  std::vector<CLI::Option*> added;
+  for (const Option& option : options.all()) {
+    std::string names;
+    for (const std::string& name : {option.argument, option.short_name, option.name}) {
+      absl::StrAppend(&names, names.empty() || name.empty() ? "" : ",", name);
     }
-    return ExitCode::kUsage;
+    CLI::Option* own = nullptr;
+    if (option.flag != nullptr) {
+      own = app->add_flag(names, *option.flag, option.help);
+    } else if (!option.take) {
+      own = app->add_flag(names)->description(option.help);
+    } else {
+      own = option.repeated ? app->add_option(names, unused_list_, option.help)
+                                  ->allow_extra_args(!option.argument.empty())
+                            : app->add_option(names, unused_, option.help);
+      own->check([&option](const std::string& value) { return option.take(Unmarked(value)); });
+      own->type_name(option.type)->default_str(option.default_value);
+      if (!option.needs_value()) own->expected(0, 1)->default_str(option.implicit);
+    }
+    added.push_back(own->required(option.required)->envname(option.variable));
   }
-  if (read.options.count("--help") > 0 || read.options.count("--version") > 0) return std::nullopt;
-  out_ << Overview(read);
-  return ExitCode::kDone;
+  for (size_t i = 0; i < added.size(); ++i) {
+    for (const std::string& other : options.all()[i].excludes) added[i]->excludes(other);
+    for (const std::string& other : options.all()[i].needs) added[i]->needs(other);
+  }
 }
 
-std::optional<ExitCode> Parser::Run(const std::vector<std::string>& words) {
-  const std::vector<std::string> marked = Marked(tree_, words);
-  CLI11_PARSE(*this, marked.data(), marked.data() + marked.size());
-  return std::nullopt;
+CLI::App* Parser::AddVerb(const LineScan& scan) {
+  CLI::App* app = &app_;
+  for (const absl::string_view name : absl::StrSplit(scan.verb->path, ' ', absl::SkipEmpty())) {
+    app = app->add_subcommand(std::string(name))->fallthrough();
+  }
+  for (const VerbNode* verb : scan.verb->Listed()) {
+    app->require_subcommand(1)->add_subcommand(verb->name, verb->Summary())->group("Subcommands");
+  }
+  Add(scan.options, app);
+  return app;
 }
 
-std::variant<CommandLine, ExitCode> Parser::Finish(const WordsRead& read) {
-  const Words& words = definitions_.words();
-  CommandLine line;
-  line.timeout = *ParseTimeout(words.timeout);
-  line.timeout_given = definitions_.app().count("--timeout") > 0;
-  if (words.output == "json") line.format = Format::kJson;
-  if (words.output == "json-text") line.format = Format::kJsonText;
-  if (words.output == "raw") line.format = Format::kRaw;
-  MadeCommand made = definitions_.Make();
-  if (const std::string* why = std::get_if<std::string>(&made)) return Mistake(*why);
-  line.command = std::move(*std::get_if<Command>(&made));
-  // These options have no checks of their own, because CLI11 2.4 ignores a variable whose value
-  // fails one. The user would reach another cluster than the one that QUORUM_BOOTSTRAP should name.
-  if (const absl::Status status = TakeConnection(read, &line); !status.ok()) {
-    return Mistake(std::string(status.message()));
+std::string Parser::Help(const LineScan& scan) {
+  const std::string call =
+      absl::StrCat("quorumctl", scan.verb->path.empty() ? "" : " ", scan.verb->path);
+  CLI::App* const app = AddVerb(scan);
+  if (scan.given.count("--help") == 0) {
+    app->description(scan.verb->Summary());
+    app->footer(absl::StrCat(call, " VERB --help shows examples, ", call, " --help all options."));
+  } else {
+    app->description(scan.verb->help)->footer(kExitCodesHelp);
+    // CLI11 would repeat the global options in the help of every verb.
+    if (app == &app_) {
+      Add(globals_, app);
+    } else {
+      app->set_help_flag("-h,--help", "Print this help");
+    }
   }
-  for (const std::string& name : NamesIn(words, line.command)) {
-    if (text::IsUtf8(name)) continue;
-    return Mistake(absl::StrCat("a name must be UTF-8, and \"", text::Shown(name), "\" is not"));
-  }
-  Tail* tail = std::get_if<Tail>(&line.command);
-  if (tail != nullptr && line.timeout_given) tail->silence_max = line.timeout;
-  const bool has_raw = tail != nullptr || std::holds_alternative<TopicList>(line.command) ||
-                       std::holds_alternative<ReadRange>(line.command) ||
-                       std::holds_alternative<ShowTable>(line.command);
-  if (line.format == Format::kRaw && !has_raw) {
-    return Mistake("-o raw is for tail, read, table and topic list; use -o json");
-  }
-  if (read.options_after_end) {
-    err_ << "warning: the words after \"--\" are read as options; if they are arguments, put "
-            "\"--\" before the first argument\n";
-  }
-  return line;
+  CLI::Formatter formatter;
+  // Refilled paragraphs would destroy the examples and tables.
+  formatter.enable_description_formatting(false);
+  formatter.enable_footer_formatting(false);
+  formatter.column_width(24);
+  formatter.long_option_alignment_ratio(0.25F);
+  formatter.right_column_width(76);
+  formatter.label("POSITIONALS", "Positionals");
+  formatter.label("SUBCOMMAND", "VERB");
+  const std::string help = formatter.make_help(app, "Usage: " + call, CLI::AppFormatMode::Normal);
+  return absl::StrReplaceAll(help, {{"\n\n\n", "\n\n"}});
 }
 
-// The user is still typing this line, so its faults do not matter.
-CommandLine Parser::Complete(const std::vector<std::string>& words) const {
-  CommandLine line;
-  line.command = Suggest{SuggestionsFor(tree_, words)};
-  TakeConnection(ReadWords(tree_, words), &line).IgnoreError();
-  return line;
+std::string Parser::StoreValues(const LineScan& scan) {
+  Add(globals_, &app_);
+  AddVerb(scan);
+  CLI11_PARSE(*this, scan);
+  return "";
 }
 
-std::variant<CommandLine, ExitCode> Parser::Parse(std::vector<std::string> words) {
-  if (!words.empty() && words.front() == kSuggestVerb) {
-    words.erase(words.begin());
-    return Complete(words);
+std::string Parser::exit(const CLI::ParseError& error) const {
+  if (dynamic_cast<const CLI::ExtrasError*>(&error) == nullptr) return error.what();
+  // CLI11's own message would show the markers.
+  std::string why = "the command does not take";
+  for (const std::string& word : app_.remaining(/*recurse=*/true)) {
+    if (word != "--") absl::StrAppend(&why, " \"", text::Shown(Unmarked(word)), "\"");
   }
-  words = WithoutHelpVerb(tree_, std::move(words));
-  std::optional<ExitCode> ended = CheckVerb(words);
-  if (!ended.has_value()) ended = Run(words);
-  if (ended.has_value()) return *ended;
-  return Finish(ReadWords(tree_, words));
+  return why;
+}
+
+std::string Parser::TakeConnection() {
+  line_.bootstrap = *ParseBootstrap(kBootstrapDefault);
+  const bool needs_cluster = line_.command->NeedsCluster();
+  const absl::StatusOr<Connection> connection = needs_cluster
+                                                    ? ChooseConnection(line_.globals.given)
+                                                    : ConnectionOfFlags(line_.globals.given);
+  if (!connection.ok()) return std::string(connection.status().message());
+  if (!connection->bootstrap.empty()) line_.bootstrap = *ParseBootstrap(connection->bootstrap);
+  if (needs_cluster) {
+    line_.credentials = connection->credentials;
+    line_.direct = connection->direct;
+  }
+  return Utf8Fault(connection->bootstrap);
+}
+
+std::string Parser::CheckLine() {
+  Globals& globals = line_.globals;
+  if (globals.given.count("--timeout") > 0) globals.timeout = line_.timeout;
+  if (output_ == "json") globals.format = Format::kJson;
+  if (output_ == "json-text") globals.format = Format::kJsonText;
+  if (output_ == "raw") globals.format = Format::kRaw;
+  if (std::string fault = line_.command->Check(globals); !fault.empty()) return fault;
+  if (std::string fault = TakeConnection(); !fault.empty()) return fault;
+  if (globals.format != Format::kRaw || line_.command->HasRawOutput()) return "";
+  return "-o raw is for tail, read, table and topic list; use -o json";
+}
+
+ExitCode Parser::UsageError(const std::string& why, const std::string& verb) {
+  const std::string advice =
+      absl::StrCat("quorumctl ", verb, verb.empty() ? "" : " ", "--help shows examples");
+  streams_.err << FailureText("invalid command line", why, advice, streams_.err_has_colour);
+  return ExitCode::kUsage;
+}
+
+ExitCode Parser::UnknownVerb(const LineScan& scan) {
+  const VerbNode& group = *scan.verb;
+  const std::string why = absl::StrCat("there is no verb \"", group.path,
+                                       group.path.empty() ? "" : " ", scan.arguments[0], "\"; ");
+  if (const VerbNode* nearest = NearestVerb(group, scan.arguments[0])) {
+    return UsageError(absl::StrCat(why, "did you mean \"", nearest->path, "\"?"), nearest->path);
+  }
+  const auto name = [](std::string* out, const VerbNode* child) { out->append(child->name); };
+  return UsageError(why + "there are " + absl::StrJoin(group.Listed(), ", ", name), group.path);
+}
+
+std::variant<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string>& words) {
+  LineScan scan(globals_, words);
+  const bool no_verb = scan.command == nullptr && scan.awaiting == nullptr;
+  if (scan.command == nullptr && !scan.arguments.empty()) return UnknownVerb(scan);
+  if (scan.given.count("--version") > 0) {
+    streams_.out << "quorumctl " << kVersion << " (commit " << BuildCommit() << ")\n";
+    return ExitCode::kDone;
+  }
+  if (no_verb || scan.given.count("--help") > 0) {
+    streams_.out << Help(scan);
+    return ExitCode::kDone;
+  }
+  // Without a verb this fails, because the last option lacks its value.
+  std::string fault = StoreValues(scan);
+  line_.command = std::move(scan.command);
+  line_.globals.given = scan.given;
+  if (fault.empty()) fault = CheckLine();
+  if (!fault.empty()) return UsageError(fault, scan.verb->path);
+  if (scan.options_after_end) {
+    streams_.err << "warning: the words after \"--\" are read as options; if they are arguments, "
+                    "put \"--\" before the first argument\n";
+  }
+  return std::move(line_);
+}
+
+// The user is still typing this line, so its errors do not matter.
+CommandLine Parser::Complete(std::vector<std::string> words) {
+  const std::string typed = words.empty() ? "" : words.back();
+  if (!words.empty()) words.pop_back();
+  const LineScan scan(globals_, words);
+  line_.command = MakeSuggestions(scan, typed);
+  line_.globals.given = scan.given;
+  line_.completes = true;
+  TakeConnection();
+  return std::move(line_);
 }
 
 }  // namespace
 
-std::string Target::ToString() const {
-  return partition.has_value() ? absl::StrCat(topic, ":", *partition) : topic;
-}
-
 std::variant<CommandLine, ExitCode> ParseCommandLine(const std::vector<std::string>& words,
-                                                     std::ostream& out, std::ostream& err,
-                                                     bool red_mistakes) {
-  return Parser(out, err, red_mistakes).Parse(words);
+                                                     Streams& streams) {
+  Parser parser(streams);
+  if (words.empty() || words.front() != kSuggestVerb) return parser.Parse(words);
+  return parser.Complete({words.begin() + 1, words.end()});
 }
 
 }  // namespace quorum::client::quorumctl

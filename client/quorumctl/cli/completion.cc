@@ -1,38 +1,16 @@
 #include "client/quorumctl/cli/completion.h"
 
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/contexts.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-void Offer(const std::string& text, const std::string& help, Suggestions* suggestions) {
-  if (absl::StartsWith(text, suggestions->typed)) suggestions->words.push_back({text, help});
-}
-
-void OfferOptions(const VerbHelp& program, const VerbHelp& verb, Suggestions* suggestions) {
-  for (const VerbHelp* owner : {&verb, &program}) {
-    for (const OptionHelp& option : owner->options) {
-      // Each verb has a --help of its own.
-      if (FindOption(program, verb, option.name) != &option) continue;
-      Offer(absl::StrCat(option.name, option.takes_value ? "=" : ""), option.help, suggestions);
-    }
-  }
-}
-
-Suggestions::Names NamesToSuggest(const std::string& argument) {
-  if (argument == "TOPIC") return Suggestions::Names::kTopics;
-  if (argument == "PARTITION") return Suggestions::Names::kPartitions;
-  if (argument == "TOPIC|PARTITION") return Suggestions::Names::kTopicsAndPartitions;
-  if (argument == "CONTEXT") return Suggestions::Names::kContexts;
-  return Suggestions::Names::kNone;
-}
-
-}  // namespace
-
-const char kBashCompletion[] = R"(# bash completion: source <(quorumctl completion bash)
+constexpr char kBashCompletion[] = R"(# bash completion: source <(quorumctl completion bash)
 _quorumctl() {
   local line="${COMP_LINE:0:COMP_POINT}" typed reply kept="" words=()
   read -ra words <<<"${line}"
@@ -51,7 +29,7 @@ _quorumctl() {
 complete -F _quorumctl quorumctl
 )";
 
-const char kZshCompletion[] = R"(#compdef quorumctl
+constexpr char kZshCompletion[] = R"(#compdef quorumctl
 # zsh completion: source <(quorumctl completion zsh)
 _quorumctl() {
   local reply help
@@ -71,31 +49,102 @@ _quorumctl() {
 compdef _quorumctl quorumctl
 )";
 
-Suggestions SuggestionsFor(const VerbHelp& program, std::vector<std::string> words) {
-  Suggestions suggestions;
-  if (!words.empty()) {
-    suggestions.typed = std::move(words.back());
-    words.pop_back();
+struct Completion : Command {
+  std::string shell;
+
+  void Declare(Options& options) override {
+    options.Choice("SHELL", &shell, {"bash", "zsh"}, "The shell").Required();
   }
-  const std::string& typed = suggestions.typed;
-  const WordsRead read = ReadWords(program, words);
-  const size_t equals = typed.find('=');
-  if (read.awaiting != nullptr) {
-    for (const std::string& choice : read.awaiting->choices) Offer(choice, "", &suggestions);
-  } else if (absl::StartsWith(typed, "--") && equals != std::string::npos) {
-    const OptionHelp* option = FindOption(program, *read.verb, typed.substr(0, equals));
-    if (option == nullptr) return suggestions;
-    for (const std::string& choice : option->choices) {
-      Offer(absl::StrCat(option->name, "=", choice), "", &suggestions);
+  bool NeedsCluster() const override { return false; }
+  ExitCode Run(Session& session) override {
+    session.streams.out << (shell == "zsh" ? kZshCompletion : kBashCompletion);
+    return ExitCode::kDone;
+  }
+};
+
+const Verb<Completion> kCompletion("completion", R"(Print a shell completion script.
+
+Examples:
+  source <(quorumctl completion bash)
+  source <(quorumctl completion zsh)
+
+The script calls quorumctl, which asks the cluster for topics (--bootstrap or QUORUM_BOOTSTRAP).)");
+
+class Suggest : public Command {
+ public:
+  Suggest(const LineScan& scan, std::string typed) : typed_(std::move(typed)) {
+    const size_t equals = typed_.find('=');
+    if (scan.awaiting != nullptr) {
+      OfferChoices(*scan.awaiting, "");
+    } else if (absl::StartsWith(typed_, "--") && equals != std::string::npos) {
+      const Option* option = scan.Find(typed_.substr(0, equals));
+      if (option != nullptr) OfferChoices(*option, option->name + "=");
+    } else if (absl::StartsWith(typed_, "-")) {
+      for (const Options* options : {&scan.options, &scan.globals}) {
+        for (const Option& option : options->all()) {
+          if (option.name.empty()) continue;
+          Offer(option.name + (option.needs_value() ? "=" : ""), option.help);
+        }
+      }
+    } else if (scan.arguments.empty()) {
+      for (const VerbNode* verb : scan.verb->Listed()) Offer(verb->name, verb->Summary());
+      for (const Option& option : scan.options.all()) {
+        if (option.argument.empty() || !argument_.empty()) continue;
+        argument_ = option.argument;
+        OfferChoices(option, "");
+      }
     }
-  } else if (absl::StartsWith(typed, "-")) {
-    OfferOptions(program, *read.verb, &suggestions);
-  } else if (read.arguments.empty()) {
-    for (const VerbHelp& verb : read.verb->verbs) Offer(verb.name, verb.help, &suggestions);
-    for (const std::string& choice : read.verb->argument_choices) Offer(choice, "", &suggestions);
-    suggestions.names = NamesToSuggest(read.verb->argument);
   }
-  return suggestions;
+
+  bool RunsWithoutCredentials(const std::vector<std::string>&) const override { return true; }
+
+  // A shell has no place to show an error, so a failed lookup offers nothing.
+  ExitCode Run(Session& session) override {
+    if (argument_ == "CONTEXT") {
+      const Contexts contexts = ReadContexts().value_or(Contexts());
+      for (const auto& [name, connection] : contexts.by_name) Offer(name);
+    } else if (argument_ == "TOPIC" || absl::EndsWith(argument_, "PARTITION")) {
+      const auto topics = session.admin.ListTopics(/*internal=*/false, session.Call());
+      if (topics.ok()) {
+        for (const Topic& topic : topics.value()) OfferTopic(topic);
+      }
+    }
+    session.streams.out << lines_;
+    return ExitCode::kDone;
+  }
+
+ private:
+  // The shell adds no space after a word that ends with "=" or ":".
+  void Offer(const std::string& word, const std::string& help = "") {
+    if (absl::StartsWith(word, typed_)) absl::StrAppend(&lines_, word, "\t", help, "\n");
+  }
+
+  void OfferChoices(const Option& option, const std::string& prefix) {
+    for (const std::string& choice : option.choices) Offer(prefix + choice);
+  }
+
+  // Partitions come only after the topic's whole name, so that thousands do not fill the screen.
+  void OfferTopic(const Topic& topic) {
+    const std::string with_colon = topic.name() + ":";
+    if (argument_ != "TOPIC" && absl::StartsWith(typed_, with_colon)) {
+      for (uint32_t i = 0; i < topic.partition_count(); ++i) Offer(absl::StrCat(with_colon, i));
+    } else if (argument_ != "PARTITION") {
+      Offer(topic.name());
+    } else {
+      Offer(topic.partition_count() == 1 ? with_colon + "0" : with_colon);
+    }
+  }
+
+  const std::string typed_;
+  // The name of the verb's first argument, if the user is typing that.
+  std::string argument_;
+  std::string lines_;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> MakeSuggestions(const LineScan& scan, const std::string& typed) {
+  return std::make_unique<Suggest>(scan, typed);
 }
 
 }  // namespace quorum::client::quorumctl

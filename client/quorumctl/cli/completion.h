@@ -1,42 +1,23 @@
-// Completion: the words that a shell suggests while the user types. The scripts for the shells are
-// small, because each press of the Tab key calls quorumctl itself. It knows its verbs and options,
-// and asks the cluster for topics.
+// Shell completion. The scripts are small, because each press of Tab calls quorumctl, which knows
+// its verbs and options and asks the cluster for topics.
 //
-// Thread: pure functions.
+// Thread: the main thread.
 
 #pragma once
 
+#include <memory>
 #include <string>
-#include <vector>
 
-#include "client/quorumctl/cli/verb_tree.h"
+#include "client/quorumctl/cli/line_scan.h"
+#include "client/quorumctl/cli/verb.h"
 
 namespace quorum::client::quorumctl {
 
-struct Suggestion {
-  // If the text ends with "=" or ":", the shell adds no blank after it.
-  std::string text;
-  std::string help = "";
-};
+// The scripts put this word before the words that the user has typed.
+inline constexpr char kSuggestVerb[] = "__complete";
 
-struct Suggestions {
-  // Names that only the cluster knows, or the file of contexts.
-  enum class Names { kNone, kTopics, kPartitions, kTopicsAndPartitions, kContexts };
-
-  std::vector<Suggestion> words;
-  Names names = Names::kNone;
-  // The beginning that the user has typed. Names must start with it.
-  std::string typed;
-};
-
-// The words that can replace the last one in `words`. The user has begun to type that word; it may
-// be empty.
-Suggestions SuggestionsFor(const VerbHelp& program, std::vector<std::string> words);
-
-// For `source <(quorumctl completion bash)`.
-extern const char kBashCompletion[];
-
-// For `source <(quorumctl completion zsh)`.
-extern const char kZshCompletion[];
+// A command that prints the words that can follow the scanned ones and begin with `typed`, each in
+// a line with a tab and its help.
+std::unique_ptr<Command> MakeSuggestions(const LineScan& scan, const std::string& typed);
 
 }  // namespace quorum::client::quorumctl

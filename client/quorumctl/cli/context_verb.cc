@@ -9,7 +9,7 @@
 #include "client/quorumctl/cli/contexts.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/table.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -40,7 +40,7 @@ std::string ContextsTable(const Contexts& contexts) {
 }
 
 // The context will be used in other working directories.
-absl::StatusOr<Connection> Lasting(Connection connection) {
+absl::StatusOr<Connection> WithAbsolutePaths(Connection connection) {
   CredentialOptions& files = connection.credentials;
   // This also keeps a token that was typed in place of its path out of the file.
   if (const auto loaded = Credentials::Load(files); !loaded.ok()) return loaded.status();
@@ -53,21 +53,50 @@ absl::StatusOr<Connection> Lasting(Connection connection) {
   return connection;
 }
 
-// Returns the line for the user.
-absl::StatusOr<std::string> ChangeContexts(const ContextVerb& command, Contexts* contexts) {
-  const std::string& name = command.name;
-  if (command.action == ContextVerb::Action::kSet) {
-    const absl::StatusOr<Connection> connection = Lasting(command.connection);
-    if (!connection.ok()) return connection.status();
+struct ContextVerb : Command {
+  enum class Action { kSet, kUse, kList, kDelete };
+
+  explicit ContextVerb(Action chosen) : action(chosen) {}
+
+  const Action action;
+  std::string name;
+  // For kSet.
+  Connection connection;
+
+  void Declare(Options& options) override {
+    if (action == Action::kList) return;
+    const auto printable = [](const std::string& value) {
+      return text::IsPrintableUtf8(value) ? ParseNonEmpty(value) : std::nullopt;
+    };
+    options.Value("CONTEXT", &name, printable, "a name of printable characters", "The context")
+        .Required();
+  }
+  std::string Check(const Globals& globals) override {
+    if (action != Action::kSet) return "";
+    const absl::StatusOr<Connection> given = ConnectionOfFlags(globals.given);
+    if (!given.ok()) return std::string(given.status().message());
+    connection = *given;
+    return connection.bootstrap.empty() ? "context set needs --bootstrap" : "";
+  }
+  bool NeedsCluster() const override { return false; }
+  ExitCode Run(Session& session) override;
+  // Returns the line for the user.
+  absl::StatusOr<std::string> Change(Contexts* contexts) const;
+};
+
+absl::StatusOr<std::string> ContextVerb::Change(Contexts* contexts) const {
+  if (action == Action::kSet) {
+    const absl::StatusOr<Connection> saved = WithAbsolutePaths(connection);
+    if (!saved.ok()) return saved.status();
     if (contexts->by_name.empty()) contexts->current = name;
-    contexts->by_name[name] = *connection;
+    contexts->by_name[name] = *saved;
     return absl::StrCat("context ", name, " is set",
                         contexts->current == name
                             ? ", and is the current one"
                             : "; make it the current one with quorumctl context use " + name);
   }
   if (const auto found = contexts->Find(name); !found.ok()) return found.status();
-  if (command.action == ContextVerb::Action::kUse) {
+  if (action == Action::kUse) {
     contexts->current = name;
     return absl::StrCat("context ", name, " is the current one");
   }
@@ -76,11 +105,9 @@ absl::StatusOr<std::string> ChangeContexts(const ContextVerb& command, Contexts*
   return absl::StrCat("context ", name, " is deleted");
 }
 
-}  // namespace
-
-ExitCode RunVerb(const ContextVerb& command, Session& session) {
-  const bool lists = command.action == ContextVerb::Action::kList;
-  const std::string what = lists ? "list contexts" : "change context " + command.name;
+ExitCode ContextVerb::Run(Session& session) {
+  const bool lists = action == Action::kList;
+  const std::string what = lists ? "list contexts" : "change context " + name;
   const std::string path = ContextsPath();
   if (path.empty()) {
     session.Explain(what + ": failed", "there is no folder for the file of contexts",
@@ -90,10 +117,10 @@ ExitCode RunVerb(const ContextVerb& command, Session& session) {
   const std::string folder = std::filesystem::path(path).parent_path().string();
   std::optional<File> lock;
   if (!lists) {
-    const std::optional<Error> unmade = MakeFolder(folder);
-    Result<File> opened = unmade ? Result<File>(*unmade) : File::Open(folder, File::Mode::kFolder);
-    if (const auto error = opened.ok() ? opened.value().Lock() : opened.error()) {
-      return session.GiveUp(what, *error, "try again, or name another folder in XDG_CONFIG_HOME");
+    Result<File> opened = LockFolder(folder);
+    if (!opened.ok()) {
+      return session.GiveUp(what, opened.error(),
+                            "try again, or name another folder in XDG_CONFIG_HOME");
     }
     lock.emplace(std::move(opened.value()));
   }
@@ -108,9 +135,9 @@ ExitCode RunVerb(const ContextVerb& command, Session& session) {
                                          : ContextsTable(*contexts));
     return ExitCode::kDone;
   }
-  const absl::StatusOr<std::string> done = ChangeContexts(command, &*contexts);
+  const absl::StatusOr<std::string> done = Change(&*contexts);
   if (!done.ok()) {
-    const bool sets = command.action == ContextVerb::Action::kSet;
+    const bool sets = action == Action::kSet;
     session.Explain(what + ": failed, nothing was changed", std::string(done.status().message()),
                     sets ? "name files that exist and are valid" : "quorumctl context list");
     return sets ? ExitCode::kUsage : ExitCode::kNotFound;
@@ -124,8 +151,47 @@ ExitCode RunVerb(const ContextVerb& command, Session& session) {
           ReplaceFile(target.empty() ? path : target.string(), text, File::Mode::kWritePrivate)) {
     return session.GiveUp(what, *error, "name another folder in XDG_CONFIG_HOME");
   }
-  session.Tell({{"name", command.name}, {"current", contexts->current}}, *done);
+  session.Tell({{"name", name}, {"current", contexts->current}}, *done);
   return ExitCode::kDone;
 }
 
+const VerbGroup kContextGroup("context", R"(Save the connection flags of a cluster under a name.
+
+Examples:
+  quorumctl context set prod --bootstrap=host1:7101 --tls-dir=pki/admin
+  quorumctl context use prod
+
+The file is $XDG_CONFIG_HOME/quorum/contexts.json, by default in ~/.config. It holds paths, never
+secrets. The current context is ignored if --bootstrap or QUORUM_BOOTSTRAP is set.)");
+
+constexpr char kContextSetHelp[] = R"(Create or replace a context.
+
+Examples:
+  quorumctl context set prod --bootstrap=host1:7101,host2:7101 --tls-dir=pki/admin
+  quorumctl context set ci --bootstrap=log.internal:443 --tls --token-file=ci.token --direct
+
+Only flags are saved, not environment variables. The first context becomes the current one.)";
+
+constexpr char kContextUseHelp[] = R"(Switch to a context.
+
+Examples:
+  quorumctl context use prod)";
+
+constexpr char kContextListHelp[] = R"(List the contexts.
+
+Examples:
+  quorumctl context list)";
+
+constexpr char kContextDeleteHelp[] = R"(Delete a context, but not the files that it refers to.
+
+Examples:
+  quorumctl context delete prod)";
+
+const Verb<ContextVerb> kContextSet("context set", kContextSetHelp, ContextVerb::Action::kSet);
+const Verb<ContextVerb> kContextUse("context use", kContextUseHelp, ContextVerb::Action::kUse);
+const Verb<ContextVerb> kContextList("context list", kContextListHelp, ContextVerb::Action::kList);
+const Verb<ContextVerb> kContextDelete("context delete", kContextDeleteHelp,
+                                       ContextVerb::Action::kDelete);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -155,6 +155,27 @@ absl::StatusOr<Contexts> ReadContexts() {
   return absl::InvalidArgumentError(absl::StrCat(path, ": ", contexts.status().message()));
 }
 
+// CLI11 neither checks these values nor reads their variables. It ignores a variable that fails a
+// check, and the user would reach another cluster than the intended one.
+void DeclareConnection(Options& options) {
+  const auto any = [](const std::string&) { return std::string(); };
+  options.Add("--bootstrap", "Some nodes of the cluster: HOST:PORT,... (Env:QUORUM_BOOTSTRAP)", any)
+      .Default(kBootstrapDefault);
+  options.Flag("--tls", nullptr, "Use TLS, and trust the system's CAs (Env:QUORUM_TLS)");
+  options.Add("--tls-dir",
+              "Use TLS with ca.crt of this directory, and mTLS if it has tls.crt and tls.key "
+              "(Env:QUORUM_TLS_DIR)",
+              any);
+  options.Add("--tls-server-name",
+              "The DNS name or URI to expect in the nodes' certificates, instead of the host "
+              "(Env:QUORUM_TLS_SERVER_NAME)",
+              any);
+  options.Add("--token-file",
+              "A file with a bearer token: a static token or a JWT (Env:QUORUM_TOKEN_FILE)", any);
+  options.Flag("--direct", nullptr, "Call only the addresses of --bootstrap (Env:QUORUM_DIRECT)");
+  options.Add("--context", "A saved context, instead of the current one (Env:QUORUM_CONTEXT)", any);
+}
+
 absl::StatusOr<Connection> ChooseConnection(const FlagValues& flags) {
   const bool variables = flags.count("--context") == 0;
   const auto named = SettingOf("--context", flags, flags.count("--bootstrap") == 0);

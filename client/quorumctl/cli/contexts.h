@@ -11,9 +11,18 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/quorumctl/cli/security_commands.h"
+#include "client/credentials.h"
+#include "client/quorumctl/cli/options.h"
 
 namespace quorum::client::quorumctl {
+
+// How to reach a cluster. A context is a connection with a name.
+struct Connection {
+  // As in --bootstrap; empty: the default.
+  std::string bootstrap = {};
+  CredentialOptions credentials = {};
+  bool direct = false;
+};
 
 struct Contexts {
   // Empty: none.
@@ -29,6 +38,9 @@ std::string ContextsPath();
 
 // A missing file has no contexts. An error names the file.
 absl::StatusOr<Contexts> ReadContexts();
+
+// Declares the global options that ChooseConnection reads.
+void DeclareConnection(Options& options);
 
 // Chooses the connection from the flags, the QUORUM_ variables and a context. `flags` has the value
 // of each flag that was given, by its name with the dashes.

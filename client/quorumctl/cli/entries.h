@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/cli/command_line.h"
+#include "client/quorumctl/cli/arguments.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/session.h"
 
@@ -51,6 +51,11 @@ ExitCode EntriesCode(const std::string& what, const Topic& topic, const Session&
 template <typename Number>
 std::string Cell(bool present, Number value) {
   return present ? absl::StrCat(value) : "";
+}
+
+// The same outside a table, which would add the dash itself.
+inline std::string CellOrDash(bool present, int64_t value) {
+  return present ? absl::StrCat(value) : "-";
 }
 
 // The nodes of the replicas, as the text of a cell: 1,2,3.

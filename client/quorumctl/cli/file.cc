@@ -144,6 +144,13 @@ std::optional<Error> MakeFolder(const std::string& path) {
   return std::nullopt;
 }
 
+Result<File> LockFolder(const std::string& path) {
+  if (auto error = MakeFolder(path)) return *error;
+  Result<File> folder = File::Open(path, File::Mode::kFolder);
+  if (auto error = folder.ok() ? folder.value().Lock() : std::nullopt) return *error;
+  return folder;
+}
+
 bool LinkPrivateFile(const std::string& existing, const std::string& path) {
   struct stat facts = {};
   return stat(existing.c_str(), &facts) == 0 && facts.st_uid == geteuid() &&

@@ -64,6 +64,9 @@ class File {
 // stays as it is.
 [[nodiscard]] std::optional<Error> MakeFolder(const std::string& path);
 
+// Makes the folder if it is missing, opens it, and locks it.
+Result<File> LockFolder(const std::string& path);
+
 // Gives the file `existing` the second name `path`. Returns false if the file system cannot do
 // that, or if anybody but this user has access to the file.
 [[nodiscard]] bool LinkPrivateFile(const std::string& existing, const std::string& path);

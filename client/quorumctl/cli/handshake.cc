@@ -10,11 +10,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/quorumctl/security/authority.h"
 #include "client/quorumctl/cli/certificate_text.h"
-#include "client/quorumctl/security/holders.h"
-#include "client/quorumctl/cluster/probes.h"
 #include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cli/sockets.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/openssl.h"
 

@@ -10,7 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/certificate_text.h"
-#include "service/base/mutex.h"
+#include "client/quorumctl/cli/waiting.h"
 #include "service/base/system_clock.h"
 #include "service/base/tls/certificate.h"
 
@@ -18,7 +18,6 @@ namespace quorum::client::quorumctl {
 namespace {
 
 constexpr Duration kSpreadTimeMax = std::chrono::seconds(2);
-constexpr Duration kSpreadPause = std::chrono::milliseconds(20);
 constexpr Duration kViewTimeMax = std::chrono::seconds(1);
 
 using NodeClients = std::map<int32_t, QuorumClient>;
@@ -68,13 +67,9 @@ std::string AddressOf(const ClusterDescription::Node& node, bool peer) {
 
 void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Session& session) {
   if (session.options.direct) return;
-  const SystemClock clock;
-  const MonoTime deadline = clock.Now() + kSpreadTimeMax;
+  Waiting pauses(session, kSpreadTimeMax);
   NodeClients waiting = ClientsOfLiveNodes(cluster, session);
-  Mutex mutex;
-  // Only for the pauses: nothing notifies it.
-  CondVar never;
-  for (;;) {
+  do {
     for (auto node = waiting.begin(); node != waiting.end();) {
       const auto view = ViewOf(Admin(node->second));
       // A node that refuses the caller knows that the caller has deleted its own token.
@@ -83,10 +78,7 @@ void AwaitNodes(const ClusterDescription& cluster, int64_t position, const Sessi
       node = shows ? waiting.erase(node) : std::next(node);
     }
     if (waiting.empty()) return;
-    if (clock.Now() >= deadline) break;
-    MutexLock lock(&mutex);
-    never.WaitFor(&mutex, kSpreadPause);
-  }
+  } while (pauses.Pause());
   const auto id = [](std::string* out, const auto& node) { absl::StrAppend(out, node.first); };
   session.Warn(absl::StrCat("the change is committed, but ",
                             waiting.size() == 1 ? "node " : "nodes ",

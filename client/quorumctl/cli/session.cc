@@ -6,7 +6,6 @@
 #include "absl/strings/str_split.h"
 #include "client/quorumctl/cli/handshake.h"
 #include "client/quorumctl/cli/messages.h"
-#include "client/quorumctl/cli/topic_settings.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -177,9 +176,9 @@ void Session::Warn(const std::string& warning) const {
 }
 
 void Session::Report(const std::string& what, const Error& error, ExitCode code,
-                     const std::string& look) const {
+                     const std::string& look, std::string advice) const {
   const std::string verdict = absl::StrCat(what, ": ", Verdict(code));
-  const std::string advice = Advice(error, code, look);
+  if (advice.empty()) advice = Advice(error, code, look);
   // A missing grant matters less than an attempt that may have been executed.
   if (code == ExitCode::kUnknown) return Explain(verdict, WhyLine(error), advice);
   Explain(verdict, error, advice);
@@ -213,16 +212,6 @@ void Session::Tell(const Json& object, const std::string& text) const {
     for (const std::string& line : lines) streams.out << MessageLine(line) << "\n";
   }
   streams.out.flush();
-}
-
-ExitCode Session::FailSettings(const std::string& what, const Error& error,
-                               const TopicConfig& settings, const std::string& look) const {
-  const ExitCode code = ExitCodeOf(CallKind::kChange, error);
-  const std::string units =
-      error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "";
-  Explain(absl::StrCat(what, ": ", Verdict(code)), error,
-          units.empty() ? Advice(error, code, look) : units);
-  return code;
 }
 
 ExitCode Session::GiveUp(const std::string& what, const Error& error,

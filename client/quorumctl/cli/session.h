@@ -104,16 +104,13 @@ struct Session {
   void Warn(const std::string& warning) const;
 
   // Explains a failed call that ends the program with `code`. `what` names the attempt, and `look`
-  // is the command that shows more.
-  void Report(const std::string& what, const Error& error, ExitCode code,
-              const std::string& look) const;
+  // is the command that shows more. `advice` replaces the usual one unless it is empty.
+  void Report(const std::string& what, const Error& error, ExitCode code, const std::string& look,
+              std::string advice = "") const;
 
   // Explains a failed call of this kind, and returns its exit code.
   ExitCode Fail(CallKind kind, const std::string& what, const Error& error,
                 const std::string& look) const;
-  // The same for a change that has sent these settings of a topic.
-  ExitCode FailSettings(const std::string& what, const Error& error, const TopicConfig& settings,
-                        const std::string& look) const;
 };
 
 // One line with the reason, the message, the leader if one is named, and the number of attempts.

@@ -42,13 +42,25 @@ bool Waiting::Pause(const std::string& why) {
     told_ = why;
     told_at_ = now;
   }
-  Mutex mutex;
-  // Only for the pause: nothing notifies it.
-  CondVar never;
-  MutexLock lock(&mutex);
-  never.WaitFor(&mutex, std::min(pause_, deadline_ - now));
+  return Pause();
+}
+
+// The pause doubles, because most changes are short and a few take hours.
+bool Waiting::Pause() {
+  const MonoTime now = clock_.Now();
+  if (now >= deadline_) return false;
+  PauseFor(std::min(pause_, deadline_ - now));
   pause_ = std::min(2 * pause_, kWaitingPauseMax);
   return true;
+}
+
+void PauseFor(Duration time) {
+  Mutex mutex;
+  CondVar never;
+  MutexLock lock(&mutex);
+  // Only a spurious wake-up returns true.
+  while (never.WaitFor(&mutex, time)) {
+  }
 }
 
 bool MayPass(const Error& error) { return RetryPolicy::MayRepeat(CallKind::kIdempotent, error); }

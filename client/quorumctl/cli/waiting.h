@@ -32,6 +32,8 @@ class Waiting {
   // Tells the reason unless that was done recently, and pauses. Returns false, without a pause, if
   // the time is over.
   [[nodiscard]] bool Pause(const std::string& why);
+  // The same without a line.
+  [[nodiscard]] bool Pause();
 
   Duration elapsed() const { return clock_.Now() - began_; }
 
@@ -44,6 +46,9 @@ class Waiting {
   std::string told_;
   std::optional<MonoTime> told_at_;
 };
+
+// Blocks the thread for this time.
+void PauseFor(Duration time);
 
 // True if the call may succeed later. Only for calls whose repetition is harmless.
 bool MayPass(const Error& error);

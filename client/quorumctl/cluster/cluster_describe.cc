@@ -1,13 +1,29 @@
+// `quorumctl cluster describe`.
+
 #include <string>
 
 #include "client/quorumctl/cli/colour.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/table.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kClusterHelp[] = R"(Describe, resize or upgrade the cluster.
+
+Examples:
+  quorumctl cluster describe)";
+
+constexpr char kClusterDescribeHelp[] = R"(Show the cluster controller and the nodes.
+
+Examples:
+  quorumctl cluster describe)";
+
+struct ClusterDescribe : Command {
+  ExitCode Run(Session& session) override;
+};
 
 std::string LiveOf(const ClusterDescription::Node& node, bool has_colour) {
   if (!node.has_live()) return "";
@@ -28,9 +44,7 @@ std::string AddressesOf(const ClusterDescription::Node& node) {
   return text::Escaped(addresses);
 }
 
-}  // namespace
-
-ExitCode RunVerb(const ClusterDescribe&, Session& session) {
+ExitCode ClusterDescribe::Run(Session& session) {
   const Result<ClusterDescription> result = session.admin.DescribeCluster(session.Call());
   if (!result.ok()) {
     return session.Fail(CallKind::kRead, "describe cluster", result.error(),
@@ -58,13 +72,13 @@ ExitCode RunVerb(const ClusterDescribe&, Session& session) {
                   text::Escaped(node.software_version()),
                   Cell(node.has_format_level_max(), node.format_level_max()), node.directory_id()});
   }
-  const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
-  const std::string epoch = Cell(cluster.has_controller_epoch(), cluster.controller_epoch());
   session.streams.out << "cluster " << text::Escaped(cluster.cluster_id()) << FoundingText(cluster)
-                      << "  controller " << (controller.empty() ? "-" : controller) << "  epoch "
-                      << (epoch.empty() ? "-" : epoch) << "  topics " << cluster.topic_count()
-                      << "  partitions " << cluster.partition_count() << "  format level "
-                      << cluster.format_level()
+                      << "  controller "
+                      << CellOrDash(cluster.has_controller_id(), cluster.controller_id())
+                      << "  epoch "
+                      << CellOrDash(cluster.has_controller_epoch(), cluster.controller_epoch())
+                      << "  topics " << cluster.topic_count() << "  partitions "
+                      << cluster.partition_count() << "  format level " << cluster.format_level()
                       << (cluster.moving_partition_count() == 0
                               ? ""
                               : absl::StrCat("  moving ", cluster.moving_partition_count()))
@@ -73,4 +87,8 @@ ExitCode RunVerb(const ClusterDescribe&, Session& session) {
   return ExitCode::kDone;
 }
 
+const VerbGroup kClusterGroup("cluster", kClusterHelp);
+const Verb<ClusterDescribe> kClusterDescribe("cluster describe", kClusterDescribeHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

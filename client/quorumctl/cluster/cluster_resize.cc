@@ -1,6 +1,7 @@
 // `quorumctl cluster resize`. Each round compares the cluster with the wanted size and makes the
 // changes that are missing, so a change with an unknown outcome needs no care of its own.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -11,15 +12,85 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/quorumctl/cluster/probes.h"
-#include "client/quorumctl/cluster/resize_plan.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/sockets.h"
+#include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
+#include "client/quorumctl/cluster/moves.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
+constexpr char kClusterResizeHelp[] = R"(Keep all replicas on the nodes 1 to SIZE.
+
+Examples:
+  quorumctl cluster resize 3 --wait
+  quorumctl cluster resize 5 --if-running
+
+The command drains the nodes above SIZE, and cancels the drains of the others. It never starts,
+stops or removes a node, so a drained node can return with its disk. It is refused if a topic's
+replication factor exceeds the number of remaining nodes. --wait has no limit unless --timeout is
+given. After a timeout the exit code is 6, and the drains continue. The command is idempotent.)";
+
+struct ClusterResize : Command {
+  int32_t size = 0;
+  bool wait = false;
+  bool if_running = false;
+
+  void Declare(Options& options) override {
+    options.Node("SIZE", &size, "The highest node id that stays").Required();
+    options.Flag("--wait", &wait, "Wait until the higher nodes are drained");
+    options.Flag("--if-running", &if_running, "Succeed if no node runs at --bootstrap");
+  }
+  // A hook of the chart may run before the certificates exist.
+  bool RunsWithoutCredentials(const std::vector<std::string>& bootstrap) const override {
+    return if_running && NobodyRunsAt(bootstrap);
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }
+  ExitCode Run(Session& session) override;
+};
+
 constexpr size_t kOversizedNamedMax = 10;
+
+// Lists of node ids.
+struct ResizePlan {
+  // The nodes up to the size. Those in `undrain` are still marked as draining.
+  std::vector<int32_t> staying;
+  std::vector<int32_t> undrain;
+  // The nodes above the size. Those in `drain` are not marked yet.
+  std::vector<int32_t> leaving;
+  std::vector<int32_t> drain;
+  // The replicas that the leaving nodes still hold, for people. Empty if all are drained.
+  std::string left;
+
+  bool changes() const { return !undrain.empty() || !drain.empty(); }
+};
+
+ResizePlan PlanResize(const ClusterDescription& cluster, int32_t size) {
+  ResizePlan plan;
+  for (ClusterDescription::Node node : cluster.nodes()) {
+    if (node.node_id() <= size) {
+      plan.staying.push_back(node.node_id());
+      if (node.draining()) plan.undrain.push_back(node.node_id());
+      continue;
+    }
+    plan.leaving.push_back(node.node_id());
+    if (!node.draining()) plan.drain.push_back(node.node_id());
+    if (node.drained()) continue;
+    node.set_draining(true);
+    absl::StrAppend(&plan.left, plan.left.empty() ? "" : "; ", DrainLine(node));
+  }
+  return plan;
+}
+
+// The largest number of replicas of a partition that the staying nodes cannot hold; 0 if they can
+// hold all. The assignments count, because `quorum alter` changes the number.
+int ExcessReplicas(const Topic& topic, const ResizePlan& plan) {
+  int most = 0;
+  for (const Topic::Partition& partition : topic.partitions()) {
+    most = std::max(most, partition.replicas_size());
+  }
+  return most > static_cast<int>(plan.staying.size()) ? most : 0;
+}
 
 class Resizing {
  public:
@@ -36,11 +107,10 @@ class Resizing {
       // --wait has no limit of its own, but a wrong address must not be tried without an end.
       const bool hopeless = !answered_ && waiting_.elapsed() >= session_.timeout;
       if (!hopeless && waiting_.Pause(step.why)) continue;
-      session_.Explain(absl::StrCat(what_, begun_ ? ": not finished in time, and it goes on"
+      session_.Explain(absl::StrCat(what_, begun_ ? kStillInProgress
                                                   : ": no answer in time, nothing was changed"),
                        step.error,
-                       answered_ ? "see what moves and why it waits: quorumctl status"
-                                 : "check --bootstrap, and that the nodes run",
+                       answered_ ? kSeeReassignments : "check --bootstrap, and that the nodes run",
                        step.why);
       return begun_ ? ExitCode::kUnknown : ExitCode::kUnreachable;
     }
@@ -69,7 +139,7 @@ class Resizing {
     const bool reached = !plan.changes() && (plan.left.empty() || !command_.wait);
     // A cluster without a controller must not block the upgrade that repairs it.
     if (reached && (current || !begun_)) {
-      if (!current) session_.Warn("the controller does not answer, so this view may be old");
+      if (!current) session_.Warn("the controller does not answer, so this view may be stale");
       return Done(plan);
     }
     if (!current) return {{}, "the controller does not answer"};
@@ -79,7 +149,7 @@ class Resizing {
   }
 
   // A node with a new disk knows no other node until it has read the catalog. Its answer must not
-  // pass for a cluster with nothing to drain, so all addresses are asked if the controller is mute.
+  // pass for a cluster with nothing to drain, so all addresses are asked without a controller.
   Result<ClusterDescription> Describe() const {
     Result<ClusterDescription> best = session_.admin.DescribeCluster(waiting_.Call());
     if (best.ok() && IsFromController(best.value())) return best;
@@ -111,7 +181,7 @@ class Resizing {
     if (!plan.drain.empty()) {
       if (std::optional<Step> refusal = CheckRoom(plan, &drain)) return *refusal;
     }
-    // These come first, because the replicas of the leaving nodes may need the room.
+    // These come first, because the replicas of the leaving nodes may need these nodes.
     for (const int32_t node : plan.undrain) {
       if (auto error = Mark(node, Drain::kCancel)) return Failed(CallKind::kChange, *error);
     }
@@ -140,13 +210,14 @@ class Resizing {
       if (listed.internal()) {
         *drain = Drain::kMoveOrReduce;
       } else if (oversized.size() < kOversizedNamedMax) {
-        oversized.push_back(absl::StrCat("topic ", listed.name(), " has ", replicas, " replicas"));
+        oversized.push_back(
+            absl::StrCat("topic ", listed.name(), " has replication factor ", replicas));
       }
     }
     if (oversized.empty()) return std::nullopt;
-    return Refuse(absl::StrCat(absl::StrJoin(oversized, ", "), ", and the nodes that stay are ",
+    return Refuse(absl::StrCat(absl::StrJoin(oversized, ", "), ", but the remaining nodes are ",
                                absl::StrJoin(plan.staying, ",")),
-                  "keep more nodes, or assign fewer with quorumctl quorum alter TOPIC --nodes");
+                  "keep more nodes, or lower it with quorumctl quorum alter TOPIC --nodes");
   }
 
   std::optional<Error> Mark(int32_t node, Drain drain) {
@@ -196,10 +267,9 @@ class Resizing {
   bool begun_ = false;
 };
 
+ExitCode ClusterResize::Run(Session& session) { return Resizing(*this, session).Run(); }
+
+const Verb<ClusterResize> kClusterResize("cluster resize", kClusterResizeHelp);
+
 }  // namespace
-
-ExitCode RunVerb(const ClusterResize& command, Session& session) {
-  return Resizing(command, session).Run();
-}
-
 }  // namespace quorum::client::quorumctl

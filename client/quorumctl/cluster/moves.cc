@@ -1,20 +1,15 @@
 #include "client/quorumctl/cluster/moves.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/entries.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
+#include "client/quorumctl/cli/waiting.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-// The pause between two looks doubles, because most changes are short and a few take hours.
-constexpr Duration kPauseFirst = std::chrono::milliseconds(25);
-constexpr Duration kPauseMax = std::chrono::milliseconds(500);
 // A longer text would wrap behind the bar, and the next bar could not erase it.
 constexpr size_t kBarTextMax = 46;
 
@@ -42,32 +37,24 @@ std::string DrainLine(const ClusterDescription::Node& node) {
 
 Standing AfterFailedLook(const std::string& what, const Error& error, const Session& session) {
   if (!IsDenial(error)) return {{}, {}, WhyLine(error)};
-  session.Explain(what + ": it goes on, but the wait was denied", error, "");
+  session.Explain(what + ": still in progress, but the wait was denied", error, "");
   return {ExitCode::kUnknown};
 }
 
 ExitCode AwaitChange(const Session& session, const std::string& what, std::optional<Duration> limit,
                      const std::function<Standing()>& look) {
-  const SystemClock clock;
-  const MonoTime deadline = limit.has_value() ? clock.Now() + *limit : kNever;
-  Mutex mutex;
-  // Only for the pauses: nothing notifies it.
-  CondVar never;
+  Waiting waiting(session, limit);
   uint64_t total = 0;
-  for (Duration pause = kPauseFirst;; pause = std::min(2 * pause, kPauseMax)) {
+  for (;;) {
     const Standing standing = look();
     if (standing.end.has_value()) return *standing.end;
-    if (clock.Now() >= deadline) {
-      session.Explain(absl::StrCat(what, ": not finished in time, and it goes on"), standing.why,
-                      "see what moves and why it waits: quorumctl status");
-      return ExitCode::kUnknown;
-    }
     if (standing.left.has_value()) {
       total = std::max({total, *standing.left, uint64_t{1}});
       session.ShowProgress(standing.why.substr(0, kBarTextMax), total - *standing.left, total);
     }
-    MutexLock lock(&mutex);
-    never.WaitFor(&mutex, pause);
+    if (waiting.Pause()) continue;
+    session.Explain(what + kStillInProgress, standing.why, kSeeReassignments);
+    return ExitCode::kUnknown;
   }
 }
 

@@ -1,5 +1,4 @@
-// Moves: how the verbs of quorumctl speak of partitions that move and of nodes that are drained,
-// and how they wait for them.
+// The texts for reassignments and drains, and the wait for their end.
 //
 // Thread: the main thread.
 
@@ -16,6 +15,9 @@
 #include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
+
+inline constexpr char kStillInProgress[] = ": timed out, and is still in progress";
+inline constexpr char kSeeReassignments[] = "see what blocks the reassignments: quorumctl status";
 
 // "1,2,3 -> 1,2,4": the voters in force and the assignment.
 std::string RouteOf(const PartitionQuorum& quorum);

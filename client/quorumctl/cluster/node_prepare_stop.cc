@@ -13,17 +13,52 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/cluster/assignments.h"
+#include "client/bootstrap.h"
 #include "client/quorumctl/cli/handshake.h"
 #include "client/quorumctl/cli/node_views.h"
+#include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/cli/waiting.h"
+#include "client/quorumctl/cluster/assignments.h"
 #include "client/quorumctl/cluster/probes.h"
 #include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/cluster/stop_verdict.h"
-#include "client/quorumctl/cli/verbs.h"
-#include "client/quorumctl/cli/waiting.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kNodePrepareStopHelp[] = R"(Wait until a node can stop safely.
+
+Examples:
+  quorumctl node prepare-stop 2 --http=127.0.0.1:7202 --timeout=10m
+
+The command waits while the stop would cost a partition its majority. After --timeout it names those
+partitions, and the exit code is 1. It stops nothing itself: stop the node within 20 seconds.
+Concurrent commands for several nodes take turns, the highest id first.
+
+It does not wait if waiting cannot help: for partitions with a replication factor below 3 or without
+a majority, if all nodes are stopping, or if the node has not joined or does not answer. A node with
+an id above 3 is drained while it waits for a higher node that is down.)";
+
+std::optional<std::string> ParseOneAddress(const std::string& text) {
+  const auto list = ParseBootstrap(text);
+  return list.ok() && list->front() == text ? std::optional(text) : std::nullopt;
+}
+
+struct NodePrepareStop : Command {
+  NodeId node;
+  std::string http;
+
+  void Declare(Options& options) override {
+    // A Kubernetes hook expands no variable, and the image has no shell.
+    options.Node("NODE", &node, "The node's id").Env("QUORUM_NODE_ID").Required();
+    options
+        .Value("--http", &http, ParseOneAddress, "HOST:PORT, such as 127.0.0.1:7201",
+               "The node's --http-address")
+        .Required();
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }
+  ExitCode Run(Session& session) override;
+};
 
 // A node that gives no answer for this long carries no majority.
 constexpr Duration kStopSilenceMax = std::chrono::seconds(10);
@@ -62,8 +97,8 @@ class StopPreparation {
                      {"partitions", step.partitions}},
                     "");
     }
-    session_.Explain(absl::StrCat("node ", self_, " should not stop, and the time is over"),
-                     step.why, "bring back the missing nodes; quorumctl status shows them");
+    session_.Explain(absl::StrCat("node ", self_, " should not stop: timed out"), step.why,
+                     "bring back the missing nodes; quorumctl status shows them");
     return ExitCode::kFailed;
   }
 
@@ -84,7 +119,8 @@ class StopPreparation {
     }
     const Result<ClusterDescription> cluster = session_.admin.DescribeCluster(waiting_.Call());
     if (!cluster.ok()) return Failed(cluster.error());
-    const auto& nodes = cluster.value().nodes();
+    cluster_ = cluster.value();
+    const auto& nodes = cluster_.nodes();
     const auto own = std::find_if(nodes.begin(), nodes.end(),
                                   [this](const auto& node) { return node.node_id() == self_; });
     if (own == nodes.end()) return {true, "it has not joined the cluster"};
@@ -101,8 +137,8 @@ class StopPreparation {
       return Failed(*error);
     }
     const auto judge = [&] {
-      return JudgeStop(self_, cluster.value(), rows.value(),
-                       AskNeighbours(cluster.value(), self_, session_.options));
+      return JudgeStop(self_, cluster_, rows.value(),
+                       AskNeighbours(cluster_, self_, session_.options));
     };
     StopVerdict verdict = judge();
     if (verdict.partitions.empty()) {
@@ -118,16 +154,16 @@ class StopPreparation {
   bool Notify(const std::string& stage) {
     const Noticed called = address_.empty()
                                ? Noticed::kSilent
-                               : CallStopNotice(address_, self_, stage, session_.options);
+                               : CallStopNotice(cluster_, address_, self_, stage, session_.options);
     if (called == Noticed::kYes) return true;
     const Noticed page = SetStopNotice(http_, stage);
     if (page == Noticed::kSilent && called == Noticed::kSilent) return false;
     if (stage == "none" || (page == Noticed::kYes && called != Noticed::kDenied)) return true;
     if (std::exchange(warned_, true)) return true;
     session_.Warn(page == Noticed::kYes
-                      ? "without the role operate, the notice of this stop only delays other "
-                        "nodes, so they wait even if all nodes are stopping"
-                      : absl::StrCat("no node takes the notice of this stop at ", http_,
+                      ? "without the operate role, the stop notice can only delay other nodes, "
+                        "so they wait even if all nodes are stopping"
+                      : absl::StrCat("no node accepts the stop notice at ", http_,
                                      ", so another node may stop at the same time"));
     return true;
   }
@@ -149,7 +185,7 @@ class StopPreparation {
     if (waiting_.elapsed() - *silent_since_ < std::min(kStopSilenceMax, session_.timeout / 2)) {
       return {false, why};
     }
-    return {true, "nobody can tell whether it is needed: " + why};
+    return {true, "its effect on the majorities is unknown: " + why};
   }
 
   // After a refusal, the next round tries again.
@@ -173,6 +209,7 @@ class StopPreparation {
 
   const int32_t self_;
   const std::string http_;
+  ClusterDescription cluster_;
   // The node's gRPC port. Empty until the cluster has named it.
   std::string address_;
   const Session& session_;
@@ -184,10 +221,9 @@ class StopPreparation {
   bool drains_ = false;
 };
 
+ExitCode NodePrepareStop::Run(Session& session) { return StopPreparation(*this, session).Run(); }
+
+const Verb<NodePrepareStop> kNodePrepareStop("node prepare-stop", kNodePrepareStopHelp);
+
 }  // namespace
-
-ExitCode RunVerb(const NodePrepareStop& command, Session& session) {
-  return StopPreparation(command, session).Run();
-}
-
 }  // namespace quorum::client::quorumctl

@@ -7,28 +7,12 @@
 
 #include <cstdint>
 #include <string>
-#include <utility>
-#include <vector>
 
-#include "absl/strings/string_view.h"
 #include "client/admin.h"
+#include "client/quorumctl/cli/sockets.h"
 #include "client/quorumctl/cluster/stop_verdict.h"
 
 namespace quorum::client::quorumctl {
-
-// The host without brackets, and the port.
-std::pair<std::string, std::string> HostAndPort(absl::string_view address);
-
-// A socket that is connected to one of the addresses behind HOST:PORT, or -1. The caller closes it.
-// Each of its operations has a time limit.
-int ConnectTo(const std::string& address);
-
-// True if each HOST:PORT has an unknown name, or only addresses that refuse a connection. Silence
-// of a host or of the name server proves nothing.
-bool NobodyRunsAt(const std::vector<std::string>& addresses);
-
-// The numeric addresses behind `addresses` that accept a connection.
-std::vector<std::string> OpenAddresses(const std::vector<std::string>& addresses);
 
 // Asks all nodes at the same time for their stop notices (service/server/health/stop_notice.h).
 // Leaves out `self` and the drained nodes. With `direct` it uses the peer ports, because the caller

@@ -14,11 +14,86 @@
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/moves.h"
-#include "client/quorumctl/cli/verbs.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kQuorumAlterHelp[] = R"(Reassign partitions, or change their replication factor.
+
+Examples:
+  quorumctl quorum alter orders:0 --nodes=1,2,4
+  quorumctl quorum alter orders --nodes=1,2,3,4,5 --wait
+  quorumctl quorum alter orders:0 --cancel
+
+The leader changes one voter at a time, and the partition stays available. A new reassignment
+replaces an unfinished one. --cancel keeps the current voters, which may be more or fewer than
+before. --wait has no limit unless --timeout is given. After a timeout the exit code is 6, and the
+reassignment continues. A lower replication factor causes a warning, also with --dry-run.)";
+
+constexpr char kAddVoterHelp[] = R"(Add one voter to partitions.
+
+Examples:
+  quorumctl quorum add-voter orders:0 --node=4
+  quorumctl quorum add-voter orders --node=4 --timeout=1h
+
+The node joins as an observer, and becomes a voter when it has caught up. After a timeout the exit
+code is 6, and the change continues.)";
+
+constexpr char kRemoveVoterHelp[] = R"(Remove one voter from partitions.
+
+Examples:
+  quorumctl quorum remove-voter orders:0 --node=3
+
+A leader transfers its leadership before it is removed. The node then deletes its replica. After a
+timeout the exit code is 6, and the change continues.)";
+
+struct QuorumAlter : Command {
+  Target target;
+  // The preferred leader first. Empty with --cancel.
+  std::vector<NodeId> replicas;
+  bool cancel = false;
+  bool wait = false;
+  bool dry_run = false;
+
+  void Declare(Options& options) override {
+    options.TopicOrPartition(&target).Required();
+    const auto list = [&](const char* name, const char* help) -> Option& {
+      Option& option = options.Value(name, &replicas, ParseNodes,
+                                     "a list of different node ids, such as 1,2,4", help);
+      option.repeated = false;
+      return option.Excludes("--cancel");
+    };
+    list("--nodes", "The nodes, the preferred leader first: 1,2,4");
+    list("--replicas", "The older name of --nodes; not a count").Excludes("--nodes");
+    options.Flag("--cancel", &cancel, "Stop a reassignment, and keep the current voters");
+    options.Flag("--wait", &wait, "Wait until the new voters are committed");
+    options.Flag("--dry-run", &dry_run, "Only validate the change").Excludes("--wait");
+  }
+  std::string Check(const Globals&) override {
+    return replicas.empty() && !cancel ? "quorum alter needs --nodes or --cancel" : "";
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }
+  ExitCode Run(Session& session) override;
+};
+
+struct ChangeVoter : Command {
+  explicit ChangeVoter(bool adds) : add(adds) {}
+
+  const bool add;
+  Target target;
+  NodeId node;
+  bool no_wait = false;
+
+  void Declare(Options& options) override {
+    options.TopicOrPartition(&target).Required();
+    options.Node("--node", &node, "The voter's node").Required();
+    options.Flag("--no-wait", &no_wait, "Do not wait until the new voters are committed");
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }
+  ExitCode Run(Session& session) override;
+};
 
 // The assignments that a verb has made in one topic.
 struct Plans {
@@ -87,7 +162,7 @@ void WarnOfFewerVoters(const Assigned& before, const Plans& plans, const std::st
   }
   if (count == 0) return;
   const std::string where = count == 1 ? "" : absl::StrCat(" in ", count, " partitions");
-  session.Warn(absl::StrCat("the change leaves fewer voters", where, ": ", first, hint));
+  session.Warn(absl::StrCat("the change lowers the replication factor", where, ": ", first, hint));
 }
 
 // `verb` stands between a partition and its nodes.
@@ -108,7 +183,7 @@ Standing LookAtPlans(const std::string& what, Plans* open, const Session& sessio
       session.admin.DescribeTopicQuorums(open->topic, indexes, View::kLeader, session.Call());
   const std::string look = LookAtMoves({open->topic, {}});
   if (!quorums.ok() && quorums.error().reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) {
-    session.Explain(absl::StrCat(what, ": failed"), "somebody has deleted the topic",
+    session.Explain(absl::StrCat(what, ": failed"), "the topic was deleted meanwhile",
                     "see which topics exist: quorumctl topic list");
     return {ExitCode::kFailed};
   }
@@ -122,7 +197,7 @@ Standing LookAtPlans(const std::string& what, Plans* open, const Session& sessio
     const bool ours = IdsOf(quorum.target_replicas()) == plan->second;
     if (!ours && quorum.plan_version() > open->version) {
       session.Explain(absl::StrCat(what, ": failed"),
-                      absl::StrCat("a later change has assigned ", name, " to ",
+                      absl::StrCat("a later reassignment has moved ", name, " to ",
                                    NodesOf(quorum.target_replicas())),
                       absl::StrCat("see the current state: ", look));
       return {ExitCode::kFailed};
@@ -178,14 +253,11 @@ Result<std::vector<Reassignment>> Cancellations(const Target& target, const Sess
   return changes;
 }
 
-}  // namespace
-
-ExitCode RunVerb(const QuorumAlter& command, Session& session) {
-  const Target& target = command.target;
+ExitCode QuorumAlter::Run(Session& session) {
   const std::string what = absl::StrCat("alter quorum ", target.ToString());
   Assigned before;
   std::vector<Reassignment> changes;
-  if (command.replicas.empty()) {
+  if (replicas.empty()) {
     const Result<std::vector<Reassignment>> ends = Cancellations(target, session);
     if (!ends.ok()) return session.Fail(CallKind::kRead, what, ends.error(), LookAtMoves(target));
     changes = ends.value();
@@ -194,12 +266,11 @@ ExitCode RunVerb(const QuorumAlter& command, Session& session) {
     if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
     before = std::get<Assigned>(looked);
     for (const uint32_t index : before.indexes) {
-      changes.push_back({{target.topic, index}, command.replicas});
+      changes.push_back({{target.topic, index}, replicas});
     }
   }
   if (changes.empty()) return ExitCode::kDone;
-  const Result<int64_t> version =
-      session.admin.AlterQuorum(changes, command.dry_run, session.Call());
+  const Result<int64_t> version = session.admin.AlterQuorum(changes, dry_run, session.Call());
   if (!version.ok())
     return session.Fail(CallKind::kChange, what, version.error(), LookAtMoves(target));
   Plans plans{target.topic, {}, version.value()};
@@ -207,27 +278,24 @@ ExitCode RunVerb(const QuorumAlter& command, Session& session) {
     std::vector<int32_t>& nodes = plans.nodes[change.partition.index];
     for (const NodeId node : change.replicas) nodes.push_back(node.value());
   }
-  const bool like_a_count = command.replicas.size() == 1;
+  const bool like_a_count = replicas.size() == 1;
   WarnOfFewerVoters(before, plans, like_a_count ? "; --nodes takes node ids, not a count" : "",
                     session);
-  if (command.wait) return AwaitPlans(what, plans, session.wait_limit, session);
-  return TellPlans(plans, command.dry_run ? "can move to" : "moves to", false, session);
+  if (wait) return AwaitPlans(what, plans, session.wait_limit, session);
+  return TellPlans(plans, dry_run ? "can move to" : "moves to", false, session);
 }
 
-ExitCode RunVerb(const ChangeVoter& command, Session& session) {
-  const Target& target = command.target;
-  const std::string what =
-      absl::StrCat(command.add ? "add" : "remove", " voter ", command.node.value(),
-                   command.add ? " to " : " from ", target.ToString());
+ExitCode ChangeVoter::Run(Session& session) {
+  const std::string what = absl::StrCat(add ? "add" : "remove", " voter ", node.value(),
+                                        add ? " to " : " from ", target.ToString());
   const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
   if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
   const Assigned& before = std::get<Assigned>(looked);
   std::vector<VoterChange> changes;
   for (const uint32_t index : before.indexes) {
-    changes.push_back({{target.topic, index}, command.node});
+    changes.push_back({{target.topic, index}, node});
   }
-  const auto results = command.add
-                           ? session.admin.AddVoters(changes, Wait::kAccepted, session.Call())
+  const auto results = add ? session.admin.AddVoters(changes, Wait::kAccepted, session.Call())
                            : session.admin.RemoveVoters(changes, Wait::kAccepted, session.Call());
   if (!results.ok())
     return session.Fail(CallKind::kChange, what, results.error(), LookAtMoves(target));
@@ -237,8 +305,13 @@ ExitCode RunVerb(const ChangeVoter& command, Session& session) {
     plans.version = std::max(plans.version, result.plan_version());
   }
   WarnOfFewerVoters(before, plans, "", session);
-  if (command.wait) return AwaitPlans(what, plans, session.timeout, session);
+  if (!no_wait) return AwaitPlans(what, plans, session.timeout, session);
   return TellPlans(plans, "moves to", false, session);
 }
 
+const Verb<QuorumAlter> kQuorumAlter("quorum alter", kQuorumAlterHelp);
+const Verb<ChangeVoter> kAddVoter("quorum add-voter", kAddVoterHelp, /*adds=*/true);
+const Verb<ChangeVoter> kRemoveVoter("quorum remove-voter", kRemoveVoterHelp, /*adds=*/false);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

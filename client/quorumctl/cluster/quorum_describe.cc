@@ -1,3 +1,5 @@
+// `quorumctl quorum describe`.
+
 #include <string>
 
 #include "absl/strings/ascii.h"
@@ -6,22 +8,45 @@
 #include "absl/strings/strip.h"
 #include "client/quorumctl/cli/colour.h"
 #include "client/quorumctl/cli/entries.h"
-#include "client/quorumctl/cluster/moves.h"
 #include "client/quorumctl/cli/table.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/cluster/moves.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
+constexpr char kQuorumHelp[] = R"(Describe or change the voters of partitions.
+
+Examples:
+  quorumctl quorum describe orders:0
+  quorumctl quorum alter orders:0 --nodes=1,2,4 --wait)";
+
+constexpr char kQuorumDescribeHelp[] = R"(Show the leader, high watermark, voters and observers.
+
+Examples:
+  quorumctl quorum describe orders
+  quorumctl quorum describe orders:0
+  quorumctl quorum describe __metadata:0 --stale-ok)";
+
+struct QuorumDescribe : Command {
+  Target target;
+  bool stale_ok = false;
+
+  void Declare(Options& options) override {
+    options.TopicOrPartition(&target).Required();
+    options.Flag("--stale-ok", &stale_ok, "Accept any replica's view, which may be stale");
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_READ, target.topic}; }
+  ExitCode Run(Session& session) override;
+};
+
 using ReplicaState = v1::DescribeQuorumResponse::ReplicaState;
 
 std::string RoleOf(const ReplicaState& replica) {
-  // REPLICA_ROLE_LEADER -> leader.
-  constexpr char kPrefix[] = "REPLICA_ROLE_";
   if (replica.role() == v1::REPLICA_ROLE_UNSPECIFIED) return "";
-  const std::string name = v1::ReplicaRole_Name(replica.role());
-  return name.empty() ? "" : absl::AsciiStrToLower(name.substr(sizeof(kPrefix) - 1));
+  return absl::AsciiStrToLower(
+      absl::StripPrefix(v1::ReplicaRole_Name(replica.role()), "REPLICA_ROLE_"));
 }
 
 std::string Age(bool present, const google::protobuf::Duration& age) {
@@ -95,16 +120,13 @@ void AddReplica(const PartitionQuorum& partition, const ReplicaState& replica, c
 // Facts in one line, and a table of the replicas.
 std::string OnePartition(const std::string& topic, const PartitionQuorum& partition) {
   using Align = Table::Align;
-  const auto fact = [](bool present, int64_t value) {
-    return present ? absl::StrCat(value) : std::string("-");
-  };
   std::string text = absl::StrCat(
       topic, ":", partition.partition(), "  leader ",
-      fact(partition.has_leader_id(), partition.leader_id()), "  epoch ",
-      fact(partition.has_leader_epoch(), partition.leader_epoch()), "  high watermark ",
-      fact(partition.has_high_watermark(), partition.high_watermark()), "  log ",
-      fact(partition.has_log_start_offset(), partition.log_start_offset()), " to ",
-      fact(partition.has_log_end_offset(), partition.log_end_offset()),
+      CellOrDash(partition.has_leader_id(), partition.leader_id()), "  epoch ",
+      CellOrDash(partition.has_leader_epoch(), partition.leader_epoch()), "  high watermark ",
+      CellOrDash(partition.has_high_watermark(), partition.high_watermark()), "  log ",
+      CellOrDash(partition.has_log_start_offset(), partition.log_start_offset()), " to ",
+      CellOrDash(partition.has_log_end_offset(), partition.log_end_offset()),
       partition.stale() ? "  (stale: not the leader's view)" : "", "\n", StartOf(partition),
       MoveOf(partition), "\n");
   Table table({{"NODE", Align::kRight},
@@ -154,13 +176,10 @@ std::string ManyPartitions(const TopicQuorums& topic, bool has_colour) {
   return absl::StrCat(table.ToString(), moves.empty() ? "" : "\n", moves);
 }
 
-}  // namespace
-
-ExitCode RunVerb(const QuorumDescribe& command, Session& session) {
-  const Target& target = command.target;
-  const Result<TopicQuorums> result = session.admin.DescribeTopicQuorums(
-      target.topic, PartitionsOf(target), command.stale_ok ? View::kAnyNode : View::kLeader,
-      session.Call());
+ExitCode QuorumDescribe::Run(Session& session) {
+  const Result<TopicQuorums> result =
+      session.admin.DescribeTopicQuorums(target.topic, PartitionsOf(target),
+                                         stale_ok ? View::kAnyNode : View::kLeader, session.Call());
   if (!result.ok()) {
     return session.Fail(CallKind::kRead, absl::StrCat("describe quorum ", target.ToString()),
                         result.error(), "quorumctl topic list");
@@ -177,4 +196,8 @@ ExitCode RunVerb(const QuorumDescribe& command, Session& session) {
   return EntriesCode("describe quorum", topic, session);
 }
 
+const VerbGroup kQuorumGroup("quorum", kQuorumHelp, "describe alter add-voter remove-voter");
+const Verb<QuorumDescribe> kQuorumDescribe("quorum describe", kQuorumDescribeHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -1,22 +1,84 @@
+// `quorumctl status`.
+
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "client/quorumctl/cli/colour.h"
 #include "client/quorumctl/cli/entries.h"
-#include "client/quorumctl/cluster/moves.h"
 #include "client/quorumctl/cli/node_views.h"
-#include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/cli/table.h"
-#include "client/quorumctl/cli/verbs.h"
-#include "service/base/mutex.h"
+#include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/cli/waiting.h"
+#include "client/quorumctl/cluster/moves.h"
+#include "client/quorumctl/cluster/status_rows.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kStatusHelp[] = R"(Show the health of all partitions, the worst first.
+
+Examples:
+  quorumctl status
+  quorumctl status orders
+  quorumctl status --watch
+  quorumctl status --watch=10s -o json
+
+The first line counts the under-replicated partitions, and those of them that would lose their
+majority with one more node. Stop a node only when the second number is 0. A partition with a
+replication factor below 3 survives no stop, and counts only while a replica is missing.
+
+STATE:
+  leaderless       no leader is known
+  last-majority    under-replicated, and tolerates no further failure
+  short-of-voters  under-replicated; a new voter counts when it has caught up
+  restoring        the records of a restore have not arrived
+  alarm            retention or compaction is blocked; quorum describe says why
+  moving           a reassignment runs; the lines below the table say why, and what blocks it
+  behind           a voter lags by more than 1000 records
+  well             healthy
+
+A voter counts as live if its leader hears it, and it has none of these marks:
+  ?                the leader has not heard from it in this epoch
+  no-room          its disk is nearly full
+  stalled, behind  it lags and receives no records; it has lagged for a long time
+  unreachable      another voter cannot connect to it
+  rolled-back      it lost records in a restart
+  loading          it is installing a snapshot
+  refilling        it is being rebuilt
+
+START is the log start offset, and LAG the largest lag of a voter, in records. HIGH WATERMARK is "-"
+without a leader, and until a new leader commits its first record; no record is lost.)";
+
+struct StatusCommand : Command {
+  // Empty: all topics, including the internal ones.
+  std::optional<std::string> topic;
+  std::optional<Duration> watch;
+
+  void Declare(Options& options) override {
+    options.Topic(&topic, "Only this topic");
+    // An empty value, as from an unset variable of a script, counts as absent.
+    const auto interval = [](const std::string& text) {
+      return text.empty() ? std::optional(Duration::zero()) : ParseTimeout(text);
+    };
+    options
+        .Value("--watch", &watch, interval, "a time of 1ms to 24h, such as 2s",
+               "Repeat the output every 2s, or at the given interval")
+        .Implicit("2s");
+  }
+  std::string Check(const Globals&) override {
+    if (topic == "") topic.reset();
+    if (watch == Duration::zero()) watch.reset();
+    return "";
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_OBSERVE}; }
+  ExitCode Run(Session& session) override;
+};
 
 // Moves the cursor to the top left corner and erases the screen.
 constexpr char kClearScreen[] = "\033[H\033[2J";
@@ -30,7 +92,7 @@ struct Look {
   std::vector<StatusRow> rows;
 };
 
-Result<Look> LookAt(const Status& command, const Session& session) {
+Result<Look> LookAt(const StatusCommand& command, const Session& session) {
   Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
   if (!cluster.ok()) return cluster.error();
   Result<std::vector<StatusRow>> rows = ReadRows(session.admin, command.topic, session.Call());
@@ -73,13 +135,10 @@ std::string NameSilent(const ClusterDescription& cluster) {
 std::string Summary(const Look& look) {
   const ClusterDescription& cluster = look.cluster;
   // Only a controller knows which nodes are alive.
-  const bool known = std::any_of(cluster.nodes().begin(), cluster.nodes().end(),
-                                 [](const auto& node) { return node.has_live(); });
   const auto live = std::count_if(cluster.nodes().begin(), cluster.nodes().end(),
                                   [](const auto& node) { return node.live(); });
   const auto expected = cluster.nodes_size() - std::count_if(cluster.nodes().begin(),
                                                              cluster.nodes().end(), IsSwitchedOff);
-  const std::string controller = Cell(cluster.has_controller_id(), cluster.controller_id());
   // Only a leader knows which voters are alive. Two zeros alone would hide a lost majority.
   const auto leaderless = Count(look, State::kLeaderless);
   const std::string uncounted =
@@ -89,29 +148,18 @@ std::string Summary(const Look& look) {
       "partitions with fewer live voters than assigned: ", CountShort(look),
       "  would lose their majority with one more node: ", Count(look, State::kAtLastMajority),
       uncounted, "\ncluster ", text::Escaped(cluster.cluster_id()), FoundingText(cluster),
-      "  nodes ", known ? absl::StrCat(live) : "?", " of ", expected, " live", NameSilent(cluster),
-      "  controller ", controller.empty() ? "-" : controller, "  partitions ", look.rows.size(),
-      ": ", Count(look, State::kLeaderless), " leaderless, ", CountShort(look),
+      "  nodes ", IsFromController(cluster) ? absl::StrCat(live) : "?", " of ", expected, " live",
+      NameSilent(cluster), "  controller ",
+      CellOrDash(cluster.has_controller_id(), cluster.controller_id()), "  partitions ",
+      look.rows.size(), ": ", Count(look, State::kLeaderless), " leaderless, ", CountShort(look),
       " short of voters, ", CountIfAny(look, State::kRestoring, "restoring"),
       CountIfAny(look, State::kAlarm, "with an alarm"), CountIfAny(look, State::kMoving, "moving"),
       Count(look, State::kBehind), " behind, ", Count(look, State::kWell), " well\n");
 }
 
 Colour ColourOf(State state) {
-  switch (state) {
-    case State::kLeaderless:
-    case State::kAtLastMajority:
-      return Colour::kRed;
-    case State::kShortOfVoters:
-    case State::kRestoring:
-    case State::kAlarm:
-    case State::kBehind:
-      return Colour::kYellow;
-    case State::kMoving:
-    case State::kWell:
-      return Colour::kNone;
-  }
-  return Colour::kNone;
+  if (state == State::kLeaderless || state == State::kAtLastMajority) return Colour::kRed;
+  return state == State::kMoving || state == State::kWell ? Colour::kNone : Colour::kYellow;
 }
 
 std::string RowsTable(const Look& look, size_t rows_max, bool has_colour) {
@@ -213,7 +261,7 @@ std::string JsonOf(const Look& look) {
   return Line(json);
 }
 
-ExitCode ShowOnce(const Status& command, Session& session) {
+ExitCode ShowOnce(const StatusCommand& command, Session& session) {
   const Result<Look> look = LookAt(command, session);
   session.ClearProgress();
   const bool redraw = command.watch.has_value() && session.streams.out_rows > 0 && !session.json;
@@ -231,22 +279,18 @@ ExitCode ShowOnce(const Status& command, Session& session) {
   return leaderless ? ExitCode::kUnhealthy : ExitCode::kDone;
 }
 
-}  // namespace
-
-ExitCode RunVerb(const Status& command, Session& session) {
-  if (!command.watch.has_value()) return ShowOnce(command, session);
-  Mutex mutex;
-  // Only for the pause between two outputs: nothing notifies it.
-  CondVar never;
+ExitCode StatusCommand::Run(Session& session) {
   for (;;) {
-    const ExitCode code = ShowOnce(command, session);
-    // The program that read the pipe has ended.
-    if (!session.streams.out) return code;
+    const ExitCode code = ShowOnce(*this, session);
+    // The output fails when the program that read the pipe has ended.
+    if (!watch.has_value() || !session.streams.out) return code;
     if (code == ExitCode::kNotFound || code == ExitCode::kDenied) return code;
-    MutexLock lock(&mutex);
-    never.WaitFor(&mutex, *command.watch);
+    PauseFor(*watch);
     if (!session.json && session.streams.out_rows == 0) session.streams.out << "\n";
   }
 }
 
+const Verb<StatusCommand> kStatusVerb("status", kStatusHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -13,20 +13,54 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/assignments.h"
+#include "client/quorumctl/cluster/moves.h"
+#include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/console/server.h"
 #include "client/quorumctl/diagnosis/findings.h"
-#include "client/quorumctl/cluster/moves.h"
-#include "client/quorumctl/cli/roles.h"
-#include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/diagnosis/survey.h"
-#include "client/quorumctl/cli/verbs.h"
 #include "client/read.h"
 #include "client/tail_cursor.h"
 #include "service/base/mutex.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kConsoleHelp[] = R"(Serve a live dashboard of the cluster to your browser.
+
+Examples:
+  quorumctl console
+  quorumctl console --port=7100
+
+The command prints a URL, and serves it on 127.0.0.1 until Ctrl-C. The page is read-only, and uses
+your credentials. The URL contains a secret that changes at each start. Do not share it, because any
+local user who has it can read what you can.
+
+With ACLs, the console needs the observe role, and the read role to show a topic's records.)";
+
+struct Console : Command {
+  // 0: any free port.
+  uint16_t port = 0;
+  // The page appends these flags to each command that it suggests. Without them, a copied command
+  // could change another cluster than the one that the page shows.
+  std::string connection;
+
+  void Declare(Options& options) override {
+    options.Number("--port", &port, 1, 65535, "The port on 127.0.0.1; default: a free one");
+  }
+  std::string Check(const Globals& globals) override {
+    for (const auto& [name, value] : globals.given) {
+      if (name == "--port" || name == "--output" || name == "--timeout") continue;
+      const bool bare = value.empty() && (name == "--tls" || name == "--direct");
+      absl::StrAppend(&connection, " ", name, bare ? "" : "=" + ShellWord(value));
+    }
+    return "";
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_OBSERVE}; }
+  ExitCode Run(Session& session) override;
+};
 
 // For each call, unless the user gives a time-out. A node waits 2 s for a missing leader.
 constexpr Duration kConsoleCallTime = std::chrono::seconds(4);
@@ -40,7 +74,7 @@ constexpr size_t kConsoleBytesMax = 300;
 std::string ConsoleValue(Json value) { return Line(Json{{"value", std::move(value)}}); }
 
 std::string ConsoleReason(const Error& error) {
-  return error.code == google::rpc::UNIMPLEMENTED ? "The node runs a release that cannot tell this."
+  return error.code == google::rpc::UNIMPLEMENTED ? "This node's version does not report this."
                                                   : WhyLine(error);
 }
 
@@ -76,18 +110,6 @@ Json ConsoleFindings(const Survey& survey) {
   return all;
 }
 
-// The page adds these words to each command. Without them, a copied command could change another
-// cluster than the one that the page shows.
-std::string ConsoleConnection(const Console& command) {
-  std::string words;
-  for (const auto& [name, value] : command.options) {
-    if (name == "--port" || name == "--output" || name == "--timeout") continue;
-    const bool bare = value.empty() && (name == "--tls" || name == "--direct");
-    absl::StrAppend(&words, " ", name, bare ? "" : "=" + ShellWord(value));
-  }
-  return words;
-}
-
 std::string ConsoleState(const Console& command, const Survey& survey) {
   Json nodes = Json::array();
   bool any_report = false;
@@ -97,8 +119,9 @@ std::string ConsoleState(const Console& command, const Survey& survey) {
       entry["report"] = ToJson(*node.report);
       any_report = true;
     } else {
-      entry["error"] = node.error.has_value() ? ConsoleReason(*node.error)
-                                              : "With --direct, only --bootstrap is asked.";
+      entry["error"] = node.error.has_value()
+                           ? ConsoleReason(*node.error)
+                           : "With --direct, only the --bootstrap nodes are queried.";
     }
     nodes.push_back(std::move(entry));
   }
@@ -117,7 +140,7 @@ std::string ConsoleState(const Console& command, const Survey& survey) {
                 {"findings", ConsoleFindings(survey)},
                 {"moves", std::move(moves)},
                 {"moveCount", move_count},
-                {"connection", ConsoleConnection(command)}};
+                {"connection", command.connection}};
   // A cluster always has the partition of its catalog.
   if (!survey.partitions.empty()) state["topics"] = ConsoleTopics(survey.partitions);
   return ConsoleValue(std::move(state));
@@ -183,7 +206,8 @@ std::string ConsoleRecords(console::Query query, const QuorumClient& client,
     Result<v1::ReadResponse> page = ReadLog(client, spec, call);
     if (!page.ok()) return ConsoleFailure(page.error());
     // A snapshot may be very large.
-    if (page.value().has_snapshot_begin()) return ConsoleMistake("The log begins later by now.");
+    if (page.value().has_snapshot_begin())
+      return ConsoleMistake("These records were trimmed meanwhile.");
     more = ContinueAfter(page.value(), &spec);
     for (v1::RecordBatch& batch : *page.value().mutable_batches()) {
       for (const TailRecord& record : TakeRecords(&batch)) {
@@ -200,9 +224,7 @@ std::string ConsoleOwners(console::Query query, const Admin& admin, const CallOp
   return owners.ok() ? ConsoleValue(ToJson(owners.value())) : ConsoleFailure(owners.error());
 }
 
-}  // namespace
-
-ExitCode RunVerb(const Console& command, Session& session) {
+ExitCode Console::Run(Session& session) {
   // A wrong address or a missing grant is told in the terminal.
   const auto first = session.admin.DescribeNode(/*with_details=*/false, session.Call());
   session.ClearProgress();
@@ -215,7 +237,7 @@ ExitCode RunVerb(const Console& command, Session& session) {
   Surveyor surveyor(session.options);
   const auto state = [&](const console::Query&) {
     MutexLock lock(&surveying);
-    return ConsoleState(command, surveyor.Take({call.timeout}));
+    return ConsoleState(*this, surveyor.Take({call.timeout}));
   };
   using console::Query;
   const console::Answers answers = {
@@ -223,17 +245,20 @@ ExitCode RunVerb(const Console& command, Session& session) {
       {"partition", [&](Query q) { return ConsolePartition(std::move(q), session.admin, call); }},
       {"records", [&](Query q) { return ConsoleRecords(std::move(q), session.client, call); }},
       {"owners", [&](Query q) { return ConsoleOwners(std::move(q), session.admin, call); }}};
-  const absl::Status status = console::Serve(command.port, answers, [&](const std::string& url) {
+  const absl::Status status = console::Serve(port, answers, [&](const std::string& url) {
     if (session.streams.err_is_terminal) {
-      session.streams.err << "Open this address, and keep it secret. Ctrl-C ends the console.\n";
+      session.streams.err << "Open this URL, and keep it secret. Ctrl-C stops the console.\n";
     }
     session.Tell({{"url", url}}, url);
     return !session.streams.out.flush().fail();
   });
   if (status.ok()) return ExitCode::kDone;
-  session.Explain(absl::StrCat("console: cannot serve port ", command.port, " of 127.0.0.1"),
+  session.Explain(absl::StrCat("console: cannot serve port ", port, " of 127.0.0.1"),
                   std::string(status.message()), "name another --port, or none for a free one");
   return ExitCode::kFailed;
 }
 
+const Verb<Console> kConsoleVerb("console", kConsoleHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -19,6 +19,10 @@ namespace quorum::client::quorumctl {
 
 using Findings = std::vector<Finding>;
 
+// The reference is valid until the next finding is added.
+Finding& AddFinding(Findings* found, Severity severity, const char* check, std::string summary,
+                    const std::set<int32_t>& nodes = {});
+
 // checks_of_nodes.cc
 void CheckVersions(const Survey& survey, Findings* found);
 void CheckClocks(const Survey& survey, Findings* found);

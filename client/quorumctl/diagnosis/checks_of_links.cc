@@ -54,32 +54,27 @@ std::set<int32_t> CutFromAll(const LinkStates& links, bool as_caller) {
 
 void AddCut(std::vector<int32_t> nodes, std::string summary, const std::string& where,
             Findings* found) {
-  Finding& finding = found->emplace_back();
-  finding.check = "links";
-  finding.nodes = std::move(nodes);
-  finding.summary = std::move(summary);
-  finding.advice = "check " + where;
-  finding.command = "quorumctl cluster describe";
-  finding.heading = "A node is not reached";
+  AddFinding(found, Severity::kWarning, "links", std::move(summary))
+      .Advise("check " + where, "quorumctl cluster describe", "A node is not reached");
+  found->back().nodes = std::move(nodes);
 }
 
 void AddCutPair(const LinkStates& links, int32_t caller, int32_t callee, Findings* found) {
   const auto back = links.find({callee, caller});
-  std::string summary = absl::StrCat("node ", caller, " does not reach node ", callee);
+  std::string summary = absl::StrCat("node ", caller, " cannot reach node ", callee);
   if (back != links.end()) {
     summary = back->second
-                  ? summary + ", although that one reaches it"
-                  : absl::StrCat("nodes ", caller, " and ", callee, " do not reach each other");
+                  ? summary + ", but the reverse direction works"
+                  : absl::StrCat("nodes ", caller, " and ", callee, " cannot reach each other");
   }
-  AddCut({caller, callee}, summary, "the firewall, the routes and the name service between them",
-         found);
+  AddCut({caller, callee}, summary, "the firewall, routes and DNS between them", found);
 }
 
 // Why the node has no report, although it is not at fault. Empty if it has one, or is at fault.
 std::string WhyUnreported(const Survey& survey, const SurveyedNode& node) {
   if (node.report.has_value()) return "";
-  if (node.IsOfEarlierRelease()) return "an earlier release does not report them";
-  if (node.error.has_value() && IsDenial(*node.error)) return "that needs the role observe";
+  if (node.IsOfEarlierRelease()) return "an older version does not report them";
+  if (node.error.has_value() && IsDenial(*node.error)) return "that needs the observe role";
   if (node.error.has_value() && node.error->origin == Error::Origin::kServer) {
     return node.error->ToString();
   }
@@ -91,25 +86,23 @@ void AddSilent(const Survey& survey, const SurveyedNode& node, Findings* found) 
   const bool runs = SeemsToRun(survey, node);
   // A drained node may stop permanently.
   if (node.entry.drained() && !runs) return;
-  Finding& finding = found->emplace_back();
-  finding.check = "nodes";
-  finding.nodes = {node.entry.node_id()};
-  finding.summary =
-      absl::StrCat("node ", node.entry.node_id(),
-                   runs ? " answers other nodes, but not this machine" : " is down or cut off");
+  const int32_t id = node.entry.node_id();
+  Finding& finding = AddFinding(
+      found, Severity::kWarning, "nodes",
+      absl::StrCat("node ", id,
+                   runs ? " answers other nodes, but not this machine" : " is down or unreachable"),
+      {id});
   if (node.error.has_value()) {
     const bool plain = node.error->origin == Error::Origin::kNotSent && node.error->attempts == 0;
     absl::StrAppend(&finding.summary, ": ", plain ? "" : node.address + ": ", node.error->message);
   }
   if (runs) {
-    finding.advice =
-        "check its --advertised-address and the firewall; behind a tunnel, give --direct";
-    finding.command = "quorumctl cluster describe";
-    finding.heading = "A node is not reached";
+    finding.Advise(
+        "check its --advertised-address and the firewall; behind a tunnel, give --direct",
+        "quorumctl cluster describe", "A node is not reached");
   } else {
-    finding.advice = "start it; if its disk is lost, replace the disk or remove the node";
-    finding.command = "quorumctl status";
-    finding.heading = "A process has died";
+    finding.Advise("start it; if its disk is lost, replace the disk or remove the node",
+                   "quorumctl status", "A process has died");
   }
 }
 
@@ -142,12 +135,10 @@ std::set<int32_t> RunningNodes(const Survey& survey) {
 
 void CheckAnswers(const Survey& survey, Findings* found) {
   if (survey.cluster_error.has_value()) {
-    Finding& finding = found->emplace_back();
-    finding.severity = IsDenial(*survey.cluster_error) ? Severity::kUnchecked : Severity::kCritical;
-    finding.check = "nodes";
-    finding.summary = "no node describes the cluster: " + survey.cluster_error->ToString();
-    finding.advice = "check --bootstrap and the credentials, and that the nodes run";
-    finding.command = "quorumctl cluster describe";
+    AddFinding(found, IsDenial(*survey.cluster_error) ? Severity::kUnchecked : Severity::kCritical,
+               "nodes", "no node describes the cluster: " + survey.cluster_error->ToString())
+        .Advise("check --bootstrap and the credentials, and that the nodes run",
+                "quorumctl cluster describe");
   }
   std::map<std::string, std::set<int32_t>> unreported;
   for (const SurveyedNode& node : survey.nodes) {
@@ -157,15 +148,12 @@ void CheckAnswers(const Survey& survey, Findings* found) {
     if (!why.empty()) unreported[why].insert(node.entry.node_id());
   }
   for (const auto& [why, nodes] : unreported) {
-    Finding& finding = found->emplace_back();
-    finding.severity = Severity::kUnchecked;
-    finding.check = "nodes";
-    finding.nodes.assign(nodes.begin(), nodes.end());
-    finding.summary = absl::StrCat("clocks, syncs, room, links and certificates of ",
-                                   NodesNamed(nodes), " were not checked: ", why);
-    finding.advice = "read /readyz and /metrics there instead";
-    finding.command = "quorumctl cluster describe";
-    finding.heading = "Doctor leaves checks out";
+    AddFinding(found, Severity::kUnchecked, "nodes",
+               absl::StrCat("clocks, fsyncs, free space, links and certificates of ",
+                            NodesNamed(nodes), " were not checked: ", why),
+               nodes)
+        .Advise("read /readyz and /metrics there instead", "quorumctl cluster describe",
+                "Doctor leaves checks out");
   }
 }
 
@@ -176,14 +164,14 @@ void CheckLinks(const Survey& survey, Findings* found) {
   for (const int32_t node : deaf) {
     const bool both = mute.count(node) > 0;
     AddCut({node},
-           both ? absl::StrCat("node ", node, " runs, but is cut off from all other nodes")
+           both ? absl::StrCat("node ", node, " runs, but is isolated from all other nodes")
                 : absl::StrCat("no other node reaches node ", node, ", although it runs"),
-           "the address that it advertises to nodes, its firewall, and the name service", found);
+           "its advertised peer address, its firewall, and DNS", found);
   }
   for (const int32_t node : mute) {
     if (deaf.count(node) > 0) continue;
     AddCut({node}, absl::StrCat("node ", node, " reaches no other node"),
-           "its name service, its routes and its firewall", found);
+           "its DNS, routes and firewall", found);
   }
   size_t pairs = 0;
   for (const auto& [ends, reached] : links) {
@@ -195,8 +183,8 @@ void CheckLinks(const Survey& survey, Findings* found) {
     if (!named && ++pairs <= kNamedLinksMax) AddCutPair(links, caller, callee, found);
   }
   if (pairs <= kNamedLinksMax) return;
-  AddCut({}, absl::StrCat("further links that are cut: ", pairs - kNamedLinksMax),
-         "whether the network has split", found);
+  AddCut({}, absl::StrCat("further links that are down: ", pairs - kNamedLinksMax),
+         "for a network partition", found);
 }
 
 // A lost packet delays the calls of both directions, so these are judged together. A node with
@@ -235,16 +223,14 @@ void CheckPacketLoss(const Survey& survey, Findings* found) {
     if (others.empty()) return;
     links.erase(worst);
     for (const int32_t peer : others) links[peer].erase(worst);
-    Finding& finding = found->emplace_back();
-    finding.check = "links";
-    finding.nodes = {worst};
-    if (others.size() == 1) finding.nodes.push_back(*others.begin());
-    finding.summary = absl::StrCat("node ", worst, " seems to lose packets: ", sum.late, " of ",
-                                   sum.all, " recent calls between it and ", NodesNamed(others),
-                                   " were 200 ms or more late");
-    finding.advice = "check its network, and that its processors are not overloaded or throttled";
-    finding.command = "ss --tcp --info";
-    finding.heading = "A node loses packets";
+    AddFinding(found, Severity::kWarning, "links",
+               absl::StrCat("node ", worst, " seems to lose packets: ", sum.late, " of ", sum.all,
+                            " recent calls between it and ", NodesNamed(others),
+                            " were 200 ms or more late"),
+               {worst})
+        .Advise("check its network, and that its CPUs are not overloaded or throttled",
+                "ss --tcp --info", "A node loses packets");
+    if (others.size() == 1) found->back().nodes.push_back(*others.begin());
   }
 }
 

@@ -1,5 +1,5 @@
-// The checks that judge the reports of single nodes. Their limits for room and certificates are
-// those of deploy/chart/monitoring/rules.yaml.
+// The checks of single nodes. Their thresholds for free space and certificates are those of
+// deploy/chart/monitoring/rules.yaml.
 
 #include <algorithm>
 #include <chrono>
@@ -12,13 +12,15 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/quorumctl/diagnosis/checks.h"
 #include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/diagnosis/checks.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/tls_files.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kBundleCommand[] = "quorumctl doctor --bundle=quorum-bundle.json";
 
 constexpr double kClockApartSeconds = 1;
 
@@ -29,7 +31,7 @@ constexpr double kSuspectSyncSeconds = 0.032;
 constexpr double kSuspectSyncFactor = 8;
 // With fewer syncs, a single slow one would decide.
 constexpr uint64_t kJudgedSyncsMin = 4;
-// The default of --fetch-timeout-ms, after which a node hands over its leaderships.
+// The default of --fetch-timeout-ms, after which a node transfers its leaderships.
 constexpr int64_t kHangingSyncSeconds = 2;
 
 // A certificate that is due for renewal is critical for this time before its end.
@@ -52,12 +54,8 @@ std::string AheadOrBehind(double seconds) {
 // A finding about one node, whose summary begins with the node's name.
 Finding& AddAbout(const SurveyedNode& node, Severity severity, const char* check,
                   const std::string& summary, Findings* found) {
-  Finding& finding = found->emplace_back();
-  finding.severity = severity;
-  finding.check = check;
-  finding.nodes = {node.entry.node_id()};
-  finding.summary = absl::StrCat("node ", node.entry.node_id(), ": ", summary);
-  return finding;
+  const int32_t id = node.entry.node_id();
+  return AddFinding(found, severity, check, absl::StrCat("node ", id, ": ", summary), {id});
 }
 
 bool HasReplicaOn(const StatusRow& row, const SurveyedNode& node) {
@@ -83,24 +81,25 @@ bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
 // Replaces the command of a finding about a disk, if a drain would work.
 void OfferDrain(const Survey& survey, const SurveyedNode& node, Finding* finding) {
   if (!OthersCanTakeOver(survey, node)) return;
-  finding->advice += "; or move its replicas to the other nodes";
+  finding->advice += "; or drain the node";
   finding->command = absl::StrCat("quorumctl node drain ", node.entry.node_id());
 }
 
-std::optional<Finding> JudgeCertificate(const std::string& file, tls::Validity validity,
-                                        int64_t now_ms) {
-  if (!validity.IsDue(now_ms)) return std::nullopt;
+// Returns null unless the certificate is due for renewal.
+Finding* AddExpiry(const std::string& holder, const std::string& file, tls::Validity validity,
+                   int64_t now_ms, Findings* found) {
+  if (!validity.IsDue(now_ms)) return nullptr;
   const double left = static_cast<double>(validity.end_ms - now_ms) / 1000;
-  Finding finding;
-  finding.severity = left < kCertificateEndsSeconds ? Severity::kCritical : Severity::kWarning;
-  finding.check = "certificates";
-  finding.summary = absl::StrCat("the certificate ", file,
-                                 left > 0 ? " ends in " + RoughTime(left) + "," : " has ended",
-                                 " at ", tls::ShownTime(validity.end_ms));
-  finding.advice = "replace the file, because new connections fail after its end";
-  finding.command = "openssl x509 -noout -subject -enddate -in " + ShellWord(file);
-  finding.heading = "A certificate ends";
-  return finding;
+  const std::string summary =
+      absl::StrCat(holder, ": the certificate ", file,
+                   left > 0 ? " expires in " + RoughTime(left) + "," : " expired", " at ",
+                   tls::ShownTime(validity.end_ms));
+  const Severity severity =
+      left < kCertificateEndsSeconds ? Severity::kCritical : Severity::kWarning;
+  return &AddFinding(found, severity, "certificates", summary)
+              .Advise("renew it, because TLS handshakes fail once it has expired",
+                      "openssl x509 -noout -subject -enddate -in " + ShellWord(file),
+                      "A certificate ends");
 }
 
 void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* found) {
@@ -108,11 +107,10 @@ void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* fou
     const int64_t end = certificate.expire_time().seconds();
     const int64_t start = certificate.has_start_time() ? certificate.start_time().seconds()
                                                        : end - kAssumedLifetimeSeconds;
-    std::optional<Finding> finding =
-        JudgeCertificate(certificate.file(), {1000 * start, 1000 * end}, now_ms);
-    if (!finding.has_value()) continue;
+    Finding* const finding = AddExpiry(NodesNamed({node.entry.node_id()}), certificate.file(),
+                                       {1000 * start, 1000 * end}, now_ms, found);
+    if (finding == nullptr) continue;
     finding->nodes = {node.entry.node_id()};
-    finding->summary.insert(0, absl::StrCat("node ", node.entry.node_id(), ": "));
     finding->advice += "; the node needs no restart";
     if (absl::EndsWith(certificate.file(), tls::kCertificateFile)) {
       finding->advice +=
@@ -120,40 +118,37 @@ void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* fou
       finding->command =
           absl::StrCat("quorumctl certs node ", node.entry.node_id(), " --dir=pki --renew");
     }
-    found->push_back(*std::move(finding));
   }
   for (const std::string& refusal : node.report->refused_credentials()) {
-    Finding& refused = AddAbout(node, Severity::kWarning, "certificates",
-                                "it has refused a caller in the last minutes: " + refusal, found);
-    refused.advice = "the AUDIT lines of its log have the caller's address";
-    refused.heading = "UNAUTHENTICATED or ACCESS_DENIED";
+    AddAbout(node, Severity::kWarning, "certificates",
+             "it recently rejected a caller's credentials: " + refusal, found)
+        .Advise("find the caller's address in the AUDIT lines of its log", "",
+                "UNAUTHENTICATED or ACCESS_DENIED");
   }
   if (!node.report->credentials_stale()) return;
   const auto& faults = node.report->credential_faults();
-  Finding& stale = AddAbout(
-      node, Severity::kWarning, "certificates",
-      faults.empty() ? "it has refused new TLS or JWKS files" : absl::StrJoin(faults, "; "), found);
-  stale.advice =
-      "fix that fault; the node keeps its last good files and keys only until it restarts";
-  stale.command = "quorumctl doctor --bundle=quorum-bundle.json";
-  stale.heading = "New credentials are not used";
+  AddAbout(node, Severity::kWarning, "certificates",
+           faults.empty() ? "it rejected new TLS or JWKS files" : absl::StrJoin(faults, "; "),
+           found)
+      .Advise(
+          "fix that before the node restarts, because it has its last valid files and keys only in "
+          "memory",
+          kBundleCommand, "New credentials are not used");
 }
 
 void AddRefusal(const SurveyedNode& node, Findings* found) {
   const auto name = [](std::string* out, const v1::ReplicaKey& voter) {
     absl::StrAppend(out, "node ", voter.node_id());
   };
-  Finding& finding =
-      AddAbout(node, Severity::kCritical, "nodes",
-               "it does not vote, because its disk has forgotten writes, as proven by " +
-                   absl::StrJoin(node.report->refused_by(), " and ", name),
-               found);
-  finding.advice =
-      "start all nodes, and replace this disk when the partitions have leaders. Only if the "
-      "refusing nodes are lost permanently, stop this node and run the command on its directory, "
-      "which can lose acknowledged records";
-  finding.command = "quorumd recover unfence --data-dir=DIR";
-  finding.heading = "A peer refuses the data directory";
+  AddAbout(node, Severity::kCritical, "nodes",
+           "it does not vote, because its disk has lost fsynced writes, according to " +
+               absl::StrJoin(node.report->refused_by(), " and ", name),
+           found)
+      .Advise(
+          "start all nodes, and replace this disk once all partitions have leaders. Only if those "
+          "peers are permanently lost, stop this node and run the command on its data directory, "
+          "which can lose acknowledged records",
+          "quorumd recover unfence --data-dir=DIR", "A peer refuses the data directory");
 }
 
 }  // namespace
@@ -173,25 +168,22 @@ void CheckVersions(const Survey& survey, Findings* found) {
     if (!node.version().empty()) by_version[node.version()].insert(node.entry.node_id());
     level_of_all = std::min(level_of_all.value_or(UINT32_MAX), node.entry.format_level_max());
   }
-  Finding finding;
-  finding.check = "versions";
-  finding.heading = "An upgrade is not finished";
+  const char* const heading = "An upgrade is not finished";
   if (by_version.size() > 1) {
     const auto name = [](std::string* out, const auto& entry) {
       absl::StrAppend(out, entry.first, " on ", NodesNamed(entry.second));
     };
-    finding.summary = "the versions differ: " + absl::StrJoin(by_version, "; ", name);
-    finding.advice = "install one version on all nodes, one node at a time";
-    finding.command = "quorumctl cluster describe";
-    found->push_back(finding);
+    AddFinding(found, Severity::kWarning, "versions",
+               "the versions differ: " + absl::StrJoin(by_version, "; ", name))
+        .Advise("finish the rolling upgrade, one node at a time", "quorumctl cluster describe",
+                heading);
   } else if (level_of_all.value_or(0) > survey.cluster.format_level() &&
              survey.cluster.has_controller_id()) {
-    finding.severity = Severity::kNote;
-    finding.summary = absl::StrCat("the cluster has format level ", survey.cluster.format_level(),
-                                   ", and all nodes support ", *level_of_all);
-    finding.advice = "finish the upgrade when you no longer need the way back";
-    finding.command = "quorumctl cluster upgrade";
-    found->push_back(finding);
+    AddFinding(found, Severity::kNote, "versions",
+               absl::StrCat("the cluster has format level ", survey.cluster.format_level(),
+                            ", and all nodes support ", *level_of_all))
+        .Advise("raise the level once you no longer need a rollback", "quorumctl cluster upgrade",
+                heading);
   }
 }
 
@@ -212,22 +204,17 @@ void CheckClocks(const Survey& survey, Findings* found) {
     const double apart = InSeconds(node.clock_offset - middle);
     const double at_least = std::abs(apart) - InSeconds(node.clock_doubt + doubt);
     if (at_least <= kClockApartSeconds) continue;
-    Finding& finding = AddAbout(
-        node, at_least > kClockFarApartSeconds ? Severity::kCritical : Severity::kWarning, "clocks",
-        absl::StrCat("its clock is ", AheadOrBehind(apart), " the others"), found);
-    finding.advice = "synchronise its machine: times of records, retention and tokens depend on it";
-    finding.command = "timedatectl status";
-    finding.heading = "A clock is wrong";
+    AddAbout(node, at_least > kClockFarApartSeconds ? Severity::kCritical : Severity::kWarning,
+             "clocks", absl::StrCat("its clock is ", AheadOrBehind(apart), " the others"), found)
+        .Advise("fix NTP on its host: record timestamps, retention and token expiry depend on it",
+                "timedatectl status", "A clock is wrong");
   }
   if (std::abs(InSeconds(middle)) - InSeconds(doubt) <= kClockApartSeconds) return;
-  Finding& own = found->emplace_back();
-  own.severity = Severity::kNote;
-  own.check = "clocks";
-  own.summary = absl::StrCat("the clock of this machine is ", AheadOrBehind(-InSeconds(middle)),
-                             " the nodes");
-  own.advice = "find out which side is wrong, and synchronise it";
-  own.command = "timedatectl status";
-  own.heading = "A clock is wrong";
+  AddFinding(found, Severity::kNote, "clocks",
+             absl::StrCat("the clock of this machine is ", AheadOrBehind(-InSeconds(middle)),
+                          " the nodes"))
+      .Advise("find out which side is wrong, and fix NTP there", "timedatectl status",
+              "A clock is wrong");
 }
 
 void CheckSyncs(const Survey& survey, Findings* found) {
@@ -246,24 +233,24 @@ void CheckSyncs(const Survey& survey, Findings* found) {
     const int64_t outstanding = node.report->disk().sync_outstanding().seconds();
     if (outstanding >= kHangingSyncSeconds) {
       AddAbout(node, Severity::kCritical, "syncs",
-               absl::StrCat("its disk hangs: a sync has taken ", outstanding, " s so far"), found);
+               absl::StrCat("its disk hangs: an fsync has taken ", outstanding, " s so far"),
+               found);
     } else if (own > kSlowSyncSeconds ||
                (own > kSuspectSyncSeconds && own > kSuspectSyncFactor * usual)) {
       AddAbout(node, Severity::kWarning, "syncs",
-               absl::StrCat("its disk is slow: recent syncs take about ", RoughTime(own),
+               absl::StrCat("its disk is slow: recent fsyncs take about ", RoughTime(own),
                             others.empty() ? "" : ", and on the other nodes " + RoughTime(usual)),
                found);
     } else {
       continue;
     }
-    found->back().advice = "on its machine, look for other users of the disk and a used-up quota";
+    found->back().Advise("check its host for competing I/O and an exhausted IOPS quota",
+                         "iostat -dx 1 5", "A disk is slow");
     if (survey.cluster.controller_id() == node.entry.node_id() && survey.nodes.size() > 1) {
       found->back().advice +=
-          "; changes of topics wait for this disk until you move the controller with `quorumctl "
+          "; metadata changes wait for this disk until you move the controller with `quorumctl "
           "elect __metadata:0 --to=NODE`";
     }
-    found->back().command = "iostat -dx 1 5";
-    found->back().heading = "A disk is slow";
     OfferDrain(survey, node, &found->back());
   }
 }
@@ -279,7 +266,7 @@ void CheckRoom(const Survey& survey, Findings* found) {
                      RoughSize(static_cast<double>(disk.low_water_bytes())));
     if (disk.room() == v1::DescribeNodeResponse::ROOM_NONE) {
       AddAbout(node, Severity::kCritical, "room",
-               "its disk is full and takes no records: " + numbers, found);
+               "its disk is full and rejects appends: " + numbers, found);
     } else if (disk.room() == v1::DescribeNodeResponse::ROOM_LOW) {
       AddAbout(node, Severity::kCritical, "room", "its disk is nearly full: " + numbers, found);
     } else if (free < size / 10) {
@@ -290,9 +277,8 @@ void CheckRoom(const Survey& survey, Findings* found) {
     } else {
       continue;
     }
-    found->back().advice = "enlarge the disk, or delete or trim topics";
-    found->back().command = "quorumctl topic list";
-    found->back().heading = "STORAGE_FULL";
+    found->back().Advise("enlarge the disk, or delete or trim topics", "quorumctl topic list",
+                         "STORAGE_FULL");
     OfferDrain(survey, node, &found->back());
   }
 }
@@ -302,12 +288,9 @@ void CheckCertificates(const Survey& survey, Findings* found) {
     if (node.report.has_value()) CheckCertificatesOf(node, survey.taken_ms, found);
   }
   for (const auto& [file, validity] : survey.own_certificates) {
-    std::optional<Finding> finding = JudgeCertificate(file, validity, survey.taken_ms);
-    if (!finding.has_value()) continue;
-    // The cluster is sound, and a person's certificate may be short-lived on purpose.
-    finding->severity = Severity::kNote;
-    finding->summary.insert(0, "this machine: ");
-    found->push_back(*std::move(finding));
+    Finding* const finding = AddExpiry("this machine", file, validity, survey.taken_ms, found);
+    // The cluster is healthy, and a person's certificate may be short-lived on purpose.
+    if (finding != nullptr) finding->severity = Severity::kNote;
   }
 }
 
@@ -329,20 +312,16 @@ void CheckReadiness(const Survey& survey, Findings* found) {
     const bool damaged = report.quarantined_replica_count() > 0;
     if (damaged ||
         (report.not_ready_reasons_size() > 0 && explained.count(report.node_id()) == 0)) {
-      Finding& finding =
-          AddAbout(node, damaged ? Severity::kCritical : Severity::kWarning, "nodes",
-                   "it is not ready: " + absl::StrJoin(report.not_ready_reasons(), "; "), found);
-      finding.advice = damaged ? "restart no other node until the damaged replicas are refilled"
-                               : "wait if it has just started, and restart no other node meanwhile";
-      finding.command = "quorumctl status";
-      finding.heading = damaged ? "A replica is quarantined" : "A node is not ready";
+      AddAbout(node, damaged ? Severity::kCritical : Severity::kWarning, "nodes",
+               "it is not ready: " + absl::StrJoin(report.not_ready_reasons(), "; "), found)
+          .Advise(damaged ? "restart no other node until the quarantined replicas are rebuilt"
+                          : "wait if it has just started, and restart no other node meanwhile",
+                  "quorumctl status", damaged ? "A replica is quarantined" : "A node is not ready");
     }
     if (report.suspected_bug_count() == 0) continue;
-    Finding& bug = AddAbout(node, Severity::kWarning, "nodes",
-                            "it has met a state that should not exist, and continues", found);
-    bug.advice = "report that with a bundle";
-    bug.command = "quorumctl doctor --bundle=quorum-bundle.json";
-    bug.heading = "The node suspects a bug";
+    AddAbout(node, Severity::kWarning, "nodes", "it hit an unexpected state, and keeps running",
+             found)
+        .Advise("file a bug report with a bundle", kBundleCommand, "The node suspects a bug");
   }
 }
 
@@ -368,22 +347,19 @@ void CheckRestoredDisks(const Survey& survey, Findings* found) {
            finding.heading == "A peer refuses the data directory";
   };
   found->erase(std::remove_if(found->begin(), found->end(), is_effect), found->end());
-  Finding& finding = found->emplace_back();
-  finding.severity = Severity::kCritical;
-  finding.check = "nodes";
-  finding.nodes.assign(refused.begin(), refused.end());
-  finding.summary = absl::StrCat("the cluster cannot start: the disks of ", NodesNamed(refused),
-                                 " lack writes that others remember, as after a restore of volume "
-                                 "snapshots; the newest disk is on ",
-                                 NodesNamed(newest));
-  finding.advice =
-      absl::StrCat("waiting does not help: stop all nodes, run `quorumd recover inspect` on ",
-                   NodesNamed(newest),
-                   ", and recover with the older disks as lost. That loses each partition without "
-                   "a replica on the newest disk, so keep the older disks");
-  finding.command =
-      absl::StrCat("quorumctl recover plan", inspections, lost, " --to=recovery.plan");
-  finding.heading = "All volumes were restored from snapshots";
+  const std::string summary =
+      absl::StrCat("the cluster cannot start: the disks of ", NodesNamed(refused),
+                   " lack writes that their peers have seen, as after a restore of volume "
+                   "snapshots; the newest disk is on ",
+                   NodesNamed(newest));
+  AddFinding(found, Severity::kCritical, "nodes", summary, refused)
+      .Advise(absl::StrCat(
+                  "waiting does not help: stop all nodes, run `quorumd recover inspect` on ",
+                  NodesNamed(newest),
+                  ", and recover with the older disks as lost. That loses each partition without "
+                  "a replica on the newest disk, so keep the older disks"),
+              absl::StrCat("quorumctl recover plan", inspections, lost, " --to=recovery.plan"),
+              "All volumes were restored from snapshots");
 }
 
 }  // namespace quorum::client::quorumctl

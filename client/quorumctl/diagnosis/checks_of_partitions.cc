@@ -35,14 +35,16 @@ void AddMissingNodes(const StatusRow& row, const std::set<int32_t>& running,
   }
 }
 
-// Returns a finding without texts about the partitions in this state, or null if there are none.
-Finding* AddPartitionsIn(const Survey& survey, RowState state, Severity severity, Findings* found) {
+// Adds a finding about the partitions in this state, whose names end the summary. Returns null if
+// there are none.
+Finding* AddPartitionsIn(const Survey& survey, RowState state, Severity severity,
+                         const char* summary, Findings* found) {
   const std::set<int32_t> running = RunningNodes(survey);
-  Finding finding;
+  std::vector<PartitionName> partitions;
   std::set<int32_t> nodes;
   for (const StatusRow& row : survey.partitions) {
     if (row.state != state) continue;
-    finding.partitions.push_back(row.partition);
+    partitions.push_back(row.partition);
     if (state > RowState::kShortOfVoters) continue;
     AddMissingNodes(row, running, &nodes);
     if (state == RowState::kLeaderless) continue;
@@ -50,13 +52,10 @@ Finding* AddPartitionsIn(const Survey& survey, RowState state, Severity severity
       if (!IsSound(voter)) nodes.insert(voter.node_id());
     }
   }
-  if (finding.partitions.empty()) return nullptr;
-  finding.severity = severity;
-  finding.check = "partitions";
-  finding.nodes.assign(nodes.begin(), nodes.end());
-  finding.summary = PartitionsNamed(finding.partitions);
-  finding.command = "quorumctl status";
-  return &found->emplace_back(std::move(finding));
+  if (partitions.empty()) return nullptr;
+  AddFinding(found, severity, "partitions", summary + PartitionsNamed(partitions), nodes);
+  found->back().partitions = std::move(partitions);
+  return &found->back();
 }
 
 // Only a replica can describe a quorum. If none runs, the catalog still names their nodes.
@@ -78,18 +77,14 @@ std::string NodesOfFinding(const Finding& finding) {
 
 // Without the list of partitions, the nodes still know how many of their own lack a leader.
 void CheckWithoutList(const Survey& survey, Findings* found) {
-  Finding& unchecked = found->emplace_back();
-  unchecked.severity = Severity::kUnchecked;
-  unchecked.check = "partitions";
-  unchecked.summary =
-      "the partitions and their racks were not checked: " + survey.partitions_error->ToString();
-  unchecked.advice = "start the nodes that are down, because the list needs the catalog";
-  unchecked.command = "quorumctl cluster describe";
-  unchecked.heading = "Doctor leaves checks out";
-  if (IsDenial(*survey.partitions_error)) {
-    unchecked.advice = "get the role observe";
-    unchecked.command = "quorumctl access whoami";
-  }
+  const bool denied = IsDenial(*survey.partitions_error);
+  AddFinding(
+      found, Severity::kUnchecked, "partitions",
+      "the partitions and their racks were not checked: " + survey.partitions_error->ToString())
+      .Advise(denied ? "get the observe role"
+                     : "start the nodes that are down, because the metadata log needs a leader",
+              denied ? "quorumctl access whoami" : "quorumctl cluster describe",
+              "Doctor leaves checks out");
   std::set<int32_t> nodes;
   uint64_t most = 0;
   for (const SurveyedNode& node : survey.nodes) {
@@ -98,14 +93,11 @@ void CheckWithoutList(const Survey& survey, Findings* found) {
     most = std::max(most, node.report->leaderless_replica_count());
   }
   if (nodes.empty()) return;
-  Finding& finding = found->emplace_back();
-  finding.severity = Severity::kCritical;
-  finding.check = "partitions";
-  finding.summary =
-      absl::StrCat("no leader of ", Counted(most, "partition"), " is heard by ", NodesNamed(nodes));
-  finding.advice = "start the voters that are down; if their disks are lost, recover";
-  finding.command = "quorumctl cluster describe";
-  finding.heading = "A partition has no leader";
+  AddFinding(
+      found, Severity::kCritical, "partitions",
+      absl::StrCat("no leader of ", Counted(most, "partition"), " is heard by ", NodesNamed(nodes)))
+      .Advise("start the voters that are down; if their disks are lost, recover",
+              "quorumctl cluster describe", "A partition has no leader");
 }
 
 // The failure domain of each node that may get replicas, or has some.
@@ -137,65 +129,63 @@ std::vector<int32_t> SpreadOverRacks(const std::vector<int32_t>& voters,
 
 void CheckPartitions(const Survey& survey, Findings* found) {
   if (survey.partitions_error.has_value()) return CheckWithoutList(survey, found);
-  if (Finding* f = AddPartitionsIn(survey, RowState::kLeaderless, Severity::kCritical, found)) {
-    f->summary.insert(0, "no leader in ");
-    f->advice = f->nodes.empty() ? "mend the links and the disks of their voters"
-                                 : absl::StrCat("start ", NodesOfFinding(*f),
-                                                "; if the disks are lost, recover");
-    f->command = CommandForLeaderless(survey);
-    f->heading = "A partition has no leader";
+  const auto add = [&](RowState state, Severity severity, const char* summary) {
+    return AddPartitionsIn(survey, state, severity, summary, found);
+  };
+  if (Finding* f = add(RowState::kLeaderless, Severity::kCritical, "no leader in ")) {
+    f->Advise(f->nodes.empty()
+                  ? "fix the network and the disks of their voters"
+                  : absl::StrCat("start ", NodesOfFinding(*f), "; if the disks are lost, recover"),
+              CommandForLeaderless(survey), "A partition has no leader");
   }
   for (const bool last : {true, false}) {
     Finding* f =
-        AddPartitionsIn(survey, last ? RowState::kAtLastMajority : RowState::kShortOfVoters,
-                        last ? Severity::kCritical : Severity::kWarning, found);
+        last ? add(RowState::kAtLastMajority, Severity::kCritical, "one more failure stops ")
+             : add(RowState::kShortOfVoters, Severity::kWarning, "a healthy voter is missing in ");
     if (f == nullptr) continue;
-    f->summary.insert(0, last ? "one more failure stops " : "a sound voter is missing in ");
-    f->advice =
-        absl::StrCat(f->nodes.empty() ? "wait for the new voters" : "mend " + NodesOfFinding(*f),
-                     ", and stop no other node until then");
-    f->heading = "Partitions would lose their majority with one more node";
+    const std::string fix =
+        f->nodes.empty() ? "wait for the new voters" : "fix " + NodesOfFinding(*f);
+    f->Advise(fix + ", and stop no other node until then", "quorumctl status",
+              "Partitions would lose their majority with one more node");
   }
-  if (Finding* f = AddPartitionsIn(survey, RowState::kAlarm, Severity::kWarning, found)) {
-    f->summary.insert(0, "old records cannot be removed from ");
-    f->advice = "read the alarm";
-    f->command = "quorumctl quorum describe " + f->partitions.front().ToString();
-    f->heading = "A log grows although its topic has a cleanup policy";
+  if (Finding* f =
+          add(RowState::kAlarm, Severity::kWarning, "retention or compaction is blocked in ")) {
+    f->Advise("read the cause in the alarm line",
+              "quorumctl quorum describe " + f->partitions.front().ToString(),
+              "A log grows although its topic has a cleanup policy");
   }
-  if (Finding* f = AddPartitionsIn(survey, RowState::kRestoring, Severity::kWarning, found)) {
-    f->summary.insert(0, "a restore is not finished in ");
-    f->advice = "wait for quorumctl restore, or run it again if it was interrupted";
+  if (Finding* f = add(RowState::kRestoring, Severity::kWarning, "a restore is not finished in ")) {
+    f->Advise("wait for quorumctl restore, or run it again if it was interrupted",
+              "quorumctl status");
   }
-  if (Finding* f = AddPartitionsIn(survey, RowState::kMoving, Severity::kNote, found)) {
-    f->summary.insert(0, "the voters change in ");
-    f->advice = "if that lasts, see why they wait";
-    f->heading = "Voters do not change";
+  if (Finding* f = add(RowState::kMoving, Severity::kNote, "a reassignment is in progress in ")) {
+    f->Advise("if it takes long, see what blocks it", "quorumctl status", "Voters do not change");
   }
 }
 
-// The catalog is left out, because no user reads its times, and nothing could reset them.
+// The metadata log is left out, because no user reads its times, and nothing could reset them.
 void CheckLogTimes(const Survey& survey, Findings* found) {
   const double now = static_cast<double>(survey.taken_ms) / 1000 +
                      std::chrono::duration<double>(MiddleClock(survey).first).count();
-  Finding finding;
+  std::vector<PartitionName> partitions;
   double most = 0;
   for (const StatusRow& row : survey.partitions) {
     const double ahead = static_cast<double>(row.quorum.log_time_ms()) / 1000 - now;
     if (ahead <= kClockFarApartSeconds || row.partition.topic == "__metadata") continue;
-    finding.partitions.push_back(row.partition);
+    partitions.push_back(row.partition);
     most = std::max(most, ahead);
   }
-  if (finding.partitions.empty()) return;
-  finding.check = "clocks";
-  finding.summary = absl::StrCat("new records of ", PartitionsNamed(finding.partitions),
-                                 " get times up to ", RoughTime(most), " in the future");
-  finding.advice =
-      "a leader's clock was ahead, and the time of a log never falls: correct the clock, then wait "
-      "or move to a new topic";
-  finding.command = absl::StrCat("quorumctl tail ", finding.partitions.front().ToString(),
-                                 " --last=1 --until-end -o json");
-  finding.heading = "Records have times in the future";
-  found->push_back(std::move(finding));
+  if (partitions.empty()) return;
+  AddFinding(found, Severity::kWarning, "clocks",
+             absl::StrCat("new records of ", PartitionsNamed(partitions), " get timestamps up to ",
+                          RoughTime(most), " in the future"))
+      .Advise(
+          "a leader's clock was ahead, and a log's time is monotonic: fix the clock, then wait "
+          "or migrate to a new topic",
+          absl::StrCat("quorumctl tail ", partitions.front().ToString(),
+                       " --last=1 --until-end -o json"),
+          "Records have times in the future");
+  found->back().partitions = std::move(partitions);
 }
 
 void CheckRacks(const Survey& survey, Findings* found) {
@@ -209,8 +199,8 @@ void CheckRacks(const Survey& survey, Findings* found) {
     if (node.entry.rack().empty()) unnamed.insert(id);
   }
   if (racks.rack_of.empty()) return;
-  Finding mendable{Severity::kWarning, "racks", {}, {}, "", "", "", "One rack holds a majority"};
-  Finding forced = mendable;
+  Finding fixable{Severity::kWarning, "racks", {}, {}, "", "", "", "One rack holds a majority"};
+  Finding forced = fixable;
   for (const StatusRow& row : survey.partitions) {
     std::vector<int32_t> voters;
     for (const auto& replica : row.quorum.target_replicas()) voters.push_back(replica.node_id());
@@ -220,28 +210,25 @@ void CheckRacks(const Survey& survey, Findings* found) {
     if (SpreadOverRacks(voters, {}, racks, spare).size() == voters.size()) continue;
     const std::vector<int32_t> better = SpreadOverRacks(voters, racks.candidates, racks, spare);
     const bool possible = better.size() == voters.size();
-    (possible ? mendable : forced).partitions.push_back(row.partition);
-    if (!possible || !mendable.command.empty()) continue;
-    mendable.command = absl::StrCat("quorumctl quorum alter ", row.partition.ToString(),
-                                    " --nodes=", absl::StrJoin(better, ","));
+    (possible ? fixable : forced).partitions.push_back(row.partition);
+    if (!possible || !fixable.command.empty()) continue;
+    fixable.command = absl::StrCat("quorumctl quorum alter ", row.partition.ToString(),
+                                   " --nodes=", absl::StrJoin(better, ","));
   }
-  mendable.advice = "move replicas to other racks, in this way for each partition";
+  fixable.advice = "reassign each partition across racks, as this command does for the first";
   forced.severity = Severity::kNote;
-  forced.advice = "add nodes in another rack, because the present racks allow nothing better";
-  for (Finding* finding : {&mendable, &forced}) {
+  forced.advice = "add nodes in another rack, because the current racks allow no safer assignment";
+  for (Finding* finding : {&fixable, &forced}) {
     if (finding->partitions.empty()) continue;
     finding->summary = "the loss of one rack stops " + PartitionsNamed(finding->partitions);
     found->push_back(std::move(*finding));
   }
   if (unnamed.empty()) return;
-  Finding& finding = found->emplace_back();
-  finding.severity = Severity::kNote;
-  finding.check = "racks";
-  finding.nodes.assign(unnamed.begin(), unnamed.end());
-  finding.summary =
-      "no rack is known for " + NodesNamed(unnamed) + ", although the others have one";
-  finding.advice = "start each node with --rack, or it counts as a rack of its own";
-  finding.heading = "One rack holds a majority";
+  AddFinding(found, Severity::kNote, "racks",
+             "no rack is known for " + NodesNamed(unnamed) + ", although the others have one",
+             unnamed)
+      .Advise("start each node with --rack, or it counts as a rack of its own", "",
+              "One rack holds a majority");
 }
 
 }  // namespace quorum::client::quorumctl

@@ -1,3 +1,5 @@
+// `quorumctl doctor`.
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -8,26 +10,49 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/diagnosis/doctor_report.h"
 #include "client/quorumctl/cli/file.h"
-#include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/cli/handshake.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/cli/waiting.h"
+#include "client/quorumctl/diagnosis/doctor_report.h"
+#include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
-#include "client/quorumctl/cli/verbs.h"
-#include "service/base/mutex.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kDoctorHelp[] = R"(Check the cluster's health, and suggest a fix for each problem.
+
+Examples:
+  quorumctl doctor
+  quorumctl doctor -o json | jq -r '.findings[].summary'
+  quorumctl doctor --bundle=quorum-bundle.json
+
+The checks cover nodes, versions, clock skew, fsync latency, free space, links in both directions,
+racks, partitions and certificates. The command is read-only, and needs the observe role. A bundle
+adds each node's flags, metrics and latest warnings. It names hosts, paths and topics, but contains
+no record, key or bearer token. The exit code is 10 for a warning or worse, and otherwise 11 if a
+check was skipped.)";
+
+struct Doctor : Command {
+  std::optional<std::string> bundle;
+
+  void Declare(Options& options) override {
+    options.NonEmpty("--bundle", &bundle, "Also write this JSON file, for a bug report");
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_OBSERVE}; }
+  ExitCode Run(Session& session) override;
+};
 
 // A node asks its peers each second and waits for 2 s, and an election is over by then too.
 constexpr Duration kSettleTime = std::chrono::milliseconds(3500);
 // A handshake with a silent address takes seconds.
 constexpr size_t kExplainedNodesMax = 3;
 
-// True if a finding may be the passing effect of a start, a stop or an election.
-bool MayPass(const std::vector<Finding>& findings) {
+// True if a finding may be the transient effect of a start, a stop or an election.
+bool MayBeTransient(const std::vector<Finding>& findings) {
   return std::any_of(findings.begin(), findings.end(), [](const Finding& finding) {
     return finding.severity <= Severity::kWarning &&
            (finding.check == "nodes" || finding.check == "links" || finding.check == "partitions");
@@ -38,21 +63,15 @@ Survey TakeSettledSurvey(const SurveyOptions& options, const Session& session) {
   const SystemClock clock;
   Surveyor surveyor(session.options);
   const MonoTime settled = clock.Now() + kSettleTime;
-  session.ShowProgress("asking the nodes", 0, 2);
+  session.ShowProgress("querying the nodes", 0, 2);
   Survey survey = surveyor.Take(options);
-  if (survey.cluster_error.has_value() || !MayPass(Diagnose(survey))) return survey;
-  session.ShowProgress("asking again, because a problem may pass", 1, 2);
-  Mutex mutex;
-  // Only for the pause: nothing notifies it.
-  CondVar never;
-  for (MonoTime now = clock.Now(); now < settled; now = clock.Now()) {
-    MutexLock lock(&mutex);
-    never.WaitFor(&mutex, settled - now);
-  }
+  if (survey.cluster_error.has_value() || !MayBeTransient(Diagnose(survey))) return survey;
+  session.ShowProgress("rechecking, because a problem may be transient", 1, 2);
+  PauseFor(settled - clock.Now());
   return surveyor.Take(options);
 }
 
-// A node whose certificate has ended looks like one that is down.
+// A node whose certificate has expired looks like one that is down.
 void ExplainHandshakes(const Session& session, Survey* survey) {
   size_t tried = 0;
   for (SurveyedNode& node : survey->nodes) {
@@ -83,12 +102,10 @@ std::optional<Error> WriteBundle(const std::string& path, const Survey& survey,
                      File::Mode::kWritePrivate);
 }
 
-}  // namespace
-
-ExitCode RunVerb(const Doctor& command, Session& session) {
+ExitCode Doctor::Run(Session& session) {
   SurveyOptions options;
   options.timeout = session.wait_limit.value_or(options.timeout);
-  options.with_details = command.bundle.has_value();
+  options.with_details = bundle.has_value();
   Survey survey = TakeSettledSurvey(options, session);
   session.ClearProgress();
   if (survey.cluster_error.has_value() && survey.nodes.empty()) {
@@ -106,15 +123,18 @@ ExitCode RunVerb(const Doctor& command, Session& session) {
                               ? Line(DoctorJson(survey, findings))
                               : DoctorText(survey, findings, session.streams.out_has_colour))
                       << std::flush;
-  if (!command.bundle.has_value()) return DoctorExitCode(findings);
-  if (const auto error = WriteBundle(*command.bundle, survey, findings, session)) {
+  if (!bundle.has_value()) return DoctorExitCode(findings);
+  if (const auto error = WriteBundle(*bundle, survey, findings, session)) {
     session.Explain("the bundle was not written", error->message, "name another file");
     return ExitCode::kFailed;
   }
   session.ClearProgress();
-  session.streams.err << "wrote " << MessageLine(*command.bundle)
+  session.streams.err << "wrote " << MessageLine(*bundle)
                       << "; it names hosts, paths and topics, and holds no record or secret\n";
   return DoctorExitCode(findings);
 }
 
+const Verb<Doctor> kDoctorVerb("doctor", kDoctorHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -8,10 +8,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/quorumctl/diagnosis/checks.h"
 #include "client/quorumctl/cli/colour.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/table.h"
+#include "client/quorumctl/diagnosis/checks.h"
 #include "client/version.h"
 #include "service/base/stamp/commit.h"
 #include "service/base/text/shown.h"
@@ -34,7 +34,7 @@ std::vector<std::string> CellsOfReport(const SurveyedNode& node, int64_t now_ms)
     left = std::min(left.value_or(INT64_MAX), certificate.expire_time().seconds() - now_ms / 1000);
   }
   std::string end;
-  if (left.has_value()) end = *left > 0 ? RoughTime(static_cast<double>(*left)) : "ended";
+  if (left.has_value()) end = *left > 0 ? RoughTime(static_cast<double>(*left)) : "expired";
   return {in_doubt ? "same" : (offset < 0 ? "-" : "+") + RoughTime(std::abs(offset)),
           sync.has_value() ? RoughTime(*sync) : "",
           RoughSize(static_cast<double>(report.disk().free_bytes())),
@@ -91,7 +91,7 @@ std::string LastLineOfDoctor(const std::vector<Finding>& findings) {
   if (problems == 0 && whole) return "no problem in " + absl::StrJoin(kChecks, ", ");
   return absl::StrCat(problems == 0 ? "no problem found" : Counted(problems, "problem"),
                       critical == 0 ? "" : absl::StrCat(", ", critical, " critical"),
-                      whole ? "" : "; some checks were not possible");
+                      whole ? "" : "; some checks were skipped");
 }
 
 Json JsonOfSurvey(const Survey& survey, const std::vector<Finding>& findings, bool with_details) {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "client/quorumctl/cli/exit_code.h"
-#include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
 
 namespace quorum::client::quorumctl {

@@ -24,6 +24,19 @@ std::vector<Finding> Diagnose(const Survey& survey) {
   return found;
 }
 
+Finding& AddFinding(Findings* found, Severity severity, const char* check, std::string summary,
+                    const std::set<int32_t>& nodes) {
+  return found->emplace_back(
+      Finding{severity, check, {nodes.begin(), nodes.end()}, {}, std::move(summary), "", "", ""});
+}
+
+Finding& Finding::Advise(std::string new_advice, std::string new_command, std::string new_heading) {
+  advice = std::move(new_advice);
+  command = std::move(new_command);
+  heading = std::move(new_heading);
+  return *this;
+}
+
 const char* SeverityName(Severity severity) {
   switch (severity) {
     case Severity::kCritical:

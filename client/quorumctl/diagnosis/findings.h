@@ -1,4 +1,4 @@
-// Diagnose: finds the problems in a survey of a cluster, and says what helps. `quorumctl doctor`
+// Diagnose: finds the problems in a survey of a cluster, and suggests fixes. `quorumctl doctor`
 // and the console show the findings. docs/operations/monitoring.md, "Doctor" lists the checks.
 //
 // The texts of a finding are plain text with names and messages from the cluster. Escape them.
@@ -36,13 +36,15 @@ struct Finding {
   std::vector<int32_t> nodes;
   // The partitions, if the finding is about some. One finding stands for all with the same problem.
   std::vector<PartitionName> partitions;
-  // The problem, and the remedy.
+  // The problem, and the fix.
   std::string summary;
   std::string advice;
   // A command that helps, without the options for the connection. May be empty.
   std::string command;
   // A heading of kTroubleshootingPage. May be empty.
   std::string heading;
+
+  Finding& Advise(std::string new_advice, std::string new_command, std::string new_heading = "");
 };
 
 inline constexpr const char* kChecks[] = {"nodes", "versions", "clocks",     "syncs",       "room",

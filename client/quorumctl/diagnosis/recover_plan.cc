@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <ctime>
 #include <map>
 #include <optional>
 #include <string>
@@ -11,34 +10,71 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/diagnosis/checks.h"
+#include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/table.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/diagnosis/checks.h"
 #include "service/base/cluster/recovery_files.h"
 #include "service/base/generation.h"
 #include "service/base/recovery/read_files.h"
 #include "service/base/recovery_plan.h"
 #include "service/base/text/byte_source.h"
+#include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
+#include "service/base/tls/certificate.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kRecoverHelp[] = R"(Recover partitions that have lost the majority of their voters.
+
+Examples:
+  quorumctl recover plan node1.inspection --lost=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 --to=plan)";
+
+constexpr char kRecoverPlanHelp[] = R"(Compare the surviving replicas, and write a recovery plan.
+
+Examples:
+  quorumctl recover plan node1.inspection --lost=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 --to=plan
+
+First stop all nodes, and run quorumd recover inspect on each surviving data directory. This command
+needs no cluster and changes no data. It shows the offsets from which acknowledged records may be
+lost. Then run quorumd recover apply on each of those directories. The exit code is 5 if there is
+no plan.)";
+
+std::optional<std::vector<DirectoryId>> ParseDirectories(const std::string& list) {
+  const absl::StatusOr<std::vector<std::string>> items = text::SplitList(list);
+  if (!items.ok() || items->empty()) return std::nullopt;
+  std::vector<DirectoryId> directories;
+  for (const std::string& item : *items) {
+    const std::optional<DirectoryId> directory = DirectoryId::Parse(item);
+    if (!directory.has_value()) return std::nullopt;
+    directories.push_back(*directory);
+  }
+  return directories;
+}
+
+struct RecoverPlan : Command {
+  std::vector<std::string> files;
+  std::vector<DirectoryId> lost;
+  std::string plan_file;
+
+  void Declare(Options& options) override {
+    options.Text("INSPECTION", &files, "One file for each surviving data directory").Required();
+    options.Value("--lost", &lost, ParseDirectories, "a list of directory ids",
+                  "Data directories that are permanently gone: ID,ID; may be repeated");
+    options.NonEmpty("--to", &plan_file, "The file to write the plan to").Required();
+  }
+  bool NeedsCluster() const override { return false; }
+  ExitCode Run(Session& session) override;
+};
 
 constexpr char kFailure[] = "no recovery plan was made";
 
 // An inspection knows no names of topics, because only the catalog has them.
 std::string NameOf(PartitionId partition) {
   return absl::StrCat(partition.topic.value(), ":", partition.index);
-}
-
-std::string TimeText(int64_t time_ms) {
-  const std::time_t seconds = time_ms / 1000;
-  std::tm parts = {};
-  char text[64];
-  if (time_ms == 0 || gmtime_r(&seconds, &parts) == nullptr) return "";
-  return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts));
 }
 
 // Explains a failure itself.
@@ -49,18 +85,10 @@ std::optional<Inspection> LoadInspection(const std::string& path, const Session&
   const bool unread = absl::IsUnavailable(inspection.status());
   session.Explain(
       kFailure,
-      absl::StrCat(text::Shown(path), unread ? " cannot be read: " : " is no inspection: ",
+      absl::StrCat(text::Shown(path), unread ? " cannot be read: " : " is not an inspection: ",
                    inspection.status().message()),
       "give the unchanged output of quorumd recover inspect");
   return std::nullopt;
-}
-
-std::optional<Error> WritePlanFile(const RecoveryPlan& plan, const std::string& path) {
-  Result<File> file = File::Open(path + ".new", File::Mode::kWrite);
-  if (!file.ok()) return file.error();
-  if (auto error = file.value().Truncate(0)) return error;
-  if (auto error = file.value().Append(EncodeRecoveryPlan(plan))) return error;
-  return file.value().Publish(path);
 }
 
 std::vector<int32_t> NodesOf(const PlannedRecovery& planned, bool superseded) {
@@ -71,11 +99,7 @@ std::vector<int32_t> NodesOf(const PlannedRecovery& planned, bool superseded) {
   return nodes;
 }
 
-std::string ListText(const std::vector<int32_t>& nodes) {
-  std::string text;
-  for (const int32_t node : nodes) absl::StrAppend(&text, text.empty() ? "" : ",", node);
-  return text;
-}
+std::string ListText(const std::vector<int32_t>& nodes) { return absl::StrJoin(nodes, ","); }
 
 Json PlanJson(const RecoveryPlan& plan) {
   Json json = {{"acceptLoss", plan.partitions.size()},
@@ -108,8 +132,8 @@ std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
   for (const PlannedRecovery& planned : plan.partitions) {
     table.AddRow({NameOf(planned.partition), absl::StrCat(planned.base.id.value()),
                   absl::StrCat(planned.committed.value()), absl::StrCat(planned.end.offset.value()),
-                  TimeText(planned.newest_time_ms), ListText(NodesOf(planned, false)),
-                  ListText(NodesOf(planned, true))});
+                  planned.newest_time_ms == 0 ? "" : tls::ShownTime(planned.newest_time_ms),
+                  ListText(NodesOf(planned, false)), ListText(NodesOf(planned, true))});
   }
   std::string text = absl::StrCat(
       table.ToString(),
@@ -119,7 +143,8 @@ std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
       "Readers that send last_epoch are told of a loss, as those of this release do.\n",
       "A reader with a bare offset above LOST FROM is not told, and must read the log again.\n");
   if (plan.partitions.front().partition == kMetadataPartition) {
-    absl::StrAppend(&text, "1:0 is the catalog: topics that it has lost return as recovered-ID.\n");
+    absl::StrAppend(&text,
+                    "1:0 is the metadata log: topics that it has lost return as recovered-ID.\n");
   }
   std::vector<int32_t> nodes;
   for (const ReplicaKey& key : plan.survivors) nodes.push_back(key.id.value());
@@ -160,49 +185,53 @@ std::string AdviceForSnapshots(const RecoverPlan& command, const std::vector<Ins
   if (lacked > 0) {
     absl::StrAppend(&text, " (it lacks ", Counted(lacked, "partition"), ", which would be lost)");
   }
-  absl::StrAppend(&text, ": quorumctl recover plan ", ShellWord(command.inspections[newest]));
+  absl::StrAppend(&text, ": quorumctl recover plan ", ShellWord(command.files[newest]));
   for (const Inspection& disk : disks) {
     if (&disk != &disks[newest]) absl::StrAppend(&text, " --lost=", disk.key.directory.ToString());
   }
   return absl::StrCat(text, " --to=", ShellWord(command.plan_file));
 }
 
-}  // namespace
-
-ExitCode RunVerb(const RecoverPlan& command, Session& session) {
+ExitCode RecoverPlan::Run(Session& session) {
   std::vector<Inspection> inspections;
-  for (const std::string& path : command.inspections) {
+  for (const std::string& path : files) {
     std::optional<Inspection> inspection = LoadInspection(path, session);
     if (!inspection.has_value()) return ExitCode::kFailed;
     inspections.push_back(*std::move(inspection));
   }
-  const absl::StatusOr<RecoveryPlan> plan = PlanRecovery(inspections, command.lost);
+  const absl::StatusOr<RecoveryPlan> plan = PlanRecovery(inspections, lost);
   if (!plan.ok()) {
     session.Explain(kFailure, text::Escaped(plan.status().message()),
                     "see quorumctl recover plan --help");
     return ExitCode::kRefused;
   }
   for (const PartitionId id : plan->hopeless) {
-    session.streams.err << "warning: partition " << NameOf(id)
-                        << " has no sound survivor; restore its topic from a backup\n";
+    session.Warn(absl::StrCat("partition ", NameOf(id),
+                              " has no intact replica; restore its topic from a backup"));
   }
   if (plan->partitions.empty()) {
-    session.Explain(kFailure, "each partition with a sound survivor still has its majority",
-                    command.lost.empty() && inspections.size() > 1
-                        ? AdviceForSnapshots(command, inspections)
+    session.Explain(kFailure, "each partition with an intact replica still has its majority",
+                    lost.empty() && inspections.size() > 1
+                        ? AdviceForSnapshots(*this, inspections)
                         : "start the nodes, and replace the lost disks");
     return ExitCode::kRefused;
   }
-  if (const std::optional<Error> error = WritePlanFile(*plan, command.plan_file)) {
+  if (const std::optional<Error> error =
+          ReplaceFile(plan_file, EncodeRecoveryPlan(*plan), File::Mode::kWrite)) {
     return session.GiveUp(kFailure, *error, "name another file with --to");
   }
   if (plan->partitions.front().partition == kMetadataPartition) {
     session.Warn(
-        "the catalog may lose its last changes, so revoked grants and deleted tokens may return; "
+        "the metadata log may lose its last changes, so revoked ACL entries and deleted tokens may "
+        "return; "
         "check quorumctl access list after the recovery");
   }
-  session.Tell(PlanJson(*plan), PlanText(*plan, command.plan_file));
+  session.Tell(PlanJson(*plan), PlanText(*plan, plan_file));
   return ExitCode::kDone;
 }
 
+const VerbGroup kRecoverGroup("recover", kRecoverHelp);
+const Verb<RecoverPlan> kRecoverPlan("recover plan", kRecoverPlanHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -14,15 +14,68 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
 #include "client/lead.h"
-#include "client/quorumctl/lead/kept_command.h"
 #include "client/quorumctl/cli/stop_signals.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/lead/group_options.h"
+#include "client/quorumctl/lead/kept_command.h"
 #include "service/base/mutex.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kLeadHelp[] = R"(Run a command for each partition that this member owns.
+
+Examples:
+  quorumctl lead backups -- ./nightly.sh
+  quorumctl lead orders --member=pod-1 -- sh -c 'exec ./worker "$QUORUM_LEAD_PARTITION"'
+  quorumctl lead backups --give-up-after=10s --hold=1m -- ./nightly.sh
+
+Instances on several machines form a group, and share the topic's partitions. With one partition
+this is leader election: one machine runs the command, and the others wait. The last example suits
+cron, because the others give up.
+
+The command gets no input, and these variables:
+  QUORUM_LEAD_TOPIC, QUORUM_LEAD_PARTITION, QUORUM_LEAD_MEMBER
+  QUORUM_LEAD_EPOCH, QUORUM_LEAD_TOKEN
+      the fencing token: the pair (epoch, token) increases with each new owner
+  QUORUM_LEAD_PRODUCER_ID, QUORUM_LEAD_PRODUCER_EPOCH
+      the producer stamp for the Append call, which is fenced once the partition is lost. Do not use
+      append --producer with the group's name, because that fences this owner
+
+The command gets SIGTERM if its partition is revoked or quorumctl is asked to stop, and SIGKILL
+after --kill-after. It gets SIGKILL at once if its partition is lost or quorumctl is killed. None of
+its child processes outlives it.
+
+The exit code is 0 if all commands succeed, and otherwise that of the first one that fails. After
+--give-up-after it is 5, or 6 if a command had to be stopped earlier.)";
+
+struct LeadCommand : GroupCommand {
+  // The program and its arguments.
+  std::vector<std::string> words;
+  std::string member;
+  std::string address;
+  Duration kill_after = Duration(0);
+  std::optional<Duration> give_up_after;
+  Duration hold = Duration(0);
+
+  void Declare(Options& options) override {
+    GroupCommand::Declare(options);
+    options.Text("COMMAND", &words, "The program and its arguments, after --").Required();
+    ShortText(options, "--member", &member, 255,
+              "The member id, which replaces a member with the same id; default: a new one");
+    ShortText(options, "--address", &address, 1024, "Any text, which quorumctl owners shows");
+    options.Time("--kill-after", &kill_after, "The time between SIGTERM and SIGKILL").Default("5s");
+    options.Time("--give-up-after", &give_up_after,
+                 "Exit if others own all partitions for this long; default: wait");
+    options.Time("--hold", &hold, "After a success, keep the partitions this long from the start");
+  }
+  std::string Check(const Globals&) override {
+    return words.front().empty() ? "the command is empty" : "";
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_FENCE, topic}; }
+  ExitCode Run(Session& session) override;
+};
 
 // How often a thread looks at its shard while it waits for its command, and the main thread at all.
 constexpr Duration kLeadLook = std::chrono::milliseconds(50);
@@ -42,12 +95,13 @@ class LeadRun {
   LeadRun(const LeadCommand& command, Session& session)
       : command_(command),
         session_(session),
-        member_(session.client, command.topic, Options(), [this](Shard& shard) { Own(shard); }) {}
+        member_(session.client, command.topic, MemberOptions(),
+                [this](Shard& shard) { Own(shard); }) {}
 
   ExitCode Run(const StopSignals& signals);
 
  private:
-  LeadOptions Options() const;
+  LeadOptions MemberOptions() const;
   void Own(Shard& shard);
   KeptCommand::End RunCommand(Shard& shard);
   // Returns the exit code if the time to leave has come.
@@ -76,7 +130,7 @@ class LeadRun {
   client::Member member_;
 };
 
-LeadOptions LeadRun::Options() const {
+LeadOptions LeadRun::MemberOptions() const {
   LeadOptions options;
   if (!command_.name.empty()) options.name = command_.name;
   options.member = command_.member;
@@ -106,7 +160,7 @@ void LeadRun::Own(Shard& shard) {
       if (failure_.has_value()) return;
       session_.Explain(absl::StrCat("lead ", command_.topic, ": the command did not start"),
                        absl::StrCat(command_.words.front(), ": ", std::strerror(end.start_error)),
-                       "name a program that can run; for a line of the shell, use sh -c '...'");
+                       "name an executable program; for a shell command, use sh -c '...'");
     } else if (end.stopped) {
       has_stopped_ = true;
       if (stopping_) return;
@@ -168,7 +222,7 @@ std::optional<ExitCode> LeadRun::Verdict() {
   // Cron would send any output as a mail.
   if (code != ExitCode::kDone && session_.streams.err_is_terminal) {
     MutexLock lock(&mutex_);
-    session_.Warn("this copy has got no partition in time");
+    session_.Warn("this member got no partition within --give-up-after");
   }
   return code;
 }
@@ -199,13 +253,14 @@ ExitCode LeadRun::Run(const StopSignals& signals) {
                        absl::StrCat("quorumctl owners ", command_.topic));
 }
 
-}  // namespace
-
-ExitCode RunVerb(const LeadCommand& command, Session& session) {
+ExitCode LeadCommand::Run(Session& session) {
   // Nothing waits for this input, so a signal has nobody to wake.
   text::StreamSource unread(session.streams.in);
   const StopSignals signals(unread);
-  return LeadRun(command, session).Run(signals);
+  return LeadRun(*this, session).Run(signals);
 }
 
+const Verb<LeadCommand> kLeadVerb("lead", kLeadHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -1,3 +1,5 @@
+// `quorumctl owners`.
+
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -8,12 +10,30 @@
 #include "client/owners_watch.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/table.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/lead/group_options.h"
 #include "service/base/mutex.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kOwnersHelp[] = R"(Show the members of a group, and the partitions that each owns.
+
+Examples:
+  quorumctl owners orders
+  quorumctl owners orders --watch
+  quorumctl owners orders -o json | jq -r '.members[].address')";
+
+struct ShowOwners : GroupCommand {
+  bool watch = false;
+
+  void Declare(Options& options) override {
+    GroupCommand::Declare(options);
+    options.Flag("--watch", &watch, "Show them again after each change");
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_READ, topic}; }
+  ExitCode Run(Session& session) override;
+};
 
 // "0-3,7" for ascending indexes.
 template <typename Indexes>
@@ -64,7 +84,7 @@ std::optional<Error> FollowOwners(const ShowOwners& command, Session& session, s
   OwnersWatch watch(session.client, command.topic, command.name, [&](const RetryNotice& notice) {
     MutexLock lock(&output);
     if (std::exchange(warned, true)) return;
-    session.Warn(absl::StrCat("the owners may be old; trying again: ", notice.error.ToString()));
+    session.Warn(absl::StrCat("the owners may be stale; retrying: ", notice.error.ToString()));
   });
   for (;;) {
     const Result<v1::Owners> owners = watch.Next();
@@ -78,20 +98,21 @@ std::optional<Error> FollowOwners(const ShowOwners& command, Session& session, s
   }
 }
 
-}  // namespace
-
-ExitCode RunVerb(const ShowOwners& command, Session& session) {
+ExitCode ShowOwners::Run(Session& session) {
   const auto fail = [&](const Error& error) {
-    return session.Fail(CallKind::kRead, absl::StrCat("owners of ", command.topic), error,
-                        absl::StrCat("quorumctl quorum describe ", command.topic, ":0"));
+    return session.Fail(CallKind::kRead, absl::StrCat("owners of ", topic), error,
+                        absl::StrCat("quorumctl quorum describe ", topic, ":0"));
   };
-  const auto owners = session.admin.DescribeOwners(command.topic, command.name, session.Call());
+  const auto owners = session.admin.DescribeOwners(topic, name, session.Call());
   if (!owners.ok()) return fail(owners.error());
   session.ClearProgress();
-  const std::string text = OwnersText(command, owners.value(), session.json);
-  if (!(session.streams.out << text).flush() || !command.watch) return ExitCode::kDone;
-  const std::optional<Error> error = FollowOwners(command, session, text);
+  const std::string text = OwnersText(*this, owners.value(), session.json);
+  if (!(session.streams.out << text).flush() || !watch) return ExitCode::kDone;
+  const std::optional<Error> error = FollowOwners(*this, session, text);
   return error.has_value() ? fail(*error) : ExitCode::kDone;
 }
 
+const Verb<ShowOwners> kOwnersVerb("owners", kOwnersHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -7,7 +7,6 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "client/partitioner.h"
-#include "client/quorumctl/records/append_lines.h"
 #include "service/base/text/line_reader.h"
 
 namespace quorum::client::quorumctl {

@@ -17,9 +17,9 @@
 #include "absl/status/status.h"
 #include "client/append_spec.h"
 #include "client/producer.h"
-#include "client/quorumctl/records/append_report.h"
-#include "client/quorumctl/cli/command_line.h"
 #include "client/quorumctl/cli/stop_signals.h"
+#include "client/quorumctl/records/append_lines.h"
+#include "client/quorumctl/records/append_report.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/byte_source.h"
 

@@ -9,6 +9,7 @@
 
 #include <bitset>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
@@ -16,11 +17,36 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "client/quorumctl/cli/command_line.h"
+#include "client/partition_name.h"
 #include "quorum/v1/record.pb.h"
 #include "service/base/text/line_reader.h"
 
 namespace quorum::client::quorumctl {
+
+// The format of the lines of standard input.
+struct LineFormat {
+  // True: each line is a record as `tail -o json` prints it.
+  bool json = false;
+  // The separator between key and value; empty: the whole line is the value.
+  std::string key_separator;
+  // A value that stands for a tombstone. It may be the empty one.
+  std::optional<std::string> null_marker = {};
+  // True: only the line feed is removed from a line, and no encoding is refused.
+  bool keep_bytes = false;
+};
+
+// The options of `append` that decide which records it sends, and where.
+struct Append {
+  PartitionName partition;
+  // True: the key of each record chooses its partition, and `partition` names only the topic.
+  bool by_key = false;
+  // The key and the headers of each record.
+  std::optional<std::string> key;
+  std::vector<std::pair<std::string, std::string>> headers;
+  LineFormat lines;
+  // The largest number of input lines in one batch.
+  uint32_t batch = 1;
+};
 
 // A record with the key and the headers that the command line gives to all its records.
 v1::Record RecordFor(const Append& command);

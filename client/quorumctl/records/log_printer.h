@@ -8,18 +8,18 @@
 #include <vector>
 
 #include "client/partition_name.h"
-#include "client/quorumctl/cli/command_line.h"
 #include "client/quorumctl/cli/session.h"
+#include "client/quorumctl/records/reading.h"
 #include "client/tail_event.h"
 
 namespace quorum::client::quorumctl {
 
 // Prints the titles of the columns, if a person reads them.
-void PrintTitle(const Tail& command, const Session& session);
+void PrintTitle(const Reading& command, const Session& session);
 
 class LogPrinter {
  public:
-  LogPrinter(const Tail& command, PartitionName partition, const Session& session);
+  LogPrinter(const Reading& command, PartitionName partition, const Session& session);
 
   const PartitionName& partition() const { return partition_; }
 
@@ -33,7 +33,7 @@ class LogPrinter {
  private:
   std::string LineOf(const TailRecord& record) const;
 
-  const Tail& command_;
+  const Reading& command_;
   const PartitionName partition_;
   const Session& session_;
   // True if the reader of the output may have a state that a reset makes invalid.

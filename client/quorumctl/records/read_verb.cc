@@ -3,44 +3,73 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/records/log_printer.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/records/reading.h"
 #include "client/read.h"
 #include "client/tail_cursor.h"
 
 namespace quorum::client::quorumctl {
+namespace {
 
-ExitCode RunVerb(const ReadRange& command, Session& session) {
-  const Tail& shared = command.tail;
-  const std::string name = shared.target.ToString();
-  ReadSpec spec{{shared.target.topic, *shared.target.partition}};
-  if (const Offset* from = std::get_if<Offset>(&shared.from)) spec.start = *from;
-  spec.end = command.before;
-  spec.max_records = shared.max_records;
-  spec.linearizable = shared.linearizable;
-  spec.min_offset = shared.min_offset;
-  spec.topic_id = shared.topic_id;
-  spec.last_epoch = shared.last_epoch;
-  PrintTitle(shared, session);
-  LogPrinter printer(shared, spec.partition, session);
-  for (bool more = true; more && session.streams.out;) {
-    Result<v1::ReadResponse> result = ReadLog(session.client, spec, session.Call());
-    if (!result.ok()) {
-      return session.Fail(CallKind::kRead, absl::StrCat("read ", name), result.error(),
-                          absl::StrCat("quorumctl offsets ", name));
-    }
-    v1::ReadResponse& page = result.value();
-    if (page.has_snapshot_begin()) {
-      printer.Print(TailReset{true, Offset(page.snapshot_begin().snapshot().end_offset())});
-    }
-    if (!page.snapshot_data().empty()) printer.NotePiece();
-    for (v1::RecordBatch& batch : *page.mutable_batches()) {
-      if (spec.max_records.has_value()) *spec.max_records -= batch.records_size();
-      printer.Print(TakeRecords(&batch));
-    }
-    more = ContinueAfter(page, &spec) && spec.max_records.value_or(1) > 0;
+struct ReadRange : Reading {
+  PartitionName partition;
+  // Empty: the high watermark.
+  std::optional<Offset> before;
+
+  void Declare(Options& options) override {
+    options.Partition(&partition);
+    options.Number("--before", &before, 0, kOffsetMax, "Stop before this offset");
+    DeclareShared(options, "earliest or an offset");
   }
-  session.ClearProgress();
-  return ExitCode::kDone;
-}
 
+  std::string Check(const Globals& globals) override {
+    target = {partition.topic, partition.index};
+    if (!std::holds_alternative<TailFromLatest>(from)) return Reading::Check(globals);
+    return "read does not wait for new records; use tail --from=latest";
+  }
+
+  ExitCode Run(Session& session) override {
+    const std::string name = target.ToString();
+    ReadSpec spec{partition};
+    if (const Offset* start = std::get_if<Offset>(&from)) spec.start = *start;
+    spec.end = before;
+    spec.max_records = max_records;
+    spec.linearizable = linearizable;
+    spec.min_offset = min_offset;
+    spec.topic_id = topic_id;
+    spec.last_epoch = last_epoch;
+    PrintTitle(*this, session);
+    LogPrinter printer(*this, spec.partition, session);
+    for (bool more = true; more && session.streams.out;) {
+      Result<v1::ReadResponse> result = ReadLog(session.client, spec, session.Call());
+      if (!result.ok()) {
+        return session.Fail(CallKind::kRead, absl::StrCat("read ", name), result.error(),
+                            absl::StrCat("quorumctl offsets ", name));
+      }
+      v1::ReadResponse& page = result.value();
+      if (page.has_snapshot_begin()) {
+        printer.Print(TailReset{true, Offset(page.snapshot_begin().snapshot().end_offset())});
+      }
+      if (!page.snapshot_data().empty()) printer.NotePiece();
+      for (v1::RecordBatch& batch : *page.mutable_batches()) {
+        if (spec.max_records.has_value()) *spec.max_records -= batch.records_size();
+        printer.Print(TakeRecords(&batch));
+      }
+      more = ContinueAfter(page, &spec) && spec.max_records.value_or(1) > 0;
+    }
+    session.ClearProgress();
+    return ExitCode::kDone;
+  }
+};
+
+const Verb<ReadRange> kReadRange("read", R"(Read a range of committed records, without waiting.
+
+Examples:
+  quorumctl read orders:0 --from=17 --before=20
+  quorumctl read orders:0 --linearizable -o json
+  quorumctl read orders:0 --max=10 -o json-text
+
+The output is the same as that of tail. The command fails if records of the range were deleted. If a
+snapshot has replaced them, it prints the whole snapshot.)");
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -6,13 +6,12 @@
 #include "absl/strings/str_format.h"
 #include "client/keyed_table.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/records/stall_notices.h"
-#include "client/quorumctl/cli/verbs.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
-
 namespace {
 
 // A null `row` is a deletion.
@@ -52,10 +51,29 @@ std::optional<Error> Load(Offset end, const Session& session, KeyedTable* table)
   return std::nullopt;
 }
 
-}  // namespace
+struct ShowTable : Command {
+  PartitionName partition;
+  std::optional<std::string> only_key;
+  bool watch = false;
+  bool stale_ok = false;
 
-ExitCode RunVerb(const ShowTable& command, Session& session) {
-  const PartitionName& partition = command.partition;
+  void Declare(Options& options) override {
+    options.Partition(&partition);
+    options.Text("--key", &only_key, "Show only this key");
+    options.Flag("--watch", &watch, "After the rows, show each change");
+    options.Flag("--stale-ok", &stale_ok, "Stay on a replica that may lack new changes")
+        .Needs("--watch");
+  }
+  std::string Check(const Globals& globals) override {
+    if (!watch || globals.format != Format::kRaw) return "";
+    return "-o raw cannot show a deletion; use --watch with -o json";
+  }
+  bool HasRawOutput() const override { return true; }
+  Need Needs() const override { return {v1::ACCESS_ROLE_READ, partition.topic}; }
+  ExitCode Run(Session& session) override;
+};
+
+ExitCode ShowTable::Run(Session& session) {
   const std::string what = absl::StrCat("table ", partition.ToString());
   const auto fail = [&](const Error& error) {
     return session.Fail(CallKind::kRead, what, error,
@@ -70,11 +88,11 @@ ExitCode RunVerb(const ShowTable& command, Session& session) {
   bool watching = false;
   TableOptions options;
   options.consumer.timeout = session.timeout;
-  options.stale_ok = command.stale_ok;
+  options.stale_ok = stale_ok;
   StallNotices stalls;
   options.consumer.on_retry = [&stalls](const RetryNotice& notice) { stalls.Note(notice); };
-  if (command.key.has_value()) {
-    options.keeps = [&command](const std::string& key) { return key == *command.key; };
+  if (only_key.has_value()) {
+    options.keeps = [this](const std::string& key) { return key == *only_key; };
   }
   options.on_change = [&](const std::string& key, const TableRow* row) {
     if (watching) out << RowLine(key, row, session);
@@ -86,17 +104,29 @@ ExitCode RunVerb(const ShowTable& command, Session& session) {
     return fail(*error);
   for (const auto& [key, row] : table.state().rows) out << RowLine(key, &row, session);
 
-  watching = command.watch;
+  watching = watch;
   while (watching && out.flush()) {
     const Result<bool> polled = table.Poll(StallNotices::kTellInterval);
     stalls.Tell(session);
     if (!polled.ok()) return fail(polled.error());
   }
-  if (watching || !command.key.has_value() || !table.state().rows.empty()) return ExitCode::kDone;
+  if (watching || !only_key.has_value() || !table.state().rows.empty()) return ExitCode::kDone;
   session.Explain(absl::StrCat(what, ": not found"),
-                  absl::StrCat("the key ", text::Escaped(*command.key), " has no value"),
+                  absl::StrCat("the key ", text::Escaped(*only_key), " has no value"),
                   absl::StrCat("see all keys: quorumctl ", what));
   return ExitCode::kNotFound;
 }
 
+const Verb<ShowTable> kTable("table", R"(Show the latest value of each key of a partition.
+
+Examples:
+  quorumctl table owners:0
+  quorumctl table owners:0 --key=k1 -o raw
+  quorumctl table owners:0 --watch -o json
+
+The rows are sorted by key, and include every append that was acknowledged before the command. With
+-o json each row is a line, keys and values are base64, and a deletion has no value. -o json-text
+prints UTF-8 as keyText and valueText. Without --watch, a --key with no value exits with code 3.)");
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <optional>
 #include <string>
@@ -14,17 +15,93 @@
 #include "absl/strings/str_cat.h"
 #include "client/consumer.h"
 #include "client/quorumctl/cli/entries.h"
-#include "client/quorumctl/records/log_printer.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/records/log_printer.h"
+#include "client/quorumctl/records/reading.h"
 #include "client/quorumctl/records/stall_notices.h"
 #include "client/quorumctl/records/tail_cut.h"
 #include "client/quorumctl/records/tail_last.h"
 #include "client/quorumctl/records/tail_turns.h"
-#include "client/quorumctl/cli/verbs.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kTailHelp[] = R"(Read committed records, and wait for more.
+
+Examples:
+  quorumctl tail orders:0
+  quorumctl tail orders:0 --from=latest
+  quorumctl tail orders:0 --from=17 --max=1
+  quorumctl tail orders:0 --until-end -o json
+  quorumctl tail orders:0 --until-end -o raw
+  quorumctl tail orders:0 --follow --print-epoch
+  quorumctl tail orders:0 --from=latest --max=1 --timeout=10s
+  quorumctl tail orders:0 --since=10m
+  quorumctl tail orders:0 --since=2h --until=1h
+  quorumctl tail orders:0 --last=10 -o json-text
+  quorumctl tail orders --last=1 --until-end
+  quorumctl tail orders:0 --until-end --linearizable
+
+The command fails over if a node is lost. Without --max, --until and --until-end it follows the log
+until Ctrl-C. With --timeout it exits with code 4 if no record arrives for that long.
+
+Given a topic, it reads all partitions. Order holds within each partition, and each line names its
+partition, except with -o raw. --from and --last apply per partition, --max and --timeout to all
+together. The command fails if any partition fails.
+
+--since and --until use the log append time, not a timestamp set by the producer. A snapshot has
+only the producers' timestamps: --until uses those, and --since shows the whole snapshot. --until is
+exclusive, and a future time is measured by this machine's clock. --last and --until need leaders.
+
+-o raw writes each value and a newline. Use -o json if values may contain newlines, or to tell a
+tombstone from an empty value; keys and values are then base64. -o json-text prints them as keyText
+and valueText instead if they are UTF-8.
+
+If retention or compaction has removed records, the command says so on standard error, and continues
+with the snapshot or the earliest record. With -o json it also prints a "reset" line, except at the
+start of --from=earliest. The command fails if the topic is restored meanwhile.)";
+
+struct Tail : Reading {
+  std::optional<int64_t> since_ms;
+  // Start with this many records of each partition, instead of at `from`.
+  std::optional<int64_t> last;
+  // Stop before the first append at or after this time.
+  std::optional<int64_t> until_ms;
+  bool until_end = false;
+  bool stale_ok = false;
+  // Stop if no record has arrived for this long; empty: wait without a limit.
+  std::optional<Duration> silence_max;
+
+  void Declare(Options& options) override {
+    options.TopicOrPartition(&target).Required();
+    DeclareInstant(options, "--since", &since_ms,
+                   "Start at this time or age: 2026-01-31, 2026-01-31T12:00Z, 7d")
+        .Excludes("--from");
+    options
+        .Number("--last", &last, 0, std::numeric_limits<int64_t>::max(),
+                "Start with this many of the newest records of each partition")
+        .Excludes("--from")
+        .Excludes("--since");
+    DeclareInstant(options, "--until", &until_ms, "Stop at this time or age");
+    options.Flag("--until-end", &until_end, "Stop at the current high watermark");
+    options.Flag("--follow", nullptr, "Wait for new records (default)").Excludes("--until-end");
+    DeclareShared(options, "earliest, latest or an offset");
+    options.Flag("--stale-ok", &stale_ok, "Stay on a replica that may lack new records");
+  }
+
+  std::string Check(const Globals& globals) override {
+    silence_max = globals.timeout;
+    if (since_ms.has_value()) from = TailFromTime{*since_ms};
+    if (until_ms.has_value() && since_ms > until_ms) {
+      return "--until lies before --since; an age counts back from now, as in --since=1h "
+             "--until=10m";
+    }
+    return Reading::Check(globals);
+  }
+
+  ExitCode Run(Session& session) override;
+};
 
 ConsumerOptions TailOptionsOf(const Tail& command, const Session& session, StallNotices* stalls) {
   const CallOptions call = session.Call();
@@ -337,8 +414,9 @@ class TailRun {
   Consumer consumer_;
 };
 
+ExitCode Tail::Run(Session& session) { return TailRun(*this, session).Run(); }
+
+const Verb<Tail> kTail("tail", kTailHelp);
+
 }  // namespace
-
-ExitCode RunVerb(const Tail& command, Session& session) { return TailRun(command, session).Run(); }
-
 }  // namespace quorum::client::quorumctl

@@ -1,37 +1,161 @@
-// The verbs that change the access: `access grant`, `revoke` and `apply`, `token`, and `quota`.
+// Also holds the verbs `access grant`, `access revoke`, `quota set` and `quota delete`, which only
+// build one change.
 
-#include <openssl/rand.h>
+#include "client/quorumctl/security/access_changes.h"
 
-#include <algorithm>
-#include <array>
-#include <chrono>
-#include <optional>
-#include <string>
-#include <vector>
+#include <cstdint>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
-#include "absl/strings/strip.h"
-#include "client/quorumctl/security/access_file.h"
 #include "client/quorumctl/cli/node_views.h"
-#include "client/quorumctl/cli/roles.h"
-#include "client/quorumctl/cli/verbs.h"
 #include "service/access/entries.h"
-#include "service/access/static_token.h"
-#include "service/base/check.h"
-#include "service/base/digest.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-using AccessChanges = std::vector<v1::AlterAccessRequest>;
+constexpr char kAccessGrantHelp[] = R"(Add an ACL entry, which gives a role to a principal.
 
-constexpr char kLookAtAccess[] = "quorumctl access list";
+Examples:
+  quorumctl access grant cn:shop write 'orders-*'
+  quorumctl access grant jwt:system:serviceaccount:shop:api read orders
+  quorumctl access grant token:ci operate
+
+A principal is cn:NAME, uri:NAME or dns:NAME for an mTLS certificate, jwt:SUBJECT, token:NAME,
+anonymous, or anyone. A principal or topic that ends in * matches every name with that prefix.
+
+Topic roles:
+  read     read its records
+  write    append
+  fence    write, also as a named producer, and upload snapshots
+  manage   read and fence; create, alter, trim, restore and delete it
+Cluster roles:
+  observe  describe all topics and quorums, without records
+  operate  observe; move replicas and leaders, remove nodes, upgrade
+  admin    everything, including ACLs, tokens and quotas)";
+
+constexpr char kAccessRevokeHelp[] = R"(Delete an ACL entry, and close the streams that need it.
+
+Examples:
+  quorumctl access revoke cn:shop write 'orders-*'
+
+The arguments must match the entry exactly. Revoking a name does not exclude it from a pattern.)";
+
+constexpr char kQuotaHelp[] = R"(Limit a principal's traffic, or the partitions of topics.
+
+Examples:
+  quorumctl quota set cn:shop --write-bytes-per-second=10MiB
+  quorumctl quota delete cn:shop
+
+quorumctl access list shows the quotas.)";
+
+constexpr char kQuotaSetHelp[] = R"(Set a quota, replacing all limits of the same name.
+
+Examples:
+  quorumctl quota set 'jwt:*' --write-bytes-per-second=10MiB --calls-max=100
+  quorumctl quota set --topic='team-*' --partitions-max=64
+
+Each matching principal gets the full quota on each node, and the longest pattern wins. A topic
+quota limits the total of all matching topics.)";
+
+constexpr char kQuotaDeleteHelp[] = R"(Delete a quota.
+
+Examples:
+  quorumctl quota delete 'jwt:*'
+  quorumctl quota delete --topic='team-*')";
+
 constexpr size_t kAccessEntriesMax = access::kChangeEntriesMax;
 
-// Sends the changes in as few calls as possible, and waits until the nodes show them.
+struct ChangeGrant : AccessChange {
+  explicit ChangeGrant(bool put)
+      : grant(put ? *change.add_put_grants() : *change.add_delete_grants()) {}
+
+  v1::AccessGrant& grant;
+  std::string role;
+
+  void Declare(Options& options) override {
+    PrintableName(options, "PRINCIPAL", grant.mutable_principal(), "Such as cn:shop").Required();
+    options.Choice("ROLE", &role, RoleNames(), "The role").Required();
+    options.Topic(grant.mutable_topic(), "A topic or a pattern, for a topic role");
+  }
+  std::string Check(const Globals&) override {
+    grant.set_role(*ParseRole(role));
+    return FindGrantFault(grant);
+  }
+};
+
+struct QuotaChange : AccessChange {
+  std::string principal;
+  std::string topic;
+
+  void Declare(Options& options) override {
+    PrintableName(options, "PRINCIPAL", &principal, "Such as cn:shop").Excludes("--topic");
+    PrintableName(options, "--topic", &topic, "A topic or a pattern, instead of a principal");
+  }
+};
+
+struct QuotaDelete : QuotaChange {
+  std::string Check(const Globals&) override {
+    if (principal.empty() && topic.empty()) return "quota delete needs a principal, or --topic";
+    topic.empty() ? change.add_delete_quotas(principal) : change.add_delete_topic_quotas(topic);
+    return "";
+  }
+};
+
+struct QuotaSet : QuotaChange {
+  std::optional<uint64_t> write_rate;
+  std::optional<uint64_t> read_rate;
+  std::optional<uint32_t> calls;
+  std::optional<uint32_t> partitions;
+
+  void Declare(Options& options) override {
+    QuotaChange::Declare(options);
+    const char* const rate = "a size above 0, such as 10MiB";
+    options.Value("--write-bytes-per-second", &write_rate, ParseRate, rate, "Request bytes")
+        .Excludes("--topic");
+    options.Value("--read-bytes-per-second", &read_rate, ParseRate, rate, "Response bytes")
+        .Excludes("--topic");
+    options.Number("--calls-max", &calls, 1, UINT32_MAX, "Open calls and streams")
+        .Excludes("--topic");
+    options.Number("--partitions-max", &partitions, 1, UINT32_MAX, "Partitions of all these topics")
+        .Needs("--topic");
+  }
+  std::string Check(const Globals&) override {
+    if (!topic.empty()) {
+      if (!partitions.has_value()) return "a topic quota needs --partitions-max";
+      v1::TopicQuota& quota = *change.add_put_topic_quotas();
+      quota.set_topic(topic);
+      quota.set_partitions_max(*partitions);
+      return "";
+    }
+    if (principal.empty()) return "quota set needs a principal, or --topic";
+    if (!write_rate && !read_rate && !calls) {
+      return "a principal's quota needs --write-bytes-per-second, --read-bytes-per-second or "
+             "--calls-max";
+    }
+    v1::PrincipalQuota& quota = *change.add_put_quotas();
+    quota.set_principal(principal);
+    if (write_rate) quota.set_write_bytes_per_second(*write_rate);
+    if (read_rate) quota.set_read_bytes_per_second(*read_rate);
+    if (calls) quota.set_calls_max(*calls);
+    return "";
+  }
+};
+
+const Verb<ChangeGrant> kAccessGrant("access grant", kAccessGrantHelp, /*put=*/true);
+const Verb<ChangeGrant> kAccessRevoke("access revoke", kAccessRevokeHelp, /*put=*/false);
+const VerbGroup kQuotaGroup("quota", kQuotaHelp, "set delete");
+const Verb<QuotaSet> kQuotaSet("quota set", kQuotaSetHelp);
+const Verb<QuotaDelete> kQuotaDelete("quota delete", kQuotaDeleteHelp);
+
+// True if `lists` has the entry that `change` deletes.
+bool HasDeleted(const AccessLists& lists, const v1::AlterAccessRequest& change) {
+  if (change.delete_tokens_size() > 0) return HasToken(lists, change.delete_tokens(0));
+  return HasEntry(
+      PlanAccess({}, lists, /*prune=*/true),
+      [words = ChangeWords(change)](const auto& one) { return ChangeWords(one) == words; });
+}
+
+}  // namespace
+
 ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes, bool dry_run,
                            const Session& session) {
   AccessChanges calls((changes.size() + kAccessEntriesMax - 1) / kAccessEntriesMax);
@@ -59,8 +183,8 @@ ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes
     } else if (i == 0) {
       return session.Fail(CallKind::kChange, what, done.error(), kLookAtAccess);
     } else {
-      session.Explain(what + ": only a part is done", done.error(),
-                      "remove the cause; the same command then does the rest");
+      session.Explain(what + ": partially applied", done.error(),
+                      "fix the cause; the same command then applies the rest");
       return ExitCode::kUnknown;
     }
   }
@@ -68,52 +192,7 @@ ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes
   return ExitCode::kDone;
 }
 
-template <typename List, typename Is>
-bool HasEntry(const List& list, Is is) {
-  return std::any_of(list.begin(), list.end(), is);
-}
-
-bool HasToken(const AccessLists& lists, const std::string& name) {
-  return HasEntry(lists.tokens(), [&](const auto& token) { return token.name() == name; });
-}
-
-bool HasAdministrator(const AccessLists& lists) {
-  return HasEntry(lists.grants(),
-                  [](const auto& grant) { return grant.role() == v1::ACCESS_ROLE_ADMIN; });
-}
-
-// Whether somebody can still use one of these grants of admin if only the tokens `kept` exist.
-bool AdmitsAdministrator(const AccessLists& lists, const std::vector<std::string>& kept) {
-  return HasEntry(lists.grants(), [&kept](const auto& grant) {
-    absl::string_view name = grant.principal();
-    if (grant.role() != v1::ACCESS_ROLE_ADMIN) return false;
-    if (!absl::ConsumePrefix(&name, "token:")) return true;
-    const bool is_pattern = absl::ConsumeSuffix(&name, "*");
-    return HasEntry(kept, [&](const std::string& token) {
-      return is_pattern ? absl::StartsWith(token, name) : token == name;
-    });
-  });
-}
-
-// True if `lists` has the entry that `change` deletes.
-bool HasDeleted(const AccessLists& lists, const v1::AlterAccessRequest& change) {
-  if (change.delete_tokens_size() > 0) return HasToken(lists, change.delete_tokens(0));
-  return HasEntry(
-      PlanAccess({}, lists, /*prune=*/true),
-      [words = ChangeWords(change)](const auto& one) { return ChangeWords(one) == words; });
-}
-
-std::string NewToken() {
-  std::array<char, 32> bytes = {};
-  CHECK_EQ(RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()), bytes.size()), 1)
-      << "the system gives no random numbers";
-  return access::MakeStaticToken(bytes);
-}
-
-}  // namespace
-
-ExitCode RunVerb(const AccessChange& command, Session& session) {
-  const v1::AlterAccessRequest& change = command.change;
+ExitCode AccessChange::Run(Session& session) {
   const std::string what = ChangeWords(change);
   // The cluster takes the deletion of what does not exist, so a typing error would go unnoticed.
   bool missing = false;
@@ -126,89 +205,6 @@ ExitCode RunVerb(const AccessChange& command, Session& session) {
   if (code != ExitCode::kDone) return code;
   if (missing) session.Warn(absl::StrCat("there was no such entry; see ", kLookAtAccess));
   session.Tell({{"change", what}, {"done", true}}, "done: " + what);
-  return code;
-}
-
-ExitCode RunVerb(const AccessApply& command, Session& session) {
-  const std::string what = "apply access";
-  absl::StatusOr<AccessFile> file = session.ReadInput(command.file, ReadAccessFile);
-  if (file.ok() && command.prune_tokens && !file->lists_tokens) {
-    file = absl::InvalidArgumentError(
-        "--prune-tokens needs the list \"tokens\" in the file; an empty list deletes all tokens");
-  }
-  if (!file.ok()) {
-    session.Explain(what + ": failed, nothing was changed", std::string(file.status().message()),
-                    "quorumctl access apply --help shows a file");
-    return ExitCode::kFailed;
-  }
-  const AccessLists& wanted = file->lists;
-  const Result<AccessLists> present = session.admin.DescribeAccess(session.Call());
-  if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kLookAtAccess);
-  if (command.prune && HasAdministrator(present.value()) && !HasAdministrator(wanted)) {
-    session.Explain(what + ": refused, nothing was changed",
-                    "the file has no grant of admin, so --prune would revoke all administrators",
-                    "add an administrator to the file");
-    return ExitCode::kRefused;
-  }
-  AccessChanges changes = PlanAccess(wanted, present.value(), command.prune);
-  std::vector<std::string> listed;
-  std::vector<std::string> unlisted;
-  for (const v1::StaticToken& token : present.value().tokens()) {
-    (HasToken(wanted, token.name()) ? listed : unlisted).push_back(token.name());
-  }
-  if (command.prune_tokens && !unlisted.empty()) {
-    if (HasAdministrator(present.value()) && !AdmitsAdministrator(wanted, listed) &&
-        (command.prune || !AdmitsAdministrator(present.value(), listed))) {
-      session.Explain(what + ": refused, nothing was changed",
-                      "--prune-tokens would delete the tokens of all administrators",
-                      "add the token of an administrator to the file");
-      return ExitCode::kRefused;
-    }
-    for (const std::string& name : unlisted) changes.emplace_back().add_delete_tokens(name);
-  }
-  const ExitCode code = SendAccessChanges(what, changes, command.dry_run, session);
-  if (code != ExitCode::kDone) return code;
-  for (const v1::AlterAccessRequest& change : changes) {
-    session.Tell({{"change", ChangeWords(change)}, {"done", !command.dry_run}},
-                 (command.dry_run ? "would do: " : "done: ") + ChangeWords(change));
-  }
-  if (changes.empty() && !session.json) session.Tell({}, "nothing to change");
-  if (command.prune && !command.prune_tokens && !unlisted.empty()) {
-    session.Warn(
-        absl::StrCat("--prune-tokens would delete the tokens that the file lacks, and they "
-                     "stay valid without it: ",
-                     absl::StrJoin(unlisted, ", ")));
-  }
-  for (const v1::StaticToken& token : wanted.tokens()) {
-    if (HasToken(present.value(), token.name())) continue;
-    session.Warn("a file cannot bring a token back; run quorumctl token create " + token.name());
-  }
-  return code;
-}
-
-ExitCode RunVerb(const TokenNew&, Session& session) {
-  const std::string token = NewToken();
-  session.Tell({{"token", token}}, token);
-  return ExitCode::kDone;
-}
-
-ExitCode RunVerb(const TokenCreate& command, Session& session) {
-  const std::string secret = NewToken();
-  v1::AlterAccessRequest change;
-  v1::StaticToken& token = *change.add_put_tokens();
-  token.set_name(command.name);
-  token.set_sha256(std::string(DigestOf(secret).bytes()));
-  Json json = {{"name", command.name}, {"principal", "token:" + command.name}, {"token", secret}};
-  if (command.lifetime.has_value()) {
-    const auto end = std::chrono::milliseconds(SystemClock().WallTimeMs()) + *command.lifetime;
-    token.mutable_expire_time()->set_seconds(std::chrono::ceil<std::chrono::seconds>(end).count());
-    json["expireTime"] = ToJson(token.expire_time());
-  }
-  const ExitCode code = SendAccessChanges(ChangeWords(change), {change}, false, session);
-  if (code == ExitCode::kDone) session.Tell(json, secret);
-  if (code == ExitCode::kUnknown) {
-    session.Warn("nobody has this token; delete its name before you create it again");
-  }
   return code;
 }
 

@@ -8,11 +8,39 @@
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/table.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kAccessHelp[] = R"(Manage ACLs: grant, revoke and list the roles of principals.
+
+Examples:
+  quorumctl access grant cn:shop write 'orders-*'
+  quorumctl access list
+  quorumctl access whoami)";
+
+constexpr char kAccessListHelp[] = R"(List all ACL entries, bearer tokens and quotas.
+
+Examples:
+  quorumctl access list
+  quorumctl access list -o json >access.json
+
+The JSON is a backup of the ACL entries and quotas, which access apply restores.)";
+
+constexpr char kAccessWhoamiHelp[] = R"(Show your principal, its ACL entries and its quota.
+
+Examples:
+  quorumctl access whoami --tls-dir=pki/shop)";
+
+struct AccessList : Command {
+  ExitCode Run(Session& session) override;
+};
+
+struct AccessWhoami : Command {
+  ExitCode Run(Session& session) override;
+};
 
 template <typename Grants>
 std::string GrantsTable(const Grants& grants) {
@@ -76,19 +104,16 @@ std::string CallerText(const v1::DescribeCallerResponse& caller) {
   if (caller.grants_size() > 0) {
     absl::StrAppend(&text, "\n", GrantsTable(caller.grants()));
   } else if (caller.access_mode() == "off" || caller.principal() == "node") {
-    absl::StrAppend(&text, "no grant is needed\n");
+    absl::StrAppend(&text, "no ACL entry is needed\n");
   } else {
-    absl::StrAppend(&text, caller.has_catalog_position()
-                               ? "no grants\n"
-                               : "the node has not read the grants yet\n");
+    absl::StrAppend(&text, caller.has_catalog_position() ? "no ACL entries\n"
+                                                         : "the node has not loaded the ACL yet\n");
   }
   if (caller.has_quota()) absl::StrAppend(&text, "\n", QuotasTable({caller.quota()}));
   return text;
 }
 
-}  // namespace
-
-ExitCode RunVerb(const AccessList&, Session& session) {
+ExitCode AccessList::Run(Session& session) {
   const auto lists = session.admin.DescribeAccess(session.Call());
   if (!lists.ok()) {
     return session.Fail(CallKind::kRead, "list access", lists.error(), "quorumctl status");
@@ -105,7 +130,7 @@ ExitCode RunVerb(const AccessList&, Session& session) {
   return ExitCode::kDone;
 }
 
-ExitCode RunVerb(const AccessWhoami&, Session& session) {
+ExitCode AccessWhoami::Run(Session& session) {
   const auto caller = session.admin.DescribeCaller(session.Call());
   if (!caller.ok()) {
     return session.Fail(CallKind::kRead, "describe the caller", caller.error(), "quorumctl status");
@@ -115,4 +140,9 @@ ExitCode RunVerb(const AccessWhoami&, Session& session) {
   return ExitCode::kDone;
 }
 
+const VerbGroup kAccessGroup("access", kAccessHelp, "grant revoke list whoami apply");
+const Verb<AccessList> kAccessList("access list", kAccessListHelp);
+const Verb<AccessWhoami> kAccessWhoami("access whoami", kAccessWhoamiHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

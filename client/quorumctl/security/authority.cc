@@ -11,6 +11,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/security/holders.h"
 #include "service/base/check.h"
 #include "service/base/tls/certificate.h"
@@ -104,10 +105,6 @@ std::string ClusterIdOf(const tls::Names& names) {
 }
 
 }  // namespace
-
-std::string PemOf(const X509& certificate) {
-  return WrittenBy([&](BIO* out) { return PEM_write_bio_X509(out, &certificate); });
-}
 
 KeyPair Authority::Make(const std::string& cluster_id) {
   Draft draft("Quorum CA", kAuthorityDays, nullptr);

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/quorumctl/cli/security_commands.h"
+#include "client/quorumctl/security/holders.h"
 #include "service/base/tls/openssl.h"
 
 namespace quorum::client::quorumctl {
@@ -40,7 +40,5 @@ class Authority {
   tls::OwnedKey key_;
   std::string cluster_id_;
 };
-
-std::string PemOf(const X509& certificate);
 
 }  // namespace quorum::client::quorumctl

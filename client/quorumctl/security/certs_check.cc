@@ -8,7 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/roles.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
 #include "service/access/principal.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/shown.h"
@@ -17,6 +17,29 @@
 
 namespace quorum::client::quorumctl {
 namespace {
+
+constexpr char kCertsCheckHelp[] = R"(Show and validate the certificates of a TLS directory.
+
+Examples:
+  quorumctl certs check pki/node-1
+  quorumctl certs check pki/shop -o json | jq .certificate.expireTime
+
+The exit code is 1 if a file is missing, corrupt or expired, if the files do not match, or if a
+client certificate names no principal. Without --as, a certificate with a urn:quorum: URI is checked
+as a node's, any other with clientAuth as a client's, and the rest for --client-tls-dir.)";
+
+struct CertsCheck : Command {
+  std::string dir;
+  // Empty: the certificate decides.
+  std::string given_use;
+
+  void Declare(Options& options) override {
+    options.NonEmpty("DIR", &dir, "A directory for --tls-dir").Required();
+    options.Choice("--as", &given_use, {"node", "client", "client-port"}, "The intended use");
+  }
+  bool NeedsCluster() const override { return false; }
+  ExitCode Run(Session& session) override;
+};
 
 absl::StatusOr<std::string> PrincipalOf(const tls::Names& names) {
   return access::PrincipalOfCertificate(names.uris, names.common_names, names.dns_names);
@@ -94,29 +117,27 @@ void ShowFolder(const tls::TlsFiles& files, const std::string& use, bool good,
       add(tls::kAuthoritiesFile, authority);
     }
   }
-  if (good) lines.push_back(absl::StrCat(files.directory, " is in order for a ", use));
+  if (good) lines.push_back(absl::StrCat(files.directory, " is valid for a ", use));
   if (session.json || !lines.empty()) session.Tell(json, absl::StrJoin(lines, "\n"));
 }
 
-}  // namespace
-
-ExitCode RunVerb(const CertsCheck& command, Session& session) {
-  const absl::StatusOr<tls::TlsFiles> files = tls::ReadTlsDirectory(command.dir);
-  const bool guessed = command.use.empty();
-  const std::string use = guessed && files.ok() ? GuessUse(*files) : command.use;
+ExitCode CertsCheck::Run(Session& session) {
+  const absl::StatusOr<tls::TlsFiles> files = tls::ReadTlsDirectory(dir);
+  const bool guessed = given_use.empty();
+  const std::string use = guessed && files.ok() ? GuessUse(*files) : given_use;
   const absl::StatusOr<tls::Validities> checked =
       files.ok() ? CheckAs(use, guessed, *files) : files.status();
   if (files.ok()) ShowFolder(*files, use, checked.ok(), session);
   if (!checked.ok()) {
-    session.Explain(absl::StrCat("check ", command.dir, use.empty() ? "" : " as ", use, ": failed"),
+    session.Explain(absl::StrCat("check ", dir, use.empty() ? "" : " as ", use, ": failed"),
                     std::string(checked.status().message()),
-                    "copy the files again, or make new ones with quorumctl certs node or client; "
-                    "--as names another use of the folder");
+                    "copy the files again, or reissue them with quorumctl certs node or client; "
+                    "--as names another use of the directory");
     return ExitCode::kFailed;
   }
   WarnOfDueFiles(*checked, session);
   if (tls::IsKeyPublic(*files)) {
-    session.Warn("every user can read the key; run chmod 600 " +
+    session.Warn("the private key is world-readable; run chmod 600 " +
                  ShellWord(files->PathOf(tls::kKeyFile)));
   }
   if (guessed && use == "client-port") {
@@ -127,4 +148,7 @@ ExitCode RunVerb(const CertsCheck& command, Session& session) {
   return ExitCode::kDone;
 }
 
+const Verb<CertsCheck> kCertsCheck("certs check", kCertsCheckHelp);
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

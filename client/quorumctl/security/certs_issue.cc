@@ -2,24 +2,80 @@
 
 #include <sys/stat.h>
 
+#include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/security/authority.h"
+#include "absl/strings/strip.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/security/access_changes.h"
+#include "client/quorumctl/security/authority.h"
 #include "client/quorumctl/security/holders.h"
-#include "client/quorumctl/cli/verbs.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/tls_files.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
-constexpr char kMakeCertificates[] = "make certificates";
+constexpr char kCertsHelp[] = R"(Issue and check mTLS certificates. This needs no cluster.
+
+Examples:
+  quorumctl certs init --dir=pki --cluster-id=demo --node=1=host1 --node=2=host2 --node=3=host3
+  quorumctl certs client shop --dir=pki
+  quorumctl certs check pki/shop)";
+
+constexpr char kCertsInitHelp[] = R"(Create a CA, and certificates for the nodes and cn:admin.
+
+Examples:
+  quorumctl certs init --dir=pki --cluster-id=demo --node=1=host1 --node=2=host2 --node=3=host3
+  quorumctl certs init --dir=pki --cluster-id=demo --node=1=host1,10.0.0.1 --renew
+
+pki/node-N and pki/admin are directories for --tls-dir. Keep pki/ca/ca.key off the nodes: it can
+sign a node certificate, which has full access. The CA is valid for ten years; --renew keeps it.)";
+
+constexpr char kCertsNodeHelp[] = R"(Issue a certificate for one node, or one for all nodes.
+
+Examples:
+  quorumctl certs node 4 --host=host4 --host=10.0.0.4 --dir=pki
+  quorumctl certs node --shared --host='*.quorum.shop.svc' --dir=pki
+  quorumctl certs node 4 --dir=pki --renew
+
+The files go to pki/node-N, or with --shared to pki/nodes. The certificate also has the DNS name
+quorum, for --tls-server-name. --renew without --host keeps the hosts.)";
+
+constexpr char kCertsClientHelp[] = R"(Issue a client certificate for the principal cn:NAME.
+
+Examples:
+  quorumctl certs client shop --dir=pki
+  quorumctl certs client shop --dir=pki --renew --days=30
+
+The files go to pki/NAME. The principal has no access until access grant gives it a role.)";
+
+constexpr char kMakeCertificates[] = "issue certificates";
+
+struct CertsIssue : Command {
+  std::string dir;
+  int32_t days = 0;
+  bool renew = false;
+  // Present for `certs init`, which also creates the CA.
+  std::optional<std::string> cluster_id;
+  // Filled by Check.
+  std::vector<Holder> holders;
+
+  void Declare(Options& options) override {
+    options.NonEmpty("--dir", &dir, "The directory of the CA and all certificates").Required();
+    options.Number("--days", &days, 1, 3650, "The certificates' lifetime").Default("365");
+    options.Flag("--renew", &renew, "Replace existing certificates and their keys");
+  }
+  bool NeedsCluster() const override { return false; }
+  ExitCode Run(Session& session) override;
+};
 
 bool PathExists(const std::string& path) {
   struct stat facts = {};
@@ -43,11 +99,11 @@ class Issuing {
     const absl::StatusOr<Authority> authority = ca.ok() ? Authority::Of(*ca) : ca.status();
     if (!authority.ok()) {
       return Refuse(absl::StrCat("the CA in ", ca_, ": ", authority.status().message()),
-                    "name the folder of quorumctl certs init in --dir, or make a new one");
+                    "point --dir at the output of quorumctl certs init, or create a new CA");
     }
     const std::string& cluster_id = authority->cluster_id();
     if (command_.cluster_id.value_or(cluster_id) != cluster_id) {
-      return Refuse(absl::StrCat("the CA in ", ca_, " is that of the cluster \"", cluster_id, "\""),
+      return Refuse(absl::StrCat("the CA in ", ca_, " belongs to the cluster \"", cluster_id, "\""),
                     "correct --cluster-id, or name another --dir");
     }
     std::vector<Holder> holders = command_.holders;
@@ -55,7 +111,7 @@ class Issuing {
       if (!holder.client.empty()) continue;
       if (cluster_id.empty()) {
         return Refuse("the CA is not from quorumctl certs init, so it names no cluster",
-                      "make the nodes' certificates with the tool of that CA");
+                      "issue the node certificates with that CA's own tools");
       }
       if (const absl::Status kept = KeepHosts(&holder); !kept.ok()) {
         return Refuse(absl::StrCat("the hosts are not known: ", kept.message()), "give --host");
@@ -69,8 +125,7 @@ class Issuing {
           Write(FolderOf(holder), "tls", authority->Issue(holder, command_.days), ca->certificate);
     }
     if (!error.has_value()) return ExitCode::kDone;
-    return session_.GiveUp(kMakeCertificates, *error,
-                           "remove the cause, and repeat it with --renew");
+    return session_.GiveUp(kMakeCertificates, *error, "fix the cause, and retry with --renew");
   }
 
  private:
@@ -141,10 +196,69 @@ class Issuing {
   const std::string ca_;
 };
 
+ExitCode CertsIssue::Run(Session& session) { return Issuing(*this, session).Run(); }
+
+struct CertsInit : CertsIssue {
+  std::vector<std::string> nodes;
+
+  void Declare(Options& options) override {
+    PrintableName(options, "--cluster-id", &cluster_id, "The cluster id, as for quorumd format")
+        .Required();
+    options.Text("--node", &nodes, "A node and its hosts: ID=HOST,...; may be repeated");
+    CertsIssue::Declare(options);
+  }
+  std::string Check(const Globals&) override {
+    std::set<int32_t> seen;
+    for (const std::string& word : nodes) {
+      const absl::StatusOr<Holder> node = ParseNodeHolder(word);
+      if (!node.ok()) return absl::StrCat("--node: ", node.status().message());
+      if (!seen.insert(node->node).second)
+        return absl::StrCat("--node names ", node->node, " twice");
+      holders.push_back(*node);
+    }
+    holders.push_back({"admin"});
+    return "";
+  }
+};
+
+struct CertsNode : CertsIssue {
+  int32_t node = 0;
+  bool shared = false;
+  std::vector<std::string> lists;
+
+  void Declare(Options& options) override {
+    options.Node("NODE", &node, "The node's id").Excludes("--shared");
+    options.Flag("--shared", &shared, "One certificate for all nodes");
+    options.Text("--host", &lists, "A DNS name or IP address of the node; may be repeated");
+    CertsIssue::Declare(options);
+  }
+  std::string Check(const Globals&) override {
+    if (node == 0 && !shared) return "certs node needs the id of a node, or --shared";
+    if (lists.empty() && !renew) return "certs node needs --host";
+    const absl::StatusOr<std::vector<std::string>> hosts = ParseHosts(lists);
+    if (!hosts.ok()) return absl::StrCat("--host: ", hosts.status().message());
+    holders.push_back({"", node, *hosts});
+    return "";
+  }
+};
+
+struct CertsClient : CertsIssue {
+  std::string name;
+
+  void Declare(Options& options) override {
+    options.Text("NAME", &name, "The common name").Required();
+    CertsIssue::Declare(options);
+  }
+  std::string Check(const Globals&) override {
+    holders.push_back({std::string(absl::StripPrefix(name, "cn:"))});
+    return FindClientNameFault(holders[0].client);
+  }
+};
+
+const VerbGroup kCertsGroup("certs", kCertsHelp, "init node client check");
+const Verb<CertsInit> kCertsInit("certs init", kCertsInitHelp);
+const Verb<CertsNode> kCertsNode("certs node", kCertsNodeHelp);
+const Verb<CertsClient> kCertsClient("certs client", kCertsClientHelp);
+
 }  // namespace
-
-ExitCode RunVerb(const CertsIssue& command, Session& session) {
-  return Issuing(command, session).Run();
-}
-
 }  // namespace quorum::client::quorumctl

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "client/quorumctl/cli/certificate_text.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
 
@@ -38,12 +39,6 @@ bool IsDnsName(absl::string_view host) {
 }
 
 }  // namespace
-
-bool IsIpAddress(const std::string& host) {
-  in6_addr address = {};
-  return inet_pton(AF_INET, host.c_str(), &address) == 1 ||
-         inet_pton(AF_INET6, host.c_str(), &address) == 1;
-}
 
 absl::StatusOr<std::vector<std::string>> ParseHosts(const std::vector<std::string>& lists) {
   std::vector<std::string> hosts;

@@ -1,18 +1,26 @@
-// Holders: the names that a user may ask a certificate for.
+// The subjects for which a user may request a certificate.
 //
 // Thread: pure functions.
 
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/quorumctl/cli/security_commands.h"
 
 namespace quorum::client::quorumctl {
 
-bool IsIpAddress(const std::string& host);
+// The owner of a certificate.
+struct Holder {
+  // The name of a client. Empty: a node.
+  std::string client = {};
+  // 0: all nodes.
+  int32_t node = 0;
+  // The DNS names and IP addresses of a node. Empty: those of the certificate that is renewed.
+  std::vector<std::string> hosts = {};
+};
 
 // Reads lists of DNS names and IP addresses. A name may begin with "*.", and an IPv6 address may
 // stand in brackets.

@@ -12,14 +12,30 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/topics/topics_file.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
+#include "client/quorumctl/topics/topics_file.h"
 
 namespace quorum::client::quorumctl {
 namespace {
 
 constexpr char kApplying[] = "apply topics";
+
+struct TopicApply : Command {
+  std::string file;
+  bool dry_run = false;
+  // For a new topic whose entry names no replicas. An existing topic may have any number.
+  std::optional<uint32_t> default_replicas;
+
+  void Declare(Options& options) override {
+    options.NonEmpty("FILE", &file, "The topics as JSON; - is standard input").Required();
+    options.Number("--default-replicas", &default_replicas, 1, 1000,
+                   "The replication factor of new topics without \"replicas\"");
+    options.Flag("--dry-run", &dry_run, "Show the changes without making them");
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_MANAGE}; }
+  ExitCode Run(Session& session) override;
+};
 
 class TopicApplication {
  public:
@@ -160,10 +176,8 @@ class TopicApplication {
   bool changed_ = false;
 };
 
-}  // namespace
-
-ExitCode RunVerb(const TopicApply& command, Session& session) {
-  absl::StatusOr<std::vector<TopicSpec>> wanted = session.ReadInput(command.file, ReadTopicsFile);
+ExitCode TopicApply::Run(Session& session) {
+  absl::StatusOr<std::vector<TopicSpec>> wanted = session.ReadInput(file, ReadTopicsFile);
   if (!wanted.ok()) {
     session.Explain(absl::StrCat(kApplying, ": failed, nothing was changed"),
                     std::string(wanted.status().message()),
@@ -171,7 +185,26 @@ ExitCode RunVerb(const TopicApply& command, Session& session) {
     return ExitCode::kFailed;
   }
   if (wanted->empty()) session.Warn("the file names no topic");
-  return TopicApplication(*std::move(wanted), command, session).Run();
+  return TopicApplication(*std::move(wanted), *this, session).Run();
 }
 
+const Verb<TopicApply> kTopicApply("topic apply",
+                                   R"(Create or update the topics that a file declares.
+
+Examples:
+  quorumctl topic apply topics.json --dry-run
+  echo '{"topics":[{"name":"orders"}]}' | quorumctl topic apply -
+
+A file:
+  {"topics": [
+    {"name": "orders", "partitions": 3, "replicas": 3},
+    {"name": "events", "config": {"cleanup.policy": "delete", "retention.ms": "7d"}}
+  ]}
+
+The command is idempotent, and leaves the topics and settings alone that the file does not name. It
+validates the whole file before the first change. The exit code is 5 if a topic has a different
+partition count or replication factor, or would change to or from cleanup.policy=compact. Until
+--timeout, the command waits for a controller and for as many live nodes as "replicas" requires.)");
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -1,8 +1,7 @@
 #include <cstdint>
 
-#include "absl/strings/str_cat.h"
-#include "client/quorumctl/cli/json.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/topics/topic_settings.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -10,32 +9,70 @@ namespace {
 // With fewer replicas, a partition does not survive the loss of a node.
 constexpr uint32_t kReplicasWanted = 3;
 
+struct TopicCreate : Command {
+  TopicSpec spec;
+
+  void Declare(Options& options) override {
+    options.Text("NAME", &spec.name, "The name of the new topic").Utf8().Required();
+    options.Number("--partitions", &spec.partitions, 1, 10000, "The partition count; default 1");
+    options.Number("--replicas", &spec.replicas, 1, 1000,
+                   "The replication factor; default 3, or the number of nodes if that is smaller");
+    DeclareSettings(options, &spec.config);
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_MANAGE, spec.name}; }
+
+  ExitCode Run(Session& session) override {
+    const Result<Topic> result = session.admin.CreateTopic(spec, session.Call());
+    if (!result.ok())
+      return FailSettings("create", spec.name, result.error(), spec.config, session);
+    session.ClearProgress();
+    const Topic& topic = result.value();
+    if (!spec.replicas.has_value() && topic.replica_count() < kReplicasWanted) {
+      session.streams.err << "quorumctl: fewer than three nodes are live, so the topic has only "
+                          << topic.replica_count()
+                          << " of three replicas, and keeps this number when more nodes join. With "
+                          << "--replicas=3, the command fails until three nodes are live.\n";
+    }
+    if (session.json) {
+      session.streams.out << Line(ToJson(topic));
+    } else {
+      session.streams.out << "created " << topic.name() << " (topic id " << topic.topic_id()
+                          << "): partitions " << topic.partition_count() << ", replicas "
+                          << topic.replica_count() << "\n";
+    }
+    return ExitCode::kDone;
+  }
+};
+
+const VerbGroup kTopicGroup("topic", R"(Create, alter, trim, delete, list and describe topics.
+
+Examples:
+  quorumctl topic create orders --partitions=3
+  quorumctl topic list)",
+                            "create apply delete list describe alter trim");
+
+const Verb<TopicCreate> kTopicCreate("topic create", R"(Create a topic and assign its replicas.
+
+Examples:
+  quorumctl topic create orders --partitions=3 --replicas=3
+  quorumctl topic create owners --config=cleanup.policy=compact
+  quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=7d
+
+Settings:
+  cleanup.policy   none keeps all records (default), delete applies retention, compact keeps each
+                   key's latest value, snapshot lets an application replace records with its state
+  retention.ms     with delete: records older than this may be deleted; default -1, no limit
+  retention.bytes  with delete: retention keeps at least this many bytes; default -1, no limit
+  segment.bytes    cleanup works in steps of about this size; default 67108864
+  max.compaction.lag.ms
+                   with compact: a deleted or overwritten value is purged within this time;
+                   default -1, no deadline
+  lead.timeout.ms  the session timeout: a silent group member loses its partitions; default 10000
+  lead.grace.ms    the time in which a disconnected member may reconnect; default 300
+  lead.standbys    1 keeps a warm standby for each partition; default 0
+
+A setting that ends in .ms takes a duration, such as 90s, 12h, 7d or 1w2d. One that ends in .bytes
+takes a size, such as 500MB or 64MiB. A number without a unit is milliseconds or bytes.)");
+
 }  // namespace
-
-ExitCode RunVerb(const TopicCreate& command, Session& session) {
-  const Result<Topic> result = session.admin.CreateTopic(
-      {command.name, command.partitions, command.replicas, command.config}, session.Call());
-  if (!result.ok()) {
-    return session.FailSettings(absl::StrCat("create topic ", command.name), result.error(),
-                                command.config,
-                                absl::StrCat("quorumctl topic describe ", command.name));
-  }
-  session.ClearProgress();
-  const Topic& topic = result.value();
-  if (!command.replicas.has_value() && topic.replica_count() < kReplicasWanted) {
-    session.streams.err << "quorumctl: fewer than three nodes are live, so the topic has only "
-                        << topic.replica_count()
-                        << " of three replicas, and keeps this number when more nodes join. With "
-                        << "--replicas=3, the command fails until three nodes are live.\n";
-  }
-  if (session.json) {
-    session.streams.out << Line(ToJson(topic));
-  } else {
-    session.streams.out << "created " << topic.name() << " (topic id " << topic.topic_id()
-                        << "): partitions " << topic.partition_count() << ", replicas "
-                        << topic.replica_count() << "\n";
-  }
-  return ExitCode::kDone;
-}
-
 }  // namespace quorum::client::quorumctl

@@ -1,23 +1,40 @@
 #include "absl/strings/str_cat.h"
-#include "client/quorumctl/cli/json.h"
-#include "client/quorumctl/cli/verbs.h"
+#include "client/quorumctl/cli/verb.h"
 
 namespace quorum::client::quorumctl {
+namespace {
 
-ExitCode RunVerb(const TopicDelete& command, Session& session) {
-  const Result<uint64_t> result =
-      session.admin.DeleteTopic(command.name, command.topic_id, session.Call());
-  if (!result.ok()) {
-    return session.Fail(CallKind::kChange, absl::StrCat("delete topic ", command.name),
-                        result.error(), "quorumctl topic list");
-  }
-  session.ClearProgress();
-  if (session.json) {
-    session.streams.out << Line({{"topicId", absl::StrCat(result.value())}});
-  } else {
-    session.streams.out << "deleted " << command.name << " (topic id " << result.value() << ")\n";
-  }
-  return ExitCode::kDone;
-}
+struct TopicDelete : Command {
+  std::string name;
+  std::optional<uint64_t> topic_id;
 
+  void Declare(Options& options) override {
+    options.Topic(&name, "The topic").Required();
+    options.TopicId("--id", &topic_id, "Delete it only if it has this topic id");
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_MANAGE, name}; }
+
+  ExitCode Run(Session& session) override {
+    const Result<uint64_t> result = session.admin.DeleteTopic(name, topic_id, session.Call());
+    if (!result.ok()) {
+      return session.Fail(CallKind::kChange, absl::StrCat("delete topic ", name), result.error(),
+                          "quorumctl topic list");
+    }
+    session.ClearProgress();
+    if (session.json) {
+      session.streams.out << Line({{"topicId", absl::StrCat(result.value())}});
+    } else {
+      session.streams.out << "deleted " << name << " (topic id " << result.value() << ")\n";
+    }
+    return ExitCode::kDone;
+  }
+};
+
+const Verb<TopicDelete> kTopicDelete("topic delete", R"(Delete a topic and all its records.
+
+Examples:
+  quorumctl topic delete orders
+  quorumctl topic delete orders --id=17)");
+
+}  // namespace
 }  // namespace quorum::client::quorumctl

@@ -8,7 +8,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/json_file.h"
-#include "client/quorumctl/cli/topic_settings.h"
+#include "client/quorumctl/topics/topic_settings.h"
 #include "service/base/cleanup_policy.h"
 #include "service/base/format_level.h"
 #include "service/base/text/shown.h"

@@ -4,9 +4,13 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
-#include <sstream>
 #include <string>
 #include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_split.h"
+#include "tests/client/quorumctl/command_line_fixture.h"
+#include "tests/client/quorumctl/fake_cluster.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -14,48 +18,12 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-struct Outcome {
-  std::variant<CommandLine, ExitCode> parsed;
-  std::string out;
-  std::string err;
-};
-
-Outcome Parse(const std::vector<std::string>& words) {
-  std::ostringstream out;
-  std::ostringstream err;
-  auto parsed = ParseCommandLine(words, out, err);
-  return {std::move(parsed), out.str(), err.str()};
-}
-
-// The parsed command line. Fails the test if the words have a mistake.
-CommandLine Right(const std::vector<std::string>& words) {
-  Outcome outcome = Parse(words);
-  CommandLine* line = std::get_if<CommandLine>(&outcome.parsed);
-  EXPECT_NE(line, nullptr) << outcome.err;
-  return line == nullptr ? CommandLine() : *line;
-}
-
-// The command of that type. Fails the test if the words make another command.
-template <typename T>
-T CommandOf(const std::vector<std::string>& words) {
-  const CommandLine line = Right(words);
-  const T* command = std::get_if<T>(&line.command);
-  EXPECT_NE(command, nullptr) << words[0];
-  return command == nullptr ? T() : *command;
-}
-
-class CommandLineTest : public ::testing::Test {
- protected:
-  void SetUp() override { unsetenv("QUORUM_BOOTSTRAP"); }
-  void TearDown() override { unsetenv("QUORUM_BOOTSTRAP"); }
-};
-
 TEST_F(CommandLineTest, Defaults_AreThoseOfTheHelp) {
   const CommandLine line = Right({"topic", "list"});
   EXPECT_THAT(line.bootstrap, ElementsAre("127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"));
   EXPECT_EQ(line.timeout, std::chrono::seconds(30));
-  EXPECT_FALSE(line.timeout_given);
-  EXPECT_EQ(line.format, Format::kTable);
+  EXPECT_FALSE(line.globals.timeout.has_value());
+  EXPECT_EQ(line.globals.format, Format::kTable);
 }
 
 TEST_F(CommandLineTest, Bootstrap_FlagWinsOverEnvironmentOverDefault) {
@@ -69,114 +37,128 @@ TEST_F(CommandLineTest, Bootstrap_FlagWinsOverEnvironmentOverDefault) {
 TEST_F(CommandLineTest, GlobalFlags_StandAnywhere) {
   const CommandLine line =
       Right({"topic", "list", "-o", "json", "--timeout=500ms", "--bootstrap", "a:1,b:2"});
-  EXPECT_EQ(line.format, Format::kJson);
+  EXPECT_EQ(line.globals.format, Format::kJson);
   EXPECT_EQ(line.timeout, std::chrono::milliseconds(500));
-  EXPECT_TRUE(line.timeout_given);
+  EXPECT_EQ(line.globals.timeout, line.timeout);
   EXPECT_THAT(line.bootstrap, ElementsAre("a:1", "b:2"));
 }
 
 TEST_F(CommandLineTest, TopicVerbs) {
   const auto create =
-      CommandOf<TopicCreate>({"topic", "create", "orders", "--partitions=3", "--replicas=2"});
-  EXPECT_EQ(create.name, "orders");
-  EXPECT_EQ(create.partitions, 3u);
-  EXPECT_EQ(create.replicas, 2u);
-  EXPECT_FALSE(CommandOf<TopicCreate>({"topic", "create", "x"}).partitions.has_value());
-  EXPECT_EQ(CommandOf<TopicDelete>({"topic", "delete", "orders", "--id=9"}).topic_id, 9u);
-  EXPECT_TRUE(CommandOf<TopicList>({"topic", "list", "--internal"}).internal);
-  EXPECT_EQ(CommandOf<TopicDescribe>({"topic", "describe", "orders"}).name, "orders");
+      Sent(node_.create_topic, {"topic", "create", "orders", "--partitions=3", "--replicas=2"});
+  EXPECT_EQ(create.name(), "orders");
+  EXPECT_EQ(create.partitions(), 3u);
+  EXPECT_EQ(create.replicas(), 2u);
+  EXPECT_FALSE(Sent(node_.create_topic, {"topic", "create", "x"}).has_partitions());
+  EXPECT_EQ(Sent(node_.delete_topic, {"topic", "delete", "orders", "--id=9"}).topic_id(), 9u);
+  EXPECT_TRUE(Sent(node_.list_topics, {"topic", "list", "--internal"}).include_internal());
+  EXPECT_EQ(Sent(node_.describe_topic, {"topic", "describe", "orders"}).name(), "orders");
 }
 
 TEST_F(CommandLineTest, Append_TakesRecordsFromWordsAndFlags) {
-  const auto append = CommandOf<Append>({"append", "orders:1", "--key=", "v1", "v2"});
-  EXPECT_EQ(append.partition.ToString(), "orders:1");
-  EXPECT_EQ(append.key, std::string()) << "an empty key is a key";
-  EXPECT_THAT(append.values, ElementsAre("v1", "v2"));
-  EXPECT_THAT(CommandOf<Append>({"append", "orders:1", "--value", "v1"}).values, ElementsAre("v1"));
-  const auto lines = CommandOf<Append>({"append", "orders:1", "--batch=5"});
-  EXPECT_FALSE(lines.key.has_value());
-  EXPECT_TRUE(lines.values.empty());
-  EXPECT_EQ(lines.batch, 5u);
-  EXPECT_TRUE(CommandOf<Append>({"append", "orders:1", "--key=k", "--tombstone"}).tombstone);
-  EXPECT_FALSE(lines.expected_offset.has_value());
-  EXPECT_EQ(lines.producer, "");
-  const auto claim = CommandOf<Append>(
-      {"append", "orders:1", "v", "--expected-offset=0", "--producer=controller"});
-  EXPECT_EQ(claim.expected_offset, Offset(0));
-  EXPECT_EQ(claim.producer, "controller");
+  const auto append = Appended({"append", "orders:1", "--key=", "v1", "v2"});
+  EXPECT_EQ(append.topic(), "orders");
+  EXPECT_EQ(append.partition(), 1u);
+  EXPECT_TRUE(append.records(0).has_key()) << "an empty key is a key";
+  EXPECT_EQ(append.records(0).key(), "");
+  EXPECT_THAT(ValuesOf({"append", "orders:1", "--key=", "v1", "v2"}), ElementsAre("v1", "v2"));
+  EXPECT_THAT(ValuesOf({"append", "orders:1", "--value", "v1"}), ElementsAre("v1"));
+  const auto lines = Appended({"append", "orders:1", "--batch=2"}, "a\nb\n");
+  EXPECT_FALSE(lines.records(0).has_key());
+  EXPECT_EQ(lines.records_size(), 2);
+  EXPECT_FALSE(lines.has_expected_offset());
+  EXPECT_EQ(node_.init_producer.requests().back().name(), "");
+  EXPECT_FALSE(Appended({"append", "orders:1", "--key=k", "--tombstone"}).records(0).has_value());
+  const auto claim =
+      Appended({"append", "orders:1", "v", "--expected-offset=0", "--producer=controller"});
+  EXPECT_TRUE(claim.has_expected_offset());
+  EXPECT_EQ(claim.expected_offset(), 0);
+  EXPECT_EQ(node_.init_producer.requests().back().name(), "controller");
 }
 
 TEST_F(CommandLineTest, Append_ReadsTheFormatOfItsLines) {
-  const auto plain = CommandOf<Append>({"append", "orders:0"});
-  EXPECT_FALSE(plain.lines.json);
-  EXPECT_EQ(plain.lines.key_separator, "");
-  EXPECT_FALSE(plain.verbose);
-  const auto keys = CommandOf<Append>({"append", "orders:0", "-K", "\\t", "-v"});
-  EXPECT_EQ(keys.lines.key_separator, "\t");
-  EXPECT_TRUE(keys.verbose);
-  EXPECT_TRUE(CommandOf<Append>({"append", "orders:0", "--input=json"}).lines.json);
+  const std::string json = R"({"valueText":"v"})";
+  EXPECT_EQ(Appended({"append", "orders:0"}, json).records(0).value(), json);
+  EXPECT_EQ(Appended({"append", "orders:0", "--input=json"}, json).records(0).value(), "v");
+  EXPECT_EQ(Appended({"append", "orders:0", "-K", "\\t", "-v"}, "k\tv").records(0).key(), "k");
 }
 
 TEST_F(CommandLineTest, Append_HeadersDoNotSwallowRecords) {
-  const auto append = CommandOf<Append>({"append", "orders:0", "-H", "a=1", "--header=b==", "v"});
-  EXPECT_THAT(append.headers, ElementsAre(std::make_pair("a", "1"), std::make_pair("b", "=")));
-  EXPECT_THAT(append.values, ElementsAre("v"));
+  const v1::Record record =
+      Appended({"append", "orders:0", "-H", "a=1", "--header=b==", "v"}).records(0);
+  Words headers;
+  for (const v1::Header& header : record.headers()) {
+    headers.push_back(header.name() + " " + header.value());
+  }
+  EXPECT_THAT(headers, ElementsAre("a 1", "b ="));
+  EXPECT_EQ(record.value(), "v");
 }
 
 TEST_F(CommandLineTest, Append_DoesNotChangeValues) {
   for (const char* value :
        {"[\"a\",\"b\"]", "[]", "[[1],[2]]", "[1,2]", "a]", "]", "++", "a b", "{}"}) {
-    EXPECT_THAT(CommandOf<Append>({"append", "orders:0", value}).values, ElementsAre(value));
-    EXPECT_THAT(CommandOf<Append>({"append", "orders:0", "--value", value, "w"}).values,
-                ElementsAre(value, "w"));
-    EXPECT_THAT(CommandOf<Append>({"append", "orders:0", "--", value}).values, ElementsAre(value));
-    EXPECT_EQ(CommandOf<Append>({"append", "orders:0", "v", "--key", value}).key, value);
+    EXPECT_THAT(ValuesOf({"append", "orders:0", value}), ElementsAre(value));
+    EXPECT_THAT(ValuesOf({"append", "orders:0", "--value", value, "w"}), ElementsAre(value, "w"));
+    EXPECT_THAT(ValuesOf({"append", "orders:0", "--", value}), ElementsAre(value));
+    EXPECT_EQ(Appended({"append", "orders:0", "v", "--key", value}).records(0).key(), value);
   }
-  EXPECT_THAT(CommandOf<Append>({"append", "orders:0", "--value=[1]"}).values, ElementsAre("[1]"));
-  EXPECT_THAT(CommandOf<Append>({"append", "orders:0", "--", "--a=", "-b", "--"}).values,
+  EXPECT_THAT(ValuesOf({"append", "orders:0", "--value=[1]"}), ElementsAre("[1]"));
+  EXPECT_THAT(ValuesOf({"append", "orders:0", "--", "--a=", "-b", "--"}),
               ElementsAre("--a=", "-b", "--"));
-  EXPECT_THAT(CommandOf<Append>({"append", "orders:0", ""}).values, ElementsAre(""));
+  EXPECT_THAT(ValuesOf({"append", "orders:0", ""}), ElementsAre(""));
 }
 
-TEST_F(CommandLineTest, Tail_TakesAStart) {
-  EXPECT_TRUE(std::holds_alternative<TailFromEarliest>(CommandOf<Tail>({"tail", "t:0"}).from));
-  EXPECT_TRUE(std::holds_alternative<TailFromLatest>(
-      CommandOf<Tail>({"tail", "t:0", "--from=latest"}).from));
-  const auto tail = CommandOf<Tail>({"tail", "t:0", "--from=0", "--max=2", "--until-end"});
-  EXPECT_EQ(std::get<Offset>(tail.from), Offset(0));
-  EXPECT_EQ(tail.max_records, 2);
-  EXPECT_TRUE(tail.until_end);
-  EXPECT_FALSE(tail.print_epoch);
-  EXPECT_TRUE(CommandOf<Tail>({"tail", "t:0", "--follow", "--print-epoch"}).print_epoch);
+TEST_F(CommandLineTest, Tail_TakesAStartAndAnEnd) {
+  EXPECT_TRUE(Sent(node_.tail, {"tail", "t:0"}).earliest());
+  EXPECT_TRUE(Sent(node_.tail, {"tail", "t:0", "--from=latest"}).latest());
+  const auto tail = Sent(node_.tail, {"tail", "t:0", "--from=0", "--max=2"});
+  EXPECT_TRUE(tail.has_offset());
+  EXPECT_EQ(tail.offset(), 0);
+  EXPECT_EQ(tail.max_records(), 2);
+  EXPECT_TRUE(Sent(node_.tail, {"tail", "t:0", "--until-end"}).until_high_watermark());
+  EXPECT_FALSE(Sent(node_.tail, {"tail", "t:0", "--follow"}).until_high_watermark());
 }
 
-TEST_F(CommandLineTest, Tail_EndsInSilenceOnlyWithATimeout) {
-  EXPECT_FALSE(CommandOf<Tail>({"tail", "t:0"}).silence_max.has_value());
-  EXPECT_EQ(CommandOf<Tail>({"tail", "t:0", "--timeout=2s"}).silence_max, std::chrono::seconds(2));
+TEST_F(CommandLineTest, Tail_TakesZerosAsNoPosition) {
+  const auto tail = Sent(node_.tail, {"tail", "t:0", "--min-offset=0", "--last-epoch=0"});
+  EXPECT_FALSE(tail.has_min_offset());
+  EXPECT_FALSE(tail.has_last_epoch());
 }
 
 TEST_F(CommandLineTest, Status_TakesATopicAndAnInterval) {
-  const auto plain = CommandOf<Status>({"status"});
-  EXPECT_FALSE(plain.topic.has_value());
-  EXPECT_FALSE(plain.watch.has_value());
-  EXPECT_EQ(CommandOf<Status>({"status", "orders"}).topic, "orders");
-  EXPECT_EQ(CommandOf<Status>({"status", "--watch"}).watch, std::chrono::seconds(2));
-  const auto watch = CommandOf<Status>({"status", "orders", "--watch=500ms"});
-  EXPECT_EQ(watch.topic, "orders");
-  EXPECT_EQ(watch.watch, std::chrono::milliseconds(500));
-}
-
-// The words that completion offers for the last one.
-std::vector<std::string> Offered(std::vector<std::string> words) {
-  words.insert(words.begin(), "__complete");
-  std::vector<std::string> offered;
-  for (const Suggestion& word : CommandOf<Suggest>(words).suggestions.words) {
-    offered.push_back(word.text);
+  const FakeCluster cluster;
+  const std::string bootstrap = "--bootstrap=" + cluster.address();
+  const Output once = RunAsGiven({bootstrap, "status", "stock"});
+  EXPECT_THAT(once.out, HasSubstr("stock:0"));
+  EXPECT_THAT(RunAsGiven({bootstrap, "status"}).out, HasSubstr("orders:0"));
+  // An empty interval, as from an unset variable, means no repetition. Else these would not end.
+  for (Words words : {Words{"status", "--watch=", "stock"}, Words{"status", "stock", "--watch="},
+                      Words{"status", "--watch", "", "stock"}}) {
+    words.push_back(bootstrap);
+    EXPECT_THAT(RunAsGiven(words).out, HasSubstr("stock:0"));
   }
-  return offered;
+  for (const char* watch : {"--watch", "--watch=500ms", "--watch=0.5d"})
+    Right({"status", "t", watch});
+  EXPECT_THAT(Parse({"status", "--help"}).out, HasSubstr("[2s]"));
 }
 
-TEST_F(CommandLineTest, Suggestions_AreTheWordsThatCanComeNext) {
+class SuggestionsTest : public CommandLineTest {
+ protected:
+  // The words that completion offers for the last one.
+  Words Offered(Words words) const {
+    words.insert(words.begin(), {"__complete", "--bootstrap=" + cluster_.address()});
+    Words offered;
+    const Output output = RunAsGiven(words);
+    for (const auto line : absl::StrSplit(output.out, '\n', absl::SkipEmpty())) {
+      offered.emplace_back(line.substr(0, line.find('\t')));
+    }
+    return offered;
+  }
+
+  const FakeCluster cluster_;
+};
+
+TEST_F(SuggestionsTest, AreTheWordsThatCanComeNext) {
   EXPECT_THAT(Offered({"t"}), ElementsAre("topic", "tail", "table", "token"));
   EXPECT_THAT(Offered({"topic", ""}),
               ElementsAre("create", "apply", "delete", "list", "describe", "alter", "trim"));
@@ -186,7 +168,7 @@ TEST_F(CommandLineTest, Suggestions_AreTheWordsThatCanComeNext) {
   EXPECT_THAT(Offered({"completion", ""}), ElementsAre("bash", "zsh"));
 }
 
-TEST_F(CommandLineTest, Suggestions_AfterAnOptionAreItsValues) {
+TEST_F(SuggestionsTest, AfterAnOptionAreItsValues) {
   for (const char* option : {"-o", "--output"}) {
     EXPECT_THAT(Offered({option, ""}), ElementsAre("table", "json", "json-text", "raw")) << option;
   }
@@ -196,31 +178,34 @@ TEST_F(CommandLineTest, Suggestions_AfterAnOptionAreItsValues) {
   EXPECT_THAT(Offered({"append", "orders:0", "--key", "t"}), ElementsAre());
 }
 
-TEST_F(CommandLineTest, Suggestions_AskTheClusterForNames) {
-  using Names = Suggestions::Names;
-  const auto names = [](const std::vector<std::string>& words) {
-    return CommandOf<Suggest>(words).suggestions.names;
-  };
-  EXPECT_EQ(names({"__complete", "read", "or"}), Names::kPartitions);
-  EXPECT_EQ(names({"__complete", "topic", "delete", ""}), Names::kTopics);
-  EXPECT_EQ(names({"__complete", "elect", ""}), Names::kTopicsAndPartitions);
-  EXPECT_EQ(names({"__complete", "topic", "create", ""}), Names::kNone) << "a new name";
-  EXPECT_EQ(names({"__complete", "append", "orders:0", ""}), Names::kNone) << "a value";
-  EXPECT_EQ(names({"__complete", "tail", "--from", ""}), Names::kNone);
-  EXPECT_THAT(Right({"__complete", "--bootstrap=a:1", "tail", ""}).bootstrap, ElementsAre("a:1"));
+TEST_F(SuggestionsTest, AskTheClusterForNames) {
+  EXPECT_THAT(Offered({"read", "or"}), ElementsAre("orders:"));
+  EXPECT_THAT(Offered({"read", "orders:"}),
+              ElementsAre("orders:0", "orders:1", "orders:2", "orders:3"));
+  EXPECT_THAT(Offered({"topic", "delete", "or"}), ElementsAre("orders"));
+  EXPECT_THAT(Offered({"topic", "delete", "orders:"}), ElementsAre());
+  EXPECT_THAT(Offered({"elect", "or"}), ElementsAre("orders"));
+  EXPECT_THAT(Offered({"elect", "orders:3"}), ElementsAre("orders:3"));
+  EXPECT_THAT(Offered({"topic", "create", ""}), ElementsAre()) << "a new name";
+  EXPECT_THAT(Offered({"append", "orders:0", ""}), ElementsAre()) << "a value";
+  EXPECT_THAT(Offered({"tail", "--from", ""}), ElementsAre());
 }
 
+// The goldens in testdata/ show `cluster describe`, and `elect` for a topic and with --all.
 TEST_F(CommandLineTest, ClusterVerbs) {
-  EXPECT_FALSE(CommandOf<Offsets>({"offsets", "orders"}).target.partition.has_value());
-  EXPECT_EQ(CommandOf<Offsets>({"offsets", "orders:0"}).target.partition, 0u);
-  const auto quorum = CommandOf<QuorumDescribe>({"quorum", "describe", "orders:2", "--stale-ok"});
-  EXPECT_EQ(quorum.target.ToString(), "orders:2");
-  EXPECT_TRUE(quorum.stale_ok);
-  CommandOf<ClusterDescribe>({"cluster", "describe"});
-  EXPECT_EQ(CommandOf<Elect>({"elect", "orders:0", "--to=2"}).node, NodeId(2));
-  EXPECT_FALSE(CommandOf<Elect>({"elect", "orders:0", "--preferred"}).node.has_value());
-  EXPECT_EQ(CommandOf<ElectAll>({"elect", "--all"}).topic, "");
-  EXPECT_EQ(CommandOf<ElectAll>({"elect", "orders"}).topic, "orders");
+  EXPECT_THAT(Sent(node_.list_offsets, {"offsets", "orders"}).topics().at(0).partitions(),
+              ElementsAre());
+  EXPECT_THAT(Sent(node_.list_offsets, {"offsets", "orders:0"}).topics().at(0).partitions(),
+              ElementsAre(0u));
+  const auto quorum = Sent(node_.describe_quorum, {"quorum", "describe", "orders:2", "--stale-ok"});
+  EXPECT_EQ(quorum.topics().at(0).topic(), "orders");
+  EXPECT_THAT(quorum.topics().at(0).partitions(), ElementsAre(2u));
+  EXPECT_TRUE(quorum.stale_ok());
+  const auto elected = [this](const char* option) {
+    return Sent(node_.elect_leader, {"elect", "orders:0", option}).topics().at(0).partitions(0);
+  };
+  EXPECT_EQ(elected("--to=2").node_id(), 2);
+  EXPECT_FALSE(elected("--preferred").has_node_id());
 }
 
 TEST_F(CommandLineTest, Mistakes_AreUsageErrorsOnStandardError) {
@@ -277,15 +262,15 @@ TEST_F(CommandLineTest, Mistakes_AreUsageErrorsOnStandardError) {
       {"topic", "list", "-o", "yaml"},
       {"topic", "list", "--bootstrap=nonsense"},
       {"topic", "list", "--unknown"},
+      {"--timeout"},
+      {"topic", "--timeout"},
+      {"topic", "create", "t", "--partitions=1", "--partitions=2"},
+      {"tail", "orders", "--min-offset=0"},
   };
   for (const auto& words : mistakes) {
-    const Outcome outcome = Parse(words);
-    const std::string text = ::testing::PrintToString(words);
-    ASSERT_TRUE(std::holds_alternative<ExitCode>(outcome.parsed)) << text;
-    EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kUsage) << text;
-    EXPECT_EQ(outcome.out, "") << text;
-    EXPECT_THAT(outcome.err, HasSubstr("\n  why: ")) << text;
-    EXPECT_THAT(outcome.err, HasSubstr("\n  do:  ")) << text;
+    const std::string message = MistakeOf(words);
+    EXPECT_THAT(message, HasSubstr("\n  why: "));
+    EXPECT_THAT(message, HasSubstr("\n  do:  "));
   }
 }
 
@@ -306,8 +291,8 @@ TEST_F(CommandLineTest, HelpAsAVerb_IsTheOption) {
   EXPECT_EQ(Parse({"help"}).out, Parse({"--help"}).out);
   EXPECT_EQ(Parse({"help", "topic", "create"}).out, Parse({"topic", "create", "--help"}).out);
   EXPECT_EQ(Parse({"topic", "help"}).out, Parse({"topic", "--help"}).out);
-  EXPECT_THAT(CommandOf<Append>({"append", "orders:0", "help"}).values, ElementsAre("help"));
-  EXPECT_EQ(CommandOf<TopicCreate>({"topic", "create", "help"}).name, "help");
+  EXPECT_THAT(ValuesOf({"append", "orders:0", "help"}), ElementsAre("help"));
+  EXPECT_EQ(Sent(node_.create_topic, {"topic", "create", "help"}).name(), "help");
 }
 
 TEST_F(CommandLineTest, UnknownVerb_SuggestsTheNearest) {
@@ -324,11 +309,9 @@ TEST_F(CommandLineTest, UnknownVerb_SuggestsTheNearest) {
 }
 
 TEST_F(CommandLineTest, Mistakes_AreRedOnRequest) {
-  std::ostringstream out;
-  std::ostringstream err;
-  ParseCommandLine({"xyzzy"}, out, err, /*red_mistakes=*/true);
-  EXPECT_THAT(err.str(),
-              ::testing::StartsWith("\033[31mquorumctl: the command line is wrong\033[0m"));
+  has_colour_ = true;
+  EXPECT_THAT(MistakeOf({"xyzzy"}),
+              ::testing::StartsWith("\033[31mquorumctl: invalid command line\033[0m"));
 }
 
 TEST_F(CommandLineTest, Help_ShowsExamplesBeforeOptionsAndTheExitCodes) {
@@ -341,7 +324,7 @@ TEST_F(CommandLineTest, Help_ShowsExamplesBeforeOptionsAndTheExitCodes) {
   ASSERT_NE(options, std::string::npos);
   EXPECT_LT(examples, options);
   EXPECT_THAT(outcome.out, HasSubstr("  5  refused"));
-  EXPECT_THAT(outcome.out, HasSubstr("  append        Append records to a partition"));
+  EXPECT_THAT(outcome.out, testing::ContainsRegex("\n  append +Append records to a partition"));
 }
 
 TEST_F(CommandLineTest, HelpOfAVerb_ShowsItsExamples) {
@@ -349,6 +332,30 @@ TEST_F(CommandLineTest, HelpOfAVerb_ShowsItsExamples) {
   EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kDone);
   EXPECT_THAT(outcome.out, HasSubstr("quorumctl topic create orders --partitions=3"));
   EXPECT_THAT(outcome.out, HasSubstr("--replicas"));
+}
+
+// Verbs register themselves, so nothing else would notice a group without help or a bad example.
+TEST_F(CommandLineTest, EveryVerb_HasHelpWhoseExamplesParse) {
+  std::vector<const VerbNode*> verbs = {&VerbAt("")};
+  size_t examples = 0;
+  for (size_t i = 0; i < verbs.size(); ++i) {
+    const VerbNode& verb = *verbs[i];
+    SCOPED_TRACE(verb.path);
+    for (const VerbNode* child : verb.Listed()) verbs.push_back(child);
+    EXPECT_NE(verb.children.empty(), verb.make == nullptr) << "either a group or a verb";
+    Words asked = absl::StrSplit(verb.path, ' ', absl::SkipEmpty());
+    asked.emplace_back("--help");
+    EXPECT_THAT(Parse(asked).out, HasSubstr("\n\nExamples:\n"));
+    for (const absl::string_view line : absl::StrSplit(verb.help, '\n')) {
+      // The other examples need a shell.
+      if (!absl::StartsWith(line, "  quorumctl ") || line.find_first_of("'\"|<>$#") != line.npos)
+        continue;
+      const Words words = absl::StrSplit(line, ' ', absl::SkipEmpty());
+      Right({words.begin() + 1, words.end()});
+      ++examples;
+    }
+  }
+  EXPECT_GT(examples, verbs.size());
 }
 
 TEST_F(CommandLineTest, Version_IsOneLine) {

@@ -76,7 +76,7 @@ class FindingsTest : public testing::Test {
     Node(id).report->mutable_certificates(0)->mutable_expire_time()->set_seconds(kNow + left);
   }
 
-  // All recent syncs take about so long.
+  // All recent fsyncs take about so long.
   void SetSyncs(int32_t id, double ms, uint64_t count) {
     v1::DurationHistogram& times = *Disk(id).mutable_recent_sync_times();
     times.Clear();
@@ -176,7 +176,7 @@ TEST_F(FindingsTest, TheTimeOfALogLiesInTheFuture) {
   survey_.partitions[0].quorum.set_log_time_ms(1000 * (kNow + 365 * kDay));
   EXPECT_EQ(Found(), Lines{"warning clocks"});
   EXPECT_EQ(First().summary,
-            "new records of 1 partition (orders:0) get times up to 365 days in the future");
+            "new records of 1 partition (orders:0) get timestamps up to 365 days in the future");
   // The clock of this machine is the wrong one.
   for (SurveyedNode& node : survey_.nodes) node.clock_offset = seconds(365 * kDay);
   EXPECT_EQ(Found(), Lines{"note clocks"});
@@ -257,10 +257,10 @@ TEST_F(FindingsTest, ADrainIsOfferedOnlyIfOtherNodesCanTakeTheReplicas) {
 TEST_F(FindingsTest, ACutLinkIsNamedOnceWithItsDirection) {
   Cut(3, 1);
   EXPECT_EQ(Found(), Lines{"warning links 3,1"});
-  EXPECT_EQ(First().summary, "node 3 does not reach node 1, although that one reaches it");
+  EXPECT_EQ(First().summary, "node 3 cannot reach node 1, but the reverse direction works");
   Cut(1, 3);
   EXPECT_EQ(Found(), Lines{"warning links 1,3"});
-  EXPECT_EQ(First().summary, "nodes 1 and 3 do not reach each other");
+  EXPECT_EQ(First().summary, "nodes 1 and 3 cannot reach each other");
 }
 
 TEST_F(FindingsTest, ANodeWithAllLinksCutIsBlamedAlone) {
@@ -269,7 +269,7 @@ TEST_F(FindingsTest, ANodeWithAllLinksCutIsBlamedAlone) {
   EXPECT_EQ(First().summary, "no other node reaches node 2, although it runs");
   for (const int32_t other : {1, 3}) Cut(2, other);
   EXPECT_EQ(Found(), Lines{"warning links 2"});
-  EXPECT_EQ(First().summary, "node 2 runs, but is cut off from all other nodes");
+  EXPECT_EQ(First().summary, "node 2 runs, but is isolated from all other nodes");
   Grow(3);
   for (const int32_t other : {1, 3}) Cut(2, other);
   EXPECT_EQ(Found(), Lines{"warning links 2"});
@@ -285,7 +285,7 @@ TEST_F(FindingsTest, ASplitNetworkDoesNotFloodTheOutput) {
     }
   }
   EXPECT_EQ(Found().size(), 11u);
-  EXPECT_EQ(Diagnose(survey_).back().summary, "further links that are cut: 90");
+  EXPECT_EQ(Diagnose(survey_).back().summary, "further links that are down: 90");
 }
 
 TEST_F(FindingsTest, ANodeThatIsDownIsNoCutLink) {
@@ -409,8 +409,9 @@ TEST_F(FindingsTest, ARefusedDiskIsCriticalAndHasAWayOut) {
   Node(3).report->add_not_ready_reasons("a peer does not count this start");
   Node(3).report->add_refused_by()->set_node_id(2);
   EXPECT_EQ(Found(), Lines{"critical nodes 3"});
-  EXPECT_EQ(First().summary,
-            "node 3: it does not vote, because its disk has forgotten writes, as proven by node 2");
+  EXPECT_EQ(
+      First().summary,
+      "node 3: it does not vote, because its disk has lost fsynced writes, according to node 2");
   EXPECT_EQ(First().command, "quorumd recover unfence --data-dir=DIR");
 }
 
@@ -427,8 +428,8 @@ NODE  ADDRESS     VERSION  RACK     CLOCK    SYNC      FREE  REACHES  CERTIFICAT
    2  host2:7101  0.2.0    b         same  299 ms  50.0 GiB   2 of 2      30 days
    3  host3:7101  0.2.0    c         same  1.0 ms  50.0 GiB   2 of 2      30 days
 
-warning: node 2: its disk is slow: recent syncs take about 299 ms, and on the other nodes 1.0 ms
-  do:  on its machine, look for other users of the disk and a used-up quota
+warning: node 2: its disk is slow: recent fsyncs take about 299 ms, and on the other nodes 1.0 ms
+  do:  check its host for competing I/O and an exhausted IOPS quota
   run: iostat -dx 1 5
   see: docs/operations/troubleshooting.md, "A disk is slow"
 )"

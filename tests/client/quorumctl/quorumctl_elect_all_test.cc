@@ -67,7 +67,7 @@ TEST_F(ElectAllTest, PrintsTheLeadershipsThatHaveMoved) {
   EXPECT_EQ(output.out,
             "orders:1 is led by node 2 in epoch 5\n"
             "orders:2 is led by node 3 in epoch 5\n");
-  EXPECT_EQ(output.err, "3 of 3 partitions are led by the first replica of their assignment\n");
+  EXPECT_EQ(output.err, "3 of 3 partitions are led by their preferred leader\n");
   EXPECT_EQ(node_.elect_leader.requests().size(), 1u) << "one call for all of them";
 }
 
@@ -83,8 +83,9 @@ TEST_F(ElectAllTest, NamesAPartitionWithoutItsPreferredLeader) {
   ServeElections(/*other_wins=*/100);
   const Output output = Run({"elect", "--all"});
   EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("orders:2: failed\n  why: node 3 should lead it, but another "
-                                    "node won the election\n"));
+  EXPECT_THAT(output.err,
+              HasSubstr("orders:2: failed\n  why: node 3 is the preferred leader, but another "
+                        "node won the election\n"));
   EXPECT_THAT(output.err, HasSubstr("\n2 of 3 partitions are led"));
 }
 
@@ -94,7 +95,7 @@ TEST_F(ElectAllTest, DoesNotHandOverToADeadNode) {
   ServeElections(/*other_wins=*/0);
   const Output output = Run({"elect", "orders"});
   EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("node 3 should lead it, but is down"));
+  EXPECT_THAT(output.err, HasSubstr("node 3 is the preferred leader, but is down"));
   for (const auto& request : node_.elect_leader.requests()) {
     EXPECT_EQ(request.topics(0).partitions_size(), 2);
   }

@@ -6,15 +6,14 @@
 
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "client/quorumctl/cli/quorumctl.h"
@@ -28,26 +27,15 @@ namespace {
 constexpr char kFolder[] = "tests/client/quorumctl/testdata";
 constexpr char kPrompt[] = "$ quorumctl ";
 
-// CLI11 keeps the options that exclude each other in a set of pointers. Their order in the help
-// text therefore changes from run to run. A description may follow them, after two spaces.
-std::string WithSortedExclusions(const std::string& line) {
-  constexpr char kMark[] = "Excludes: ";
-  const size_t mark = line.find(kMark);
-  if (mark == std::string::npos) return line;
-  const size_t begin = mark + sizeof(kMark) - 1;
-  const size_t end = std::min(line.find("  ", begin), line.size());
-  std::vector<std::string> options = absl::StrSplit(line.substr(begin, end - begin), ' ');
-  std::sort(options.begin(), options.end());
-  return absl::StrCat(line.substr(0, begin), absl::StrJoin(options, " "), line.substr(end));
-}
-
 // Puts the name of the stream before each line.
 std::string Marked(const std::string& text, const std::string& mark) {
   std::string marked;
   std::istringstream lines(text);
   std::string line;
   while (std::getline(lines, line)) {
-    absl::StrAppend(&marked, mark, line.empty() ? "" : " ", WithSortedExclusions(line), "\n");
+    // CLI11 pads some lines of the help, and no file may have trailing spaces.
+    absl::StripTrailingAsciiWhitespace(&line);
+    absl::StrAppend(&marked, mark, line.empty() ? "" : " ", line, "\n");
   }
   return marked;
 }

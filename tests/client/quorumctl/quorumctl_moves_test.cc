@@ -66,7 +66,7 @@ TEST_F(QuorumctlTest, AlterFailsIfALaterPlanReplacesItsOwn) {
   node_.describe_quorum.Always(Quorum("123", "123", "plan_version: 41"));
   const Output output = Run({"quorum", "alter", "orders:0", "--replicas=1,2,4", "--wait"});
   EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("a later change has assigned orders:0 to 1,2,3"));
+  EXPECT_THAT(output.err, HasSubstr("a later reassignment has moved orders:0 to 1,2,3"));
   EXPECT_EQ(output.out, "");
 }
 
@@ -116,7 +116,7 @@ TEST_F(QuorumctlTest, ADrainThatIsCancelledElsewhereIsNoSuccess) {
   node_.describe_cluster.Always(Cluster("live: true replica_count: 8"));
   const Output output = Run({"node", "drain", "4", "--wait"});
   EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("somebody has cancelled the drain"));
+  EXPECT_THAT(output.err, HasSubstr("the drain was cancelled"));
 }
 
 TEST_F(QuorumctlTest, StatusNamesARemovedNodeWhoseReplicasWait) {

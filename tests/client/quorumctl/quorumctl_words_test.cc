@@ -6,16 +6,13 @@
 
 #include <chrono>
 #include <cstdlib>
-#include <sstream>
 #include <string>
-#include <variant>
 #include <vector>
 
-#include "client/quorumctl/cli/command_line.h"
 #include "client/quorumctl/cli/messages.h"
 #include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
-#include "tests/client/quorumctl/quorumctl_fixture.h"
+#include "tests/client/quorumctl/command_line_fixture.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -24,96 +21,63 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::Not;
 using ::testing::Pair;
-using Typed = std::vector<std::string>;
+using TypedWordsTest = CommandLineTest;
 
-CommandLine LineOfTyped(const Typed& words) {
-  std::ostringstream text;
-  const auto parsed = ParseCommandLine(words, text, text);
-  const auto* line = std::get_if<CommandLine>(&parsed);
-  EXPECT_NE(line, nullptr) << text.str();
-  return line == nullptr ? CommandLine() : *line;
-}
-
-template <typename T>
-T Meant(const Typed& words) {
-  const CommandLine line = LineOfTyped(words);
-  const T* command = std::get_if<T>(&line.command);
-  return command == nullptr ? T() : *command;
-}
-
-// The message for a wrong command line.
-std::string MistakeOf(const Typed& words) {
-  std::ostringstream text;
-  const auto parsed = ParseCommandLine(words, text, text);
-  const auto* code = std::get_if<ExitCode>(&parsed);
-  EXPECT_TRUE(code != nullptr && *code == ExitCode::kUsage) << testing::PrintToString(words);
-  return text.str();
-}
-
-TEST(TypedWordsTest, EachValue_KeepsItsBytesInEachPlace) {
+TEST_F(TypedWordsTest, EachValue_KeepsItsBytesInEachPlace) {
   for (const std::string value : {"\x1f", "\x1f\x1f", "a\x1f", "\x1fz", "[a,b]", "]\x1f", "++",
                                   "--x=", "--key=", "--", "-x", "-v", "--help", "tail", "\xff"}) {
     SCOPED_TRACE(testing::PrintToString(value));
-    const auto keyed = Meant<Append>({"append", "t:0", "--key", value, "v"});
-    EXPECT_EQ(keyed.key, value);
-    EXPECT_THAT(keyed.values, ElementsAre("v"));
-    EXPECT_EQ(Meant<Append>({"append", "t:0", "--key=" + value, "v"}).key, value);
-    EXPECT_THAT(Meant<Append>({"append", "t:0", "v", "--", value}).values, ElementsAre("v", value));
-    EXPECT_THAT(Meant<Append>({"append", "--", "t:0", value}).values, ElementsAre(value));
-    EXPECT_THAT(Meant<Append>({"append", "t:0", "--value=" + value}).values, ElementsAre(value));
-    EXPECT_THAT(Meant<Append>({"append", "t:0", "v", "-H", "h=" + value}).headers,
-                ElementsAre(Pair("h", value)));
-    for (const Typed& words :
-         {Typed{"append", "t:0", "-K", value}, Typed{"append", "t:0", "-vK", value},
-          Typed{"append", "t:0", "-K" + value}}) {
-      EXPECT_EQ(Meant<Append>(words).lines.key_separator, value) << words[2];
+    const v1::Record keyed = Appended({"append", "t:0", "--key", value, "v"}).records(0);
+    EXPECT_EQ(keyed.key(), value);
+    EXPECT_EQ(keyed.value(), "v");
+    EXPECT_EQ(Appended({"append", "t:0", "--key=" + value, "v"}).records(0).key(), value);
+    EXPECT_THAT(ValuesOf({"append", "t:0", "v", "--", value}), ElementsAre("v", value));
+    EXPECT_THAT(ValuesOf({"append", "--", "t:0", value}), ElementsAre(value));
+    EXPECT_THAT(ValuesOf({"append", "t:0", "--value=" + value}), ElementsAre(value));
+    EXPECT_EQ(
+        Appended({"append", "t:0", "v", "-H", "h=" + value}).records(0).headers().at(0).value(),
+        value);
+    for (const Words& words :
+         {Words{"append", "t:0", "-K", value}, Words{"append", "t:0", "-vK", value},
+          Words{"append", "t:0", "-K" + value}}) {
+      const v1::Record split = Appended(words, "K" + value + "V\n").records(0);
+      EXPECT_EQ(split.key() + split.value(), "KV") << words[2];
     }
-    EXPECT_EQ(Meant<Verify>({"verify", "--", value}).folder, value);
-    EXPECT_THAT(Meant<RecoverPlan>({"recover", "plan", "--to=p", "a", "--", value}).inspections,
-                ElementsAre("a", value));
+    EXPECT_THAT(RunAsGiven({"verify", "--", value}).err,
+                HasSubstr(MessageLine("cannot open " + value + "/manifest")));
+    Right({"recover", "plan", "--to=p", "a", "--", value});
+    EXPECT_THAT(RunAsGiven({"recover", "plan", "--to=p", "--", value, "a"}).err,
+                HasSubstr("why: " + MessageLine(value) + " "));
   }
 }
 
-TEST(TypedWordsTest, TwoDashes_EndOnlyTheOptionsOfAVerb) {
-  EXPECT_EQ(LineOfTyped({"--", "topic", "list", "-o", "json"}).format, Format::kJson);
-  EXPECT_EQ(Meant<Status>({"status", "--watch", "--", "t"}).topic, "t");
-  EXPECT_THAT(Meant<Append>({"append", "t:0", "-5", "--", "--"}).values, ElementsAre("-5", "--"));
+TEST_F(TypedWordsTest, TwoDashes_EndOnlyTheOptionsOfAVerb) {
+  EXPECT_EQ(Right({"--", "topic", "list", "-o", "json"}).globals.format, Format::kJson);
+  Right({"status", "--watch", "--", "t"});
+  EXPECT_THAT(MistakeOf({"status", "--watch", "t"}), HasSubstr("--watch"));
+  EXPECT_THAT(ValuesOf({"append", "t:0", "-5", "--", "--"}), ElementsAre("-5", "--"));
 }
 
-TEST(TypedWordsTest, OnlyProgramOptionsAfterArgumentsAndTwoDashes_StayOptions) {
-  for (const Typed& words : {Typed{"append", "t:0", "v", "--", "-o", "json"},
-                             Typed{"append", "t:0", "--value=v", "--", "-ojson", "--timeout", "3s"},
-                             Typed{"topic", "describe", "t", "--", "--output=json"},
-                             Typed{"topic", "list", "--", "-o", "json"}}) {
-    std::ostringstream text;
-    const auto parsed = ParseCommandLine(words, text, text);
-    ASSERT_TRUE(std::holds_alternative<CommandLine>(parsed)) << text.str();
-    EXPECT_EQ(std::get<CommandLine>(parsed).format, Format::kJson);
-    EXPECT_THAT(text.str(), HasSubstr("are read as options"));
+TEST_F(TypedWordsTest, OnlyProgramOptionsAfterArgumentsAndTwoDashes_StayOptions) {
+  for (const Words& words : {Words{"append", "t:0", "v", "--", "-o", "json"},
+                             Words{"append", "t:0", "--value=v", "--", "-ojson", "--timeout", "3s"},
+                             Words{"topic", "describe", "t", "--", "--output=json"},
+                             Words{"topic", "list", "--", "-o", "json"}}) {
+    EXPECT_EQ(Right(words).globals.format, Format::kJson);
+    EXPECT_THAT(Parse(words).err, HasSubstr("are read as options"));
   }
-  EXPECT_THAT(Meant<Append>({"append", "t:0", "v", "--", "-o", "json"}).values, ElementsAre("v"));
-  EXPECT_THAT(Meant<Append>({"append", "t:0", "--", "-o", "json"}).values,
-              ElementsAre("-o", "json"));
-  EXPECT_THAT(Meant<Append>({"append", "t:0", "v", "--", "-ojson", "w"}).values,
+  EXPECT_THAT(ValuesOf({"append", "t:0", "v", "--", "-o", "json"}), ElementsAre("v"));
+  EXPECT_THAT(ValuesOf({"append", "t:0", "--", "-o", "json"}), ElementsAre("-o", "json"));
+  EXPECT_THAT(ValuesOf({"append", "t:0", "v", "--", "-ojson", "w"}),
               ElementsAre("v", "-ojson", "w"));
   for (const char* value : {"-one", "-o", "--timeout", "-", ""}) {
-    EXPECT_THAT(Meant<Append>({"append", "t:0", "v", "--", value}).values, ElementsAre("v", value));
+    EXPECT_THAT(ValuesOf({"append", "t:0", "v", "--", value}), ElementsAre("v", value));
   }
 }
 
-TEST(TypedWordsTest, EmptyWatchInterval_MeansNoRepetition) {
-  for (const Typed& words : {Typed{"status", "--watch=", "t"}, Typed{"status", "t", "--watch="},
-                             Typed{"status", "--watch", "", "t"}}) {
-    const auto status = Meant<Status>(words);
-    EXPECT_EQ(status.topic, "t");
-    EXPECT_FALSE(status.watch.has_value());
-  }
-  EXPECT_EQ(Meant<Status>({"status", "t", "--watch"}).watch, std::chrono::seconds(2));
-}
-
-TEST(TypedWordsTest, Times_TakeAllForms) {
-  const auto since = [](const std::string& time) {
-    return Meant<Offsets>({"offsets", "t", "--since=" + time}).since_ms.value_or(-1);
+TEST_F(TypedWordsTest, Times_TakeAllForms) {
+  const auto since = [this](const std::string& time) {
+    return Sent(node_.list_offsets, {"offsets", "t", "--since=" + time}).timestamp_ms();
   };
   for (const char* noon : {"2026-01-31 12:00:00Z", "2026-01-31T12:00Z", "2026-01-31T12:00:00",
                            "2026-01-31T13:00:00+01:00", "1769860800000"}) {
@@ -126,38 +90,48 @@ TEST(TypedWordsTest, Times_TakeAllForms) {
   EXPECT_GE(start, before - kAge);
   EXPECT_LE(start, SystemClock().WallTimeMs() - kAge);
   EXPECT_THAT(MistakeOf({"tail", "t:0", "--since=soon"}), HasSubstr("7d"));
-  EXPECT_EQ(LineOfTyped({"status", "--timeout=1d"}).timeout, std::chrono::hours(24));
-  EXPECT_EQ(Meant<Status>({"status", "--watch=0.5d"}).watch, std::chrono::hours(12));
+  EXPECT_EQ(Right({"status", "--timeout=1d"}).timeout, std::chrono::hours(24));
+  EXPECT_EQ(Right({"status", "--timeout=0.5d"}).timeout, std::chrono::hours(12));
 }
 
-TEST(TypedWordsTest, Settings_BecomePlainNumbers) {
+TEST_F(TypedWordsTest, Settings_BecomePlainNumbers) {
+  const auto create =
+      Sent(node_.create_topic, {"topic", "create", "t", "--config=Cleanup.Policy=Compact",
+                                "--config=retention.ms=7d, retention.bytes=1GiB",
+                                "--config=max.compaction.lag.ms = 1h"});
   EXPECT_THAT(
-      Meant<TopicCreate>({"topic", "create", "t", "--config=Cleanup.Policy=Compact",
-                          "--config=retention.ms=7d, retention.bytes=1GiB",
-                          "--config=max.compaction.lag.ms = 1h"})
-          .config,
+      TopicConfig(create.config().begin(), create.config().end()),
       ElementsAre(Pair("cleanup.policy", "compact"), Pair("max.compaction.lag.ms", "3600000"),
                   Pair("retention.bytes", "1073741824"), Pair("retention.ms", "604800000")));
   for (const std::string same : {"", "-1", "17", "x", "1,5"}) {
-    EXPECT_THAT(Meant<TopicAlter>({"topic", "alter", "t", "--config=retention.ms=" + same}).config,
-                ElementsAre(Pair("retention.ms", same)));
+    const auto alter =
+        Sent(node_.alter_topic, {"topic", "alter", "t", "--config=retention.ms=" + same});
+    EXPECT_THAT(alter.config(), ElementsAre(Pair("retention.ms", same)));
   }
 }
 
-TEST(TypedWordsTest, Keywords_HaveNoCase) {
-  EXPECT_EQ(LineOfTyped({"topic", "list", "-o", "JSON"}).format, Format::kJson);
-  EXPECT_TRUE(Meant<Append>({"append", "t:0", "--input=Json"}).lines.json);
-  EXPECT_EQ(Meant<Tail>({"tail", "t:0", "-oRAW", "-K", "X"}).key_separator, "X");
-  EXPECT_TRUE(
-      std::holds_alternative<TailFromLatest>(Meant<Tail>({"tail", "t:0", "--from=LATEST"}).from));
+TEST_F(TypedWordsTest, Keywords_HaveNoCase) {
+  EXPECT_EQ(Right({"topic", "list", "-o", "JSON"}).globals.format, Format::kJson);
+  EXPECT_EQ(Appended({"append", "t:0", "--input=Json"}, R"({"valueText":"v"})").records(0).value(),
+            "v");
+  EXPECT_EQ(Right({"tail", "t:0", "-oRAW", "-K", "X"}).globals.format, Format::kRaw);
+  EXPECT_TRUE(Sent(node_.tail, {"tail", "t:0", "--from=LATEST"}).latest());
   EXPECT_THAT(MistakeOf({"read", "t:0", "--from=Latest"}), HasSubstr("does not wait"));
-  EXPECT_EQ(Meant<Completion>({"completion", "ZSH"}).shell, "zsh");
+  EXPECT_THAT(RunAsGiven({"completion", "ZSH"}).out, HasSubstr("#compdef"));
 }
 
-TEST(TypedWordsTest, Lists_TakeCommasAndBlanks) {
+TEST_F(TypedWordsTest, Lists_TakeCommasAndBlanks) {
+  v1::DescribeTopicResponse topic;
+  topic.mutable_topic()->set_partition_count(1);
+  topic.mutable_topic()->add_partitions();
+  SetAnswer(node_.describe_topic, topic);
   for (const char* option : {"--nodes=3,1", "--replicas=3, 1", "--nodes= 3 , 1,"}) {
-    EXPECT_THAT(Meant<QuorumAlter>({"quorum", "alter", "t", option}).replicas,
-                ElementsAre(NodeId(3), NodeId(1)));
+    const auto request = Sent(node_.alter_quorum, {"quorum", "alter", "t", option});
+    std::vector<int32_t> nodes;
+    for (const auto& replica : request.topics().at(0).partitions(0).target_replicas()) {
+      nodes.push_back(replica.node_id());
+    }
+    EXPECT_THAT(nodes, ElementsAre(3, 1));
   }
   for (const char* option :
        {"--nodes=3 1", "--nodes=,", "--nodes=", "--nodes=3,,1", "--nodes=,1"}) {
@@ -165,17 +139,15 @@ TEST(TypedWordsTest, Lists_TakeCommasAndBlanks) {
   }
   EXPECT_THAT(MistakeOf({"quorum", "alter", "t", "--nodes=1", "--replicas=2"}),
               HasSubstr("excludes"));
-  EXPECT_THAT(
-      Meant<ClusterUpgrade>({"cluster", "upgrade", "--without=4, 5", "--without=6"}).without,
-      ElementsAre(NodeId(4), NodeId(5), NodeId(6)));
-  const std::string one = "00000000-0000-4000-8000-000000000001";
-  const std::string two = "00000000-0000-4000-8000-000000000002";
-  EXPECT_THAT(
-      Meant<RecoverPlan>({"recover", "plan", "a", "--to=p", "--lost=" + one + ", " + two}).lost,
-      ElementsAre(*DirectoryId::Parse(one), *DirectoryId::Parse(two)));
+  EXPECT_THAT(Sent(node_.upgrade_cluster, {"cluster", "upgrade", "--without=4, 5", "--without=6"})
+                  .without_node_ids(),
+              ElementsAre(4, 5, 6));
+  const std::string lost = "--lost=00000000-0000-4000-8000-000000000001, ";
+  Right({"recover", "plan", "a", "--to=p", lost + "00000000-0000-4000-8000-000000000002"});
+  EXPECT_THAT(MistakeOf({"recover", "plan", "a", "--to=p", lost + "2"}), HasSubstr("--lost"));
 }
 
-TEST(TypedWordsTest, WrongAddresses_NameTheirFaultAndTheirSource) {
+TEST_F(TypedWordsTest, WrongAddresses_NameTheirFaultAndTheirSource) {
   EXPECT_THAT(MistakeOf({"status", "--bootstrap=http://a:1"}),
               HasSubstr("--bootstrap: bootstrap entry \"http://a:1\" has the scheme http://"));
   for (const std::string two : {"a:1 b:2", "a:1;b:2", "a:1\nb:2", "[::1]:1 [::1]:2"}) {
@@ -187,8 +159,8 @@ TEST(TypedWordsTest, WrongAddresses_NameTheirFaultAndTheirSource) {
   }
 }
 
-TEST(TypedWordsTest, Names_MustBeUtf8) {
-  for (const Typed& words : std::vector<Typed>{
+TEST_F(TypedWordsTest, Names_MustBeUtf8) {
+  for (const Words& words : std::vector<Words>{
            {"topic", "create", "n\xe9"},
            {"topic", "alter", "t", "--config=n\xe9=1"},
            {"topic", "alter", "t", "--config=cleanup.policy=n\xe9"},
@@ -205,9 +177,9 @@ TEST(TypedWordsTest, Names_MustBeUtf8) {
   }
 }
 
-TEST(TypedWordsTest, Mistakes_ShowTheWordAsText) {
+TEST_F(TypedWordsTest, Mistakes_ShowTheWordAsText) {
   const std::string word = "a\033[2J";
-  for (const Typed& words : std::vector<Typed>{{word},
+  for (const Words& words : std::vector<Words>{{word},
                                                {"topic", "list", word},
                                                {"topic", "list", "--" + word},
                                                {"topic", "list", "-o", word},

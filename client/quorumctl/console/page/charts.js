@@ -64,7 +64,7 @@ function chartOf({ title, note, show, lines }, chosen, start, span) {
     make(lines.length > 2 ? 'div.figures.many' : 'div.figures', {}, figures),
     make('div.plot', {},
       make('div.scale', {}, [top, top / 2].map((y) => make('span', {}, peak > 0 && show(y)))),
-      make('p.idle', {}, peak === 0 && 'Nothing was measured in this time.'),
+      make('p.idle', {}, peak === 0 && 'No samples in this period.'),
       make('svg', box,
         [0, 50, 100].map((y) => make('line', { x1: 0, x2: 100, y1: y, y2: y })),
         lines.flatMap((line) => pathsOf(line, x, top, lines.length <= 2)),
@@ -88,9 +88,9 @@ function draw() {
     title: 'Appends',
     note: chosen.bytes === undefined ? '' : `${bytes(Math.round(chosen.bytes))}/s`,
     show: short,
-    lines: [{ name: 'records a second', colour: '--accent', of: (sample) => sample.records }],
+    lines: [{ name: 'records/s', colour: '--accent', of: (sample) => sample.records }],
   }, {
-    title: 'Latency of an append',
+    title: 'Append latency',
     note: 'on the leader',
     show: duration,
     lines: [
@@ -98,7 +98,7 @@ function draw() {
       { name: '99th percentile', colour: '--second', of: (sample) => sample.slowest },
     ],
   }, {
-    title: 'Sync by node',
+    title: 'fsync latency by node',
     note: '99th percentile',
     show: duration,
     lines: nodes.sort((a, b) => a - b).map((id) => (

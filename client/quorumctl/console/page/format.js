@@ -66,12 +66,12 @@ export const enumWords = (name, prefix) =>
  */
 export const STATES = {
   'leaderless': { words: 'no leader', tone: 'bad' },
-  'last-majority': { words: 'at its last majority', tone: 'warn' },
-  'short-of-voters': { words: 'short of voters', tone: 'warn' },
+  'last-majority': { words: 'bare majority', tone: 'warn' },
+  'short-of-voters': { words: 'under-replicated', tone: 'warn' },
   'restoring': { words: 'restoring', tone: 'info' },
-  'alarm': { words: 'alarm', tone: 'warn' },
-  'moving': { words: 'moving', tone: 'info' },
-  'behind': { words: 'behind', tone: 'warn' },
+  'alarm': { words: 'cleanup blocked', tone: 'warn' },
+  'moving': { words: 'reassigning', tone: 'info' },
+  'behind': { words: 'lagging', tone: 'warn' },
   'unknown': { words: 'unknown', tone: 'plain' },
-  'well': { words: 'well', tone: 'good' },
+  'well': { words: 'healthy', tone: 'good' },
 };

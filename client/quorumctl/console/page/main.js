@@ -95,7 +95,7 @@ async function loadOwners() {
   const { topic, group } = asked;
   if (!topic) return;
   const answer = topic.startsWith('__')
-    ? { error: 'A topic of the system has no owners.' } : await askOwners(topic, group);
+    ? { error: 'An internal topic has no owners.' } : await askOwners(topic, group);
   if (topic !== chosen.topic || group !== chosen.group) return;
   const groups = answer.value?.groups ?? [];
   if (groups.length > 0 && !groups.includes(group)) {

@@ -22,9 +22,10 @@ export function showMoves({ cluster, moves, moveCount, topics }) {
     make('span', {}, move.reason, move.wait && make('span.hint', {}, ` · ${move.wait}`)),
   ]);
   fill(part('#moves'),
-    heading('Moves', moveCount > 0 && make('span.hint', {}, counted(moveCount, 'partition'))),
+    heading('Reassignments',
+      moveCount > 0 && make('span.hint', {}, counted(moveCount, 'partition'))),
     drains.map((node) => make('p', {}, drainOf(node))),
-    rows.length > 0 && table(['Partition', 'Voters', 'Why'], rows),
+    rows.length > 0 && table(['Partition', 'Voters', 'Reason'], rows),
     moveCount > rows.length && empty(`and ${whole(moveCount - rows.length)} more`),
-    moveCount === 0 && empty(topics ? 'No partition moves.' : 'The partitions could not be read.'));
+    moveCount === 0 && empty(topics ? 'None in progress.' : 'The partitions could not be read.'));
 }

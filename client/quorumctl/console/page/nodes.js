@@ -10,7 +10,7 @@ import { toneOf } from './problems.js';
 /** @type {(node: ClusterNode, report?: Report) => Element} */
 function stateOf(node, report) {
   if (node.drained) return badge('plain', 'drained');
-  if (node.live === false) return badge('bad', report ? 'cut off' : 'silent');
+  if (node.live === false) return badge('bad', report ? 'isolated' : 'silent');
   if (!report) return badge('warn', 'no report');
   if (report.notReadyReasons.length > 0) return badge('warn', 'not ready');
   return node.draining ? badge('info', 'draining') : badge('good', 'ready');
@@ -32,15 +32,15 @@ function diskOf(disk) {
 /** @param {Report} report */
 function linksOf({ peers }) {
   const cut = peers.filter((peer) => peer.reached === false).map((peer) => peer.nodeId);
-  if (cut.length === 0) return fact('Reaches', peers.length > 0 ? 'all nodes' : UNKNOWN);
-  return fact('Does not reach', make('span.marked.bad', {}, `node ${cut.join(', ')}`));
+  if (cut.length === 0) return fact('Peers', peers.length > 0 ? 'all reachable' : UNKNOWN);
+  return fact('Cannot reach', make('span.marked.bad', {}, `node ${cut.join(', ')}`));
 }
 
 /** @param {Report} report */
 function certificateOf({ certificates, time }) {
   const end = Math.min(...certificates.map((certificate) => Date.parse(certificate.expireTime)));
   const left = (end - Date.parse(time)) / 1000;
-  return left > 0 ? `${duration(left)} left` : 'ended';
+  return left > 0 ? `${duration(left)} left` : 'expired';
 }
 
 /** @type {(report: Report, findings: Finding[]) => Element[]} The findings are about this node. */
@@ -54,7 +54,7 @@ function factsOf(report, findings) {
   // The check of the syncs judges the same share.
   const sync = syncs && percentile(syncs.boundSeconds, syncs.counts.map(Number), 0.75);
   return [
-    fact('Recent syncs', marked('syncs', sync === undefined ? UNKNOWN : duration(sync))),
+    fact('fsync latency', marked('syncs', sync === undefined ? UNKNOWN : duration(sync))),
     linksOf(report),
     fact('Certificate',
       marked('certificates', report.certificates.length > 0 ? certificateOf(report) : 'no TLS')),

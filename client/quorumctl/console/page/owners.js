@@ -19,10 +19,10 @@ function rowOf(member) {
 
 /** @type {(owners: Owners) => import('./dom.js').Child[]} */
 function bodyOf({ members, unowned }) {
-  if (members.length === 0) return [empty('No program shares this topic by Lead.')];
+  if (members.length === 0) return [empty('No Lead group uses this topic.')];
   return [
-    table(['Member', 'Address', 'Owns', 'Next owner of'], members.map(rowOf)),
-    unowned.length > 0 && make('p.notice.warn', {}, `Without an owner: ${ranges(unowned)}`),
+    table(['Member', 'Address', 'Owns', 'Standby for'], members.map(rowOf)),
+    unowned.length > 0 && make('p.notice.warn', {}, `Unowned: ${ranges(unowned)}`),
   ];
 }
 

@@ -7,6 +7,8 @@ import { STATES, UNKNOWN, bytes, duration, enumWords, whole } from './format.js'
 
 /** @type {Record<string, string>} */
 const IMAGE_WORDS = { IMAGE_KIND_FOLD: 'compacted', IMAGE_KIND_UPLOAD: 'snapshot' };
+/** @type {Record<string, string>} */
+const SOUNDNESS_WORDS = { 'sound': 'healthy', 'no room': 'disk full', 'refilling': 'rebuilding' };
 
 /** @type {(replica: Replica, quorum: Quorum) => import('./dom.js').Child[]} */
 function rowOf(replica, quorum) {
@@ -21,7 +23,7 @@ function rowOf(replica, quorum) {
   return [
     make('span.route', {}, nodeDot(nodeId), nodeId),
     make(leads ? 'b' : 'span', {}, role),
-    soundness === 'unspecified' ? UNKNOWN : badge(tone, soundness),
+    soundness === 'unspecified' ? UNKNOWN : badge(tone, SOUNDNESS_WORDS[soundness] ?? soundness),
     whole(end),
     whole(lag),
     leads || age === undefined ? UNKNOWN : duration(parseFloat(age)),
@@ -43,14 +45,14 @@ function bodyOf(name, { state, quorum }) {
   const leaderless = state === 'leaderless';
   return [
     leaderless && make('p.notice.bad', {}, replicas.length > 0
-      ? 'No leader answers. These figures are from one replica, and may be old.'
+      ? 'No leader answers. These figures are from one replica, and may be stale.'
       : `No leader answers. ${target && `Its replicas are on ${target}.`}`),
     quorum.alarm && make('p.notice.warn', {}, quorum.alarm),
-    quorum.moving && make('p.notice.info', {}, `It moves to ${target}`,
+    quorum.moving && make('p.notice.info', {}, `Being reassigned to ${target}`,
       quorum.moveReason && ` because ${quorum.moveReason}`,
       quorum.planWait && `: ${quorum.planWait.text}`, '.'),
     make('dl', {},
-      fact('Start', whole(quorum.logStartOffset)),
+      fact('Log start', whole(quorum.logStartOffset)),
       fact('High watermark', whole(quorum.highWatermark)),
       fact('Epoch', whole(quorum.leaderEpoch)),
       fact('Image', replicas.length > 0 ? imageOf(quorum) : UNKNOWN)),

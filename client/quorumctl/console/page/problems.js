@@ -28,5 +28,5 @@ function rowOf(finding) {
 export function showProblems(findings) {
   fill(part('#problems'), findings.length > 0
     ? make('ul.card', {}, findings.map(rowOf))
-    : make('p.card.fine', {}, badge('good', 'well'), 'The checks find no problem.'));
+    : make('p.card.fine', {}, badge('good', 'healthy'), 'All checks pass.'));
 }

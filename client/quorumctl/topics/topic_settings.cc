@@ -1,4 +1,4 @@
-#include "client/quorumctl/cli/topic_settings.h"
+#include "client/quorumctl/topics/topic_settings.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -34,26 +34,29 @@ std::vector<std::string> SettingsIn(const std::string& option) {
 
 }  // namespace
 
-std::map<std::string, std::string> SettingsFrom(const std::vector<std::string>& options) {
-  std::map<std::string, std::string> settings;
-  for (const std::string& option : options) {
+Option& DeclareSettings(Options& options, TopicConfig* settings) {
+  const auto take = [settings](const std::string& option) {
+    if (!absl::StrContains(option, "=") || option.front() == '=') {
+      return absl::StrCat("\"", option, "\" is not NAME=VALUE, such as cleanup.policy=compact");
+    }
     for (const std::string& setting : SettingsIn(option)) {
       const size_t equals = setting.find('=');
       std::string name = absl::AsciiStrToLower(setting.substr(0, equals));
       std::string value = setting.substr(equals + 1);
       absl::StripAsciiWhitespace(&name);
       absl::StripAsciiWhitespace(&value);
-      settings[name] = SettingValue(name, value);
+      (*settings)[name] = SettingValue(name, value);
     }
-  }
-  return settings;
+    return std::string();
+  };
+  return options.Add("--config", "A setting NAME=VALUE; may be repeated", take).Repeated().Utf8();
 }
 
 std::string SettingValue(const std::string& name, const std::string& value) {
   return PlainValue(name, value).value_or(value);
 }
 
-std::string UnitAdvice(const std::map<std::string, std::string>& settings) {
+std::string UnitAdvice(const TopicConfig& settings) {
   for (const auto& [name, value] : settings) {
     if (PlainValue(name, value).ok()) continue;
     return absl::StrCat("write a number, or ", absl::EndsWith(name, ".ms")
@@ -61,6 +64,15 @@ std::string UnitAdvice(const std::map<std::string, std::string>& settings) {
                                                    : "a size such as 500MB, 64MiB or 1GiB");
   }
   return "";
+}
+
+ExitCode FailSettings(const std::string& action, const std::string& topic, const Error& error,
+                      const TopicConfig& settings, const Session& session) {
+  const ExitCode code = ExitCodeOf(CallKind::kChange, error);
+  session.Report(absl::StrCat(action, " topic ", topic), error, code,
+                 "quorumctl topic describe " + topic,
+                 error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "");
+  return code;
 }
 
 }  // namespace quorum::client::quorumctl

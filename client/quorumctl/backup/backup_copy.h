@@ -1,0 +1,36 @@
+// A backup first records the end offset of each partition, and then copies one after the other.
+//
+// Cleanup continues meanwhile. If a new snapshot or retention overtakes the copy, the file
+// begins again, because old records and a new snapshot together are the state at no offset. Such a
+// snapshot may end above the planned offset. The partition's backup then ends there.
+//
+// With a base, a partition first gets the files that it can reuse (backup_base.h). The copy then
+// continues behind them, like one that was interrupted there.
+//
+// Thread: the main thread.
+
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+
+#include "client/quorumctl/cli/exit_code.h"
+#include "client/quorumctl/cli/session.h"
+
+namespace quorum::client::quorumctl {
+
+struct Backup {
+  // Empty: all topics of the cluster.
+  std::set<std::string> topics;
+  std::string folder;
+  // The folder of an earlier backup, whose records need not be read again.
+  std::optional<std::string> base = {};
+  // Replaces the advice after a failure, if the user has not chosen the folder.
+  std::optional<std::string> advice = {};
+};
+
+// Writes the backup, or resumes an interrupted one, and reports the outcome.
+ExitCode CopyTopics(const Backup& command, const Session& session);
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,32 @@
+// Plain TCP connections to single addresses, for diagnosis.
+//
+// Thread: the main thread.
+
+#pragma once
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+
+namespace quorum::client::quorumctl {
+
+// The timeout of each socket operation and of each probe.
+inline constexpr int kProbeSeconds = 2;
+
+// The host without brackets, and the port.
+std::pair<std::string, std::string> HostAndPort(absl::string_view address);
+
+// A socket that is connected to one of the addresses behind HOST:PORT, or -1. The caller closes it.
+// Each of its operations has a time limit.
+int ConnectTo(const std::string& address);
+
+// True if each HOST:PORT has an unknown name, or only addresses that refuse a connection. Silence
+// of a host or of the name server proves nothing.
+bool NobodyRunsAt(const std::vector<std::string>& addresses);
+
+// The numeric addresses behind `addresses` that accept a connection.
+std::vector<std::string> OpenAddresses(const std::vector<std::string>& addresses);
+
+}  // namespace quorum::client::quorumctl

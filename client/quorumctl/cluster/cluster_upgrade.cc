@@ -1,0 +1,44 @@
+// `quorumctl cluster upgrade`.
+
+#include <cstdint>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/verb.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr char kClusterUpgradeHelp[] = R"(Raise the cluster to the highest format level.
+
+Examples:
+  quorumctl cluster upgrade
+  quorumctl cluster upgrade --without=4,5
+
+Run it after all nodes run the new version. There is no rollback: older versions no longer start.)";
+
+struct ClusterUpgrade : Command {
+  std::vector<NodeId> without;
+
+  void Declare(Options& options) override {
+    options.Value("--without", &without, ParseNodes, "a list of different node ids, such as 4,5",
+                  "Ignore these lost nodes: 4,5; may be repeated");
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_OPERATE}; }
+
+  ExitCode Run(Session& session) override {
+    const Result<uint32_t> level = session.admin.UpgradeCluster(without, session.Call());
+    if (!level.ok()) {
+      return session.Fail(CallKind::kChange, "upgrade cluster", level.error(),
+                          "quorumctl cluster describe");
+    }
+    session.Tell({{"formatLevel", level.value()}},
+                 absl::StrCat("the cluster has format level ", level.value()));
+    return ExitCode::kDone;
+  }
+};
+
+const Verb<ClusterUpgrade> kClusterUpgrade("cluster upgrade", kClusterUpgradeHelp);
+
+}  // namespace
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,45 @@
+// The options that `tail` and `read` share, and the value parsers of the verbs for records.
+//
+// Thread: the main thread.
+
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "client/quorumctl/cli/verb.h"
+#include "client/tail_spec.h"
+#include "service/base/ids.h"
+
+namespace quorum::client::quorumctl {
+
+struct Reading : Command {
+  Target target;
+  TailStart from;
+  // Counts the records of all partitions together.
+  std::optional<int64_t> max_records;
+  bool print_epoch = false;
+  bool print_headers = false;
+  // For raw output; empty: print values only.
+  std::string key_separator;
+  bool linearizable = false;
+  std::optional<Offset> min_offset;
+  std::optional<Epoch> last_epoch;
+  std::optional<uint64_t> topic_id;
+
+  // Declares everything except the target. `starts` lists the forms that --from takes.
+  void DeclareShared(Options& options, const std::string& starts);
+  std::string Check(const Globals& globals) override;
+  bool HasRawOutput() const override { return true; }
+  Need Needs() const override { return {v1::ACCESS_ROLE_READ, target.topic}; }
+};
+
+// Declares --key-separator. It reads "\\t" as a tab, which is hard to type in a shell.
+void DeclareSeparator(Options& options, std::string* field, const std::string& help);
+
+// Declares an option that takes a time or an age, and stores milliseconds since 1970 UTC.
+Option& DeclareInstant(Options& options, const std::string& name, std::optional<int64_t>* field,
+                       const std::string& help);
+
+}  // namespace quorum::client::quorumctl

@@ -1,0 +1,122 @@
+// `quorumctl access apply`.
+
+#include <string>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
+#include "client/quorumctl/security/access_changes.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr char kAccessApplyHelp[] = R"(Apply the ACL entries and quotas of a file.
+
+Examples:
+  quorumctl access apply access.json --prune --dry-run
+
+The file has the format of access list -o json:
+  {"grants": [{"principal": "cn:shop", "role": "write", "topic": "orders"}],
+   "quotas": [{"principal": "cn:shop", "writeBytesPerSecond": "10MiB", "callsMax": 100}],
+   "topicQuotas": [{"topic": "team-*", "partitionsMax": 64}], "tokens": [{"name": "ci"}]}
+
+The whole file is validated first. Up to 1000 changes are atomic. A file cannot create tokens.)";
+
+struct AccessApply : Command {
+  std::string path;
+  bool prune = false;
+  bool prune_tokens = false;
+  bool dry_run = false;
+
+  void Declare(Options& options) override {
+    options.NonEmpty("FILE", &path, "The JSON file; - is standard input").Required();
+    options.Flag("--prune", &prune, "Delete ACL entries and quotas that the file lacks");
+    options.Flag("--prune-tokens", &prune_tokens,
+                 "Delete static tokens that its list of tokens lacks");
+    options.Flag("--dry-run", &dry_run, "Show the changes without applying them");
+  }
+  Need Needs() const override { return {v1::ACCESS_ROLE_ADMIN}; }
+  ExitCode Run(Session& session) override;
+};
+
+bool HasAdministrator(const AccessLists& lists) {
+  return HasEntry(lists.grants(),
+                  [](const auto& grant) { return grant.role() == v1::ACCESS_ROLE_ADMIN; });
+}
+
+// Whether somebody can still use one of these grants of admin if only the tokens `kept` exist.
+bool AdmitsAdministrator(const AccessLists& lists, const std::vector<std::string>& kept) {
+  return HasEntry(lists.grants(), [&kept](const auto& grant) {
+    absl::string_view name = grant.principal();
+    if (grant.role() != v1::ACCESS_ROLE_ADMIN) return false;
+    if (!absl::ConsumePrefix(&name, "token:")) return true;
+    const bool is_pattern = absl::ConsumeSuffix(&name, "*");
+    return HasEntry(kept, [&](const std::string& token) {
+      return is_pattern ? absl::StartsWith(token, name) : token == name;
+    });
+  });
+}
+
+ExitCode AccessApply::Run(Session& session) {
+  const std::string what = "apply access";
+  absl::StatusOr<AccessFile> file = session.ReadInput(path, ReadAccessFile);
+  if (file.ok() && prune_tokens && !file->lists_tokens) {
+    file = absl::InvalidArgumentError(
+        "--prune-tokens needs the list \"tokens\" in the file; an empty list deletes all tokens");
+  }
+  if (!file.ok()) {
+    session.Explain(what + ": failed, nothing was changed", std::string(file.status().message()),
+                    "quorumctl access apply --help shows a file");
+    return ExitCode::kFailed;
+  }
+  const AccessLists& wanted = file->lists;
+  const Result<AccessLists> present = session.admin.DescribeAccess(session.Call());
+  if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kLookAtAccess);
+  const auto refuse = [&](const char* why, const char* advice) {
+    session.Explain(what + ": refused, nothing was changed", why, advice);
+    return ExitCode::kRefused;
+  };
+  if (prune && HasAdministrator(present.value()) && !HasAdministrator(wanted)) {
+    return refuse("the file has no admin entry, so --prune would revoke all administrators",
+                  "add an administrator to the file");
+  }
+  AccessChanges changes = PlanAccess(wanted, present.value(), prune);
+  std::vector<std::string> listed;
+  std::vector<std::string> unlisted;
+  for (const v1::StaticToken& token : present.value().tokens()) {
+    (HasToken(wanted, token.name()) ? listed : unlisted).push_back(token.name());
+  }
+  if (prune_tokens && !unlisted.empty()) {
+    if (HasAdministrator(present.value()) && !AdmitsAdministrator(wanted, listed) &&
+        (prune || !AdmitsAdministrator(present.value(), listed))) {
+      return refuse("--prune-tokens would delete the tokens of all administrators",
+                    "add the token of an administrator to the file");
+    }
+    for (const std::string& name : unlisted) changes.emplace_back().add_delete_tokens(name);
+  }
+  const ExitCode code = SendAccessChanges(what, changes, dry_run, session);
+  if (code != ExitCode::kDone) return code;
+  for (const v1::AlterAccessRequest& change : changes) {
+    session.Tell({{"change", ChangeWords(change)}, {"done", !dry_run}},
+                 (dry_run ? "would do: " : "done: ") + ChangeWords(change));
+  }
+  if (changes.empty() && !session.json) session.Tell({}, "nothing to change");
+  if (prune && !prune_tokens && !unlisted.empty()) {
+    session.Warn(
+        absl::StrCat("--prune-tokens would delete the tokens that the file lacks, and they "
+                     "stay valid without it: ",
+                     absl::StrJoin(unlisted, ", ")));
+  }
+  for (const v1::StaticToken& token : wanted.tokens()) {
+    if (HasToken(present.value(), token.name())) continue;
+    session.Warn("a file cannot restore a token; run quorumctl token create " + token.name());
+  }
+  return code;
+}
+
+const Verb<AccessApply> kAccessApply("access apply", kAccessApplyHelp);
+
+}  // namespace
+}  // namespace quorum::client::quorumctl
