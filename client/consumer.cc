@@ -93,11 +93,7 @@ void Consumer::Add(const TailSpec& spec) {
     reading->flow =
         std::make_shared<TailFlow>(*core_, spec, std::move(options), queue_, reading->lane);
   } else {
-    reading->tail = std::make_shared<MuxedTail>(
-        spec, [queue = queue_, lane = reading->lane](TailEvent event, size_t bytes,
-                                                     std::function<void()> on_room) {
-          return queue->Push(lane, std::move(event), bytes, std::move(on_room));
-        });
+    reading->tail = std::make_shared<MuxedTail>(spec, DeliverTo(queue_, reading->lane));
   }
   const bool posted = core_->loop.Post([&core = *core_, mux = mux_, begun = *reading,
                                         ask = std::move(ask), tell = spec.tell_replayed] {

@@ -269,6 +269,34 @@ void TailCursor::AdvanceTo(Offset offset, std::optional<Epoch> epoch) {
   if (end_.has_value() && *next_ >= *end_) done_ = true;
 }
 
+bool TailDelivery::Accept(v1::TailResponse response, std::function<void()> on_room) {
+  const size_t bytes = response.SpaceUsedLong();
+  std::optional<TailEvent> event = cursor.Accept(std::move(response));
+  const bool room = !event.has_value() || Give(std::move(*event), bytes, std::move(on_room));
+  TellReplayed();
+  return room;
+}
+
+void TailDelivery::NoteReplayEnd(Offset end) {
+  cursor.NoteReplayEnd(end);
+  TellReplayed();
+}
+
+// This event and the last one are small and come once, so they may exceed the receiver's limit.
+void TailDelivery::TellReplayed() {
+  if (ended) return;
+  if (const std::optional<TailReplayed> replayed = cursor.TakeReplayed()) Give(*replayed);
+}
+
+void TailDelivery::Finish(const Error* error) {
+  ended = true;
+  Give(cursor.LastEvent(cursor.failure().has_value() ? &*cursor.failure() : error));
+}
+
+bool RestartsTailTimeout(const Error& status) {
+  return IsStall(status) || status.reason == v1::ERROR_REASON_RECORDS_LOST;
+}
+
 std::vector<TailRecord> TakeRecords(v1::RecordBatch* batch) {
   std::vector<TailRecord> records;
   const auto base = ValidOffset(batch->has_base_offset(), batch->base_offset());

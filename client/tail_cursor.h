@@ -21,9 +21,12 @@
 
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/error.h"
@@ -66,6 +69,12 @@ class TailCursor {
 
   // A TailFailure at the present position, or a TailEnd if `error` is null.
   TailEvent LastEvent(const Error* error) const;
+
+  // True if the message shows that its node serves the tail. A stalled node does so only for a
+  // reader that accepts stale data.
+  bool IsServedBy(const v1::TailResponse& response) const {
+    return spec_.stale_ok || !response.progress().has_stalled();
+  }
 
   // True when everything asked for was delivered.
   bool done() const { return done_; }
@@ -117,6 +126,41 @@ class TailCursor {
   std::optional<Offset> snapshot_end_;
   std::string resume_token_;
 };
+
+// Passes the events of a cursor to the tail's receiver. TailFlow and TailMux share it, so they
+// differ only in how they carry streams. The last event is TailEnd or TailFailure.
+class TailDelivery {
+ public:
+  // As ConsumerQueue::Push.
+  using Deliver = std::function<bool(TailEvent event, size_t bytes, std::function<void()> on_room)>;
+
+  TailDelivery(const TailSpec& spec, Deliver deliver)
+      : cursor(spec), deliver_(std::move(deliver)) {}
+
+  // Delivers the events of one message. Returns false if the stream must pause until `on_room`.
+  bool Accept(v1::TailResponse response, std::function<void()> on_room);
+  // Sets the end of the replay; see TailCursor.
+  void NoteReplayEnd(Offset end);
+  // Delivers the last event. `error` is null if the cursor is done.
+  void Finish(const Error* error);
+  bool over() const { return ended; }
+
+  bool Give(TailEvent event, size_t bytes = 0, std::function<void()> on_room = nullptr) {
+    return deliver_(std::move(event), bytes, std::move(on_room));
+  }
+
+  TailCursor cursor;
+  bool ended = false;
+
+ private:
+  void TellReplayed();
+
+  const Deliver deliver_;
+};
+
+// True if a tail's timeout starts again when its stream ends with this status. A tail outlasts any
+// time without a leader, and the recovery that may end such a time.
+bool RestartsTailTimeout(const Error& status);
 
 // Moves the records out of a batch, and gives each its position. Returns none for a control batch,
 // and for a batch without a valid offset.

@@ -21,25 +21,24 @@ class TailFlow : public DuplexFlow<v1::TailRequest, v1::TailResponse> {
            std::shared_ptr<ConsumerQueue> queue, ConsumerQueue::LanePointer lane);
 
   // Sets the end of the replay; see TailCursor.
-  void NoteReplayEnd(Offset end);
+  void NoteReplayEnd(Offset end) { tail_.NoteReplayEnd(end); }
 
   // True once the last event was delivered.
-  bool over() const { return over_; }
+  bool over() const { return tail_.over(); }
 
  private:
   static Steps StepsOfTail(TailFlow* flow);
   void OnMessage(v1::TailResponse& message);
   void OnEnd(Error status) override;
-  void OnFinish(const Error* error);
   // Leaves the stream if the node sends nothing for too long, not even a heartbeat.
   void WatchSilence(Duration usual);
 
   const Duration progress_interval_;
-  const bool stale_ok_;
-  const std::shared_ptr<ConsumerQueue> queue_;
-  const ConsumerQueue::LanePointer lane_;
-  TailCursor cursor_;
-  bool over_ = false;
+  TailDelivery tail_;
 };
+
+// The receiver that puts the events of a tail into a lane of the queue.
+TailDelivery::Deliver DeliverTo(std::shared_ptr<ConsumerQueue> queue,
+                                ConsumerQueue::LanePointer lane);
 
 }  // namespace quorum::client

@@ -17,12 +17,6 @@ constexpr int kMuxRequestEntriesMax = 1000;
 
 }  // namespace
 
-void MuxedTail::NoteReplayEnd(Offset end) {
-  cursor.NoteReplayEnd(end);
-  const std::optional<TailReplayed> replayed = ended ? std::nullopt : cursor.TakeReplayed();
-  if (replayed.has_value()) Give(*replayed);
-}
-
 void TailMux::Add(const TailPointer& tail) {
   tails_.insert(tail);
   due_.insert(tail);
@@ -139,25 +133,16 @@ void TailMux::OnMessage(v1::TailManyResponse& message) {
 }
 
 void TailMux::OnResponse(const TailPointer& tail, v1::TailResponse response) {
-  if (!response.progress().has_stalled()) {
+  if (tail->cursor.IsServedBy(response)) {
     tail->failing_since.reset();
     tail->retry.reset();
   }
-  const size_t bytes = response.SpaceUsedLong();
   const auto on_room = [self = shared_from_this(), weak = std::weak_ptr(tail)] {
     self->core_.loop.Post([self, weak] { self->NoteRoom(weak.lock()); });
   };
-  std::optional<TailEvent> event = tail->cursor.Accept(std::move(response));
-  const bool room = !event.has_value() || tail->Give(std::move(*event), bytes, on_room);
-  if (tail->ended) return;
-  if (const std::optional<TailReplayed> replayed = tail->cursor.TakeReplayed()) {
-    tail->Give(*replayed);
-  }
-  if (tail->cursor.done()) {
-    const std::optional<Error>& failure = tail->cursor.failure();
-    return Conclude(tail, failure.has_value() ? &*failure : nullptr);
-  }
-  if (room) return;
+  const bool room = tail->Accept(std::move(response), on_room);
+  if (tail->cursor.done()) return Conclude(tail, nullptr);
+  if (room || tail->ended) return;
   full_.insert(tail);
   flow_->SetPaused(true);
 }
@@ -169,15 +154,15 @@ void TailMux::NoteRoom(const TailPointer& tail) {
 }
 
 void TailMux::OnTailEnd(const TailPointer& tail, const google::rpc::Status& status) {
-  const std::optional<Error> failure = tail->cursor.AfterEnd(ErrorFromStatus(status));
+  const Error end = ErrorFromStatus(status);
+  const std::optional<Error> failure = tail->cursor.AfterEnd(end);
   if (!failure.has_value()) return Conclude(tail, nullptr);
   const Error& error = *failure;
   const MonoTime now = core_.loop.Now();
   if (!tail->retry.has_value()) {
     tail->retry.emplace(CallKind::kRead, kMuxRetry, core_.prng.Fork("tail"));
   }
-  // A tail outlasts any time without a leader.
-  if (IsStall(error) || !tail->failing_since.has_value()) tail->failing_since = now;
+  if (RestartsTailTimeout(end) || !tail->failing_since.has_value()) tail->failing_since = now;
   const std::optional<Duration> delay =
       tail->retry->AfterFailure(error, options_.timeout - (now - *tail->failing_since));
   if (!delay.has_value()) return Conclude(tail, &error);
@@ -190,7 +175,7 @@ void TailMux::OnTailEnd(const TailPointer& tail, const google::rpc::Status& stat
 void TailMux::Conclude(const TailPointer& tail, const Error* error) {
   if (tail->ended) return;
   Remove(tail);
-  tail->Give(tail->cursor.LastEvent(error));
+  tail->Finish(error);
 }
 
 }  // namespace quorum::client

@@ -26,34 +26,19 @@
 
 namespace quorum::client {
 
-// One tail of a TailMux. Its last event is TailEnd or TailFailure, unless it is removed.
-class MuxedTail {
+// One tail of a TailMux. Its receiver may call any function of the TailMux. A tail that is removed
+// gets no last event.
+class MuxedTail : public TailDelivery {
  public:
-  // As ConsumerQueue::Push. It may call any function of the TailMux.
-  using Deliver = std::function<bool(TailEvent event, size_t bytes, std::function<void()> on_room)>;
-
-  MuxedTail(const TailSpec& spec, Deliver deliver) : cursor(spec), deliver_(std::move(deliver)) {}
-
-  // These two are as in TailFlow.
-  void NoteReplayEnd(Offset end);
-  bool over() const { return ended; }
-
-  bool Give(TailEvent event, size_t bytes = 0, std::function<void()> on_room = nullptr) {
-    return deliver_(std::move(event), bytes, std::move(on_room));
-  }
+  using TailDelivery::TailDelivery;
 
   // Only the TailMux uses these.
-  TailCursor cursor;
   // On the current stream; 0 while it is not on it.
   uint64_t id = 0;
   std::optional<Offset> min_offset;
   // Both are empty while a node serves it.
   std::optional<MonoTime> failing_since;
   std::optional<RetryPolicy> retry;
-  bool ended = false;
-
- private:
-  const Deliver deliver_;
 };
 
 class TailMux : public std::enable_shared_from_this<TailMux> {
@@ -84,7 +69,7 @@ class TailMux : public std::enable_shared_from_this<TailMux> {
   void OnMessage(v1::TailManyResponse& message);
   void OnResponse(const TailPointer& tail, v1::TailResponse response);
   void OnTailEnd(const TailPointer& tail, const google::rpc::Status& status);
-  // Delivers the last event. `error` is null for a TailEnd.
+  // Delivers the last event. `error` is null if the cursor is done.
   void Conclude(const TailPointer& tail, const Error* error);
   void NoteRoom(const TailPointer& tail);
   void TakeOffStream(MuxedTail* tail);

@@ -36,6 +36,13 @@ class FakeNode::Log : public v1::LogService::Service {
                     TailWriter writer) override {
     return node_.tail.Run(context, *request, writer);
   }
+  grpc::Status TailMany(grpc::ServerContext* context, TailManyStream stream) override {
+    for (v1::TailManyRequest request; stream->Read(&request);) {
+      const grpc::Status status = node_.tail_many.Run(context, request, stream);
+      if (!status.ok()) return status;
+    }
+    return grpc::Status::OK;
+  }
   grpc::Status Read(grpc::ServerContext* context, const v1::ReadRequest* request,
                     v1::ReadResponse* response) override {
     return node_.read.Run(context, *request, response);
@@ -121,6 +128,14 @@ class FakeNode::Admin : public v1::AdminService::Service {
   grpc::Status RefillReplica(grpc::ServerContext* context, const v1::RefillReplicaRequest* request,
                              v1::RefillReplicaResponse* response) override {
     return node_.refill_replica.Run(context, *request, response);
+  }
+  grpc::Status DescribeNode(grpc::ServerContext* context, const v1::DescribeNodeRequest* request,
+                            v1::DescribeNodeResponse* response) override {
+    return node_.describe_node.Run(context, *request, response);
+  }
+  grpc::Status SetStopNotice(grpc::ServerContext* context, const v1::SetStopNoticeRequest* request,
+                             v1::SetStopNoticeResponse* response) override {
+    return node_.set_stop_notice.Run(context, *request, response);
   }
   grpc::Status DescribeCluster(grpc::ServerContext* context,
                                const v1::DescribeClusterRequest* request,

@@ -86,6 +86,7 @@ class Script {
 };
 
 using TailWriter = grpc::ServerWriter<v1::TailResponse>*;
+using TailManyStream = grpc::ServerReaderWriter<v1::TailManyResponse, v1::TailManyRequest>*;
 
 class FakeNode {
  public:
@@ -104,6 +105,8 @@ class FakeNode {
   std::atomic<bool> has_streams{false};
   Script<v1::InitProducerRequest, v1::InitProducerResponse*> init_producer;
   Script<v1::TailRequest, TailWriter> tail;
+  // Gets each request of TailMany. A status other than OK ends the stream.
+  Script<v1::TailManyRequest, TailManyStream> tail_many;
   Script<v1::WatchOwnersRequest, grpc::ServerWriter<v1::WatchOwnersResponse>*> watch_owners;
   Script<v1::ReadRequest, v1::ReadResponse*> read;
   // Gets the first message of each upload.
@@ -118,6 +121,8 @@ class FakeNode {
   Script<v1::DescribeClusterRequest, v1::DescribeClusterResponse*> describe_cluster;
   // Gets the calls of DescribeCluster that have `no_forward`.
   Script<v1::DescribeClusterRequest, v1::DescribeClusterResponse*> probe;
+  Script<v1::DescribeNodeRequest, v1::DescribeNodeResponse*> describe_node;
+  Script<v1::SetStopNoticeRequest, v1::SetStopNoticeResponse*> set_stop_notice;
   Script<v1::AlterTopicRequest, v1::AlterTopicResponse*> alter_topic;
   Script<v1::AlterQuorumRequest, v1::AlterQuorumResponse*> alter_quorum;
   Script<v1::AddVoterRequest, v1::AddVoterResponse*> add_voter;
