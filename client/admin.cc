@@ -42,6 +42,23 @@ Error Incomplete() {
       "the server's answer is incomplete: it lacks topics or partitions of the request");
 }
 
+// Returns all pages of a list as one answer.
+template <typename Response, typename Request>
+Result<Response> ReadPages(const std::shared_ptr<ClientCore>& core, Request request,
+                           const CallOptions& options) {
+  request.set_page_size(kPageSize);
+  Response whole;
+  for (int pages = 0; pages < kPagesMax; ++pages) {
+    const Result<Response> page = Read<Response>(core, request, options);
+    if (!page.ok()) return page.error();
+    whole.MergeFrom(page.value());
+    whole.clear_next_page_token();
+    if (page.value().next_page_token().empty()) return whole;
+    request.set_page_token(page.value().next_page_token());
+  }
+  return Incomplete();
+}
+
 // Adds a page to the pages before it. Returns false if it does not continue them, for example
 // because its first topic was deleted or replaced in between.
 bool AddQuorumPage(v1::DescribeQuorumResponse* page, v1::DescribeQuorumResponse* whole) {
@@ -177,18 +194,11 @@ Result<uint64_t> Admin::DeleteTopic(const std::string& name, std::optional<uint6
 }
 
 Result<std::vector<Topic>> Admin::ListTopics(bool internal, CallOptions options) const {
-  std::vector<Topic> topics;
   v1::ListTopicsRequest request;
-  request.set_page_size(kPageSize);
   request.set_include_internal(internal);
-  for (int page = 0; page < kPagesMax; ++page) {
-    auto result = Read<v1::ListTopicsResponse>(core_, request, options);
-    if (!result.ok()) return result.error();
-    for (Topic& topic : *result.value().mutable_topics()) topics.push_back(std::move(topic));
-    request.set_page_token(result.value().next_page_token());
-    if (request.page_token().empty()) break;
-  }
-  return topics;
+  const auto list = ReadPages<v1::ListTopicsResponse>(core_, std::move(request), options);
+  if (!list.ok()) return list.error();
+  return std::vector<Topic>(list.value().topics().begin(), list.value().topics().end());
 }
 
 Result<Topic> Admin::DescribeTopic(const std::string& name, CallOptions options) const {
@@ -406,18 +416,7 @@ Result<int64_t> Admin::AlterAccess(v1::AlterAccessRequest change, CallOptions op
 }
 
 Result<v1::DescribeAccessResponse> Admin::DescribeAccess(const CallOptions& options) const {
-  v1::DescribeAccessRequest request;
-  request.set_page_size(kPageSize);
-  v1::DescribeAccessResponse whole;
-  for (int pages = 0; pages < kPagesMax; ++pages) {
-    const auto page = Read<v1::DescribeAccessResponse>(core_, request, options);
-    if (!page.ok()) return page.error();
-    whole.MergeFrom(page.value());
-    whole.clear_next_page_token();
-    if (page.value().next_page_token().empty()) return whole;
-    request.set_page_token(page.value().next_page_token());
-  }
-  return Incomplete();
+  return ReadPages<v1::DescribeAccessResponse>(core_, v1::DescribeAccessRequest(), options);
 }
 
 Result<v1::DescribeCallerResponse> Admin::DescribeCaller(CallOptions options) const {

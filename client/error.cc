@@ -145,10 +145,12 @@ Error ErrorFromStatus(const google::rpc::Status& status) {
 }
 
 Error NotSentError(const std::string& message) {
-  Error error;
+  return NotSentError(google::rpc::UNAVAILABLE, message);
+}
+
+Error NotSentError(google::rpc::Code code, const std::string& message) {
+  Error error = ClientError(code, message);
   error.origin = Error::Origin::kNotSent;
-  error.code = google::rpc::UNAVAILABLE;
-  error.message = message;
   return error;
 }
 

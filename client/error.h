@@ -105,6 +105,7 @@ Error ErrorFromStatus(const google::rpc::Status& status);
 
 // The error of a call that never left this process.
 Error NotSentError(const std::string& message);
+Error NotSentError(google::rpc::Code code, const std::string& message);
 // An error that this process has found, for example in an answer. It proves no refusal.
 Error ClientError(google::rpc::Code code, const std::string& message);
 

@@ -20,50 +20,50 @@ std::string ClientAddress(const Endpoints& endpoints) {
 
 // For entries that may name a leader, in the optional fields leader_id and leader_epoch.
 template <typename Entry>
-void LearnLeader(const std::string& topic, const Entry& entry, MetadataCache* cache) {
-  if (!entry.has_partition() || !entry.has_leader_id() || entry.leader_id() <= 0) return;
+void LearnLeader(const PartitionName& partition, const Entry& entry, MetadataCache* cache) {
+  if (!entry.has_leader_id() || entry.leader_id() <= 0) return;
   std::optional<Epoch> epoch;
   if (entry.has_leader_epoch()) epoch = Epoch(entry.leader_epoch());
-  cache->NoteLeader(PartitionName{topic, entry.partition()}, NodeId(entry.leader_id()), epoch, "");
+  cache->NoteLeader(partition, NodeId(entry.leader_id()), epoch, "");
+}
+
+template <typename Topic>
+void LearnLeaders(const std::string& name, const Topic& topic, MetadataCache* cache) {
+  for (const auto& entry : topic.partitions()) {
+    if (entry.has_partition()) LearnLeader({name, entry.partition()}, entry, cache);
+  }
+}
+
+template <typename Response>
+void LearnNodes(const Response& response, MetadataCache* cache) {
+  for (const auto& node : response.nodes()) {
+    if (node.node_id() <= 0) continue;
+    cache->NoteNode(NodeId(node.node_id()), ClientAddress(node.endpoints()));
+  }
 }
 
 }  // namespace
 
 void Learn(const PartitionName& partition, const v1::AppendResponse& response,
            MetadataCache* cache) {
-  if (!response.has_leader_id() || response.leader_id() <= 0) return;
-  std::optional<Epoch> epoch;
-  if (response.has_leader_epoch()) epoch = Epoch(response.leader_epoch());
-  cache->NoteLeader(partition, NodeId(response.leader_id()), epoch, "");
+  LearnLeader(partition, response, cache);
 }
 
 void Learn(const v1::ListOffsetsResponse& response, MetadataCache* cache) {
-  for (const auto& topic : response.topics()) {
-    for (const auto& partition : topic.partitions()) LearnLeader(topic.topic(), partition, cache);
-  }
+  for (const auto& topic : response.topics()) LearnLeaders(topic.topic(), topic, cache);
 }
 
 void Learn(const v1::DescribeTopicResponse& response, MetadataCache* cache) {
-  for (const auto& partition : response.topic().partitions()) {
-    LearnLeader(response.topic().name(), partition, cache);
-  }
+  LearnLeaders(response.topic().name(), response.topic(), cache);
 }
 
 void Learn(const v1::DescribeQuorumResponse& response, MetadataCache* cache) {
-  for (const auto& node : response.nodes()) {
-    if (node.node_id() > 0)
-      cache->NoteNode(NodeId(node.node_id()), ClientAddress(node.endpoints()));
-  }
-  for (const auto& topic : response.topics()) {
-    for (const auto& partition : topic.partitions()) LearnLeader(topic.topic(), partition, cache);
-  }
+  LearnNodes(response, cache);
+  for (const auto& topic : response.topics()) LearnLeaders(topic.topic(), topic, cache);
 }
 
 void Learn(const v1::DescribeClusterResponse& response, MetadataCache* cache) {
-  for (const auto& node : response.nodes()) {
-    if (node.node_id() > 0)
-      cache->NoteNode(NodeId(node.node_id()), ClientAddress(node.endpoints()));
-  }
+  LearnNodes(response, cache);
 }
 
 std::optional<Error> EntryError(const v1::ListOffsetsResponse& response) {

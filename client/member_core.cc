@@ -72,9 +72,8 @@ MemberCore::MemberCore(ClientCore& client, Producer& producer, std::string topic
 void MemberCore::Start() {
   for (const std::string& words : {topic_, options_.name, id_, options_.address}) {
     if (text::IsUtf8(words)) continue;
-    Error error = NotSentError(absl::StrCat("\"", text::Shown(words), "\" is not UTF-8"));
-    error.code = google::rpc::INVALID_ARGUMENT;
-    return Stop(std::move(error));
+    return Stop(NotSentError(google::rpc::INVALID_ARGUMENT,
+                             absl::StrCat("\"", text::Shown(words), "\" is not UTF-8")));
   }
   Set(&limit_, options_.timeout, [this] {
     Stop(last_failure_.value_or(

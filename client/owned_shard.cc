@@ -4,7 +4,6 @@
 #include <utility>
 #include <variant>
 
-#include "absl/strings/str_cat.h"
 #include "client/channel_pool.h"
 #include "client/deadline.h"
 #include "service/base/check.h"
@@ -111,9 +110,8 @@ bool OwnedShard::AwaitEnd(Duration time_max) {
 
 AppendOutcome OwnedShard::Append(std::vector<v1::Record> records) {
   if (state() == State::kLost) {
-    Error error = NotSentError(absl::StrCat("this member has lost ", grant_.partition.ToString()));
-    error.code = google::rpc::FAILED_PRECONDITION;
-    return Refused{std::move(error)};
+    return Refused{NotSentError(google::rpc::FAILED_PRECONDITION,
+                                "this member has lost " + grant_.partition.ToString())};
   }
   const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
   AppendOutcome outcome = producer_.AppendAndWait({grant_.partition, records});

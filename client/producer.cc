@@ -30,12 +30,6 @@ size_t MemoryOf(const AppendSpec& spec, size_t wire_bytes) {
   return bytes;
 }
 
-Refused RefusedHere(google::rpc::Code code, const char* why) {
-  Error error = NotSentError(why);
-  error.code = code;
-  return Refused{std::move(error)};
-}
-
 }  // namespace
 
 // ProducerCore: the state that a producer shares with its calls, which may outlive it. Except
@@ -132,7 +126,7 @@ void Producer::Append(AppendSpec spec, Done done) {
         core->LaneOf(partition).NoteFailure(ticket);
       });
     }
-    done(RefusedHere(code, why));
+    done(Refused{NotSentError(code, why)});
   };
   if (spec.records.empty()) {
     return refuse(google::rpc::INVALID_ARGUMENT, "an append needs at least one record");
@@ -164,7 +158,7 @@ void Producer::Append(AppendSpec spec, Done done) {
   const bool posted = client.loop.Post(
       [core = core_, append] { core->LaneOf(append->spec.partition).Add(append); });
   if (posted) return;
-  append->done(RefusedHere(google::rpc::UNAVAILABLE, "the client has ended"));
+  append->done(Refused{NotSentError("the client has ended")});
   core_->budget->End(append->ticket);
 }
 

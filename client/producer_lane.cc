@@ -34,20 +34,12 @@ constexpr Duration kGatherLagMax = std::chrono::milliseconds(500);
 // The pause after a failed request for an identity.
 constexpr Duration kInitWait = std::chrono::milliseconds(50);
 
-Error DeadlineError() {
-  Error error;
-  error.code = google::rpc::DEADLINE_EXCEEDED;
-  error.message = "no answer before the deadline told whether the append is in the log";
-  return error;
-}
-
 Error EndedError(const std::string& name) {
-  Error error =
-      NotSentError(absl::StrCat("producer ", name,
-                                " has ended, because the outcome of one of its appends is unknown; "
-                                "read the log, then make a new producer"));
-  error.code = google::rpc::FAILED_PRECONDITION;
-  return error;
+  return NotSentError(
+      google::rpc::FAILED_PRECONDITION,
+      absl::StrCat("producer ", name,
+                   " has ended, because the outcome of one of its appends is unknown; "
+                   "read the log, then make a new producer"));
 }
 
 // True if the log refused the batch because an earlier one is missing. "Unknown producer" is such a
@@ -100,11 +92,9 @@ void ProducerLane::NoteFailure(int64_t ticket) {
 // Earlier appends stay in the queue. A node may refuse a large batch before it has taken the ones
 // in front of it, and those may need another stamp.
 void ProducerLane::RefuseBehindFailure() {
-  Error error = NotSentError("an earlier append to the partition was not committed");
-  error.code = google::rpc::ABORTED;
-  std::deque<PendingAppendPointer> waiting;
-  waiting.swap(queue_);
-  for (const PendingAppendPointer& append : waiting) {
+  const Error error =
+      NotSentError(google::rpc::ABORTED, "an earlier append to the partition was not committed");
+  for (const PendingAppendPointer& append : std::exchange(queue_, {})) {
     if (append->ticket < *failed_ticket_) {
       queue_.push_back(append);
     } else {
@@ -199,12 +189,9 @@ void ProducerLane::OnInit(const Result<v1::InitProducerResponse>& result) {
   if (!result.ok()) {
     error = result.error();
   } else if (!result.value().has_producer_id() || !result.value().has_producer_epoch()) {
-    error.emplace();
-    error->code = google::rpc::INTERNAL;
-    error->message = "the server's answer has no producer id";
+    error = ClientError(google::rpc::INTERNAL, "the server's answer has no producer id");
   }
-  std::vector<InitDone> waiters;
-  waiters.swap(init_waiters_);
+  const std::vector<InitDone> waiters = std::exchange(init_waiters_, {});
   if (error.has_value()) {
     phase_ = Phase::kNew;
     error_ = *error;
@@ -411,12 +398,8 @@ void ProducerLane::OnDrained() {
 void ProducerLane::End(Error error) {
   phase_ = Phase::kEnded;
   error_ = std::move(error);
-  std::vector<InitDone> waiters;
-  waiters.swap(init_waiters_);
-  for (const InitDone& done : waiters) done(*error_);
-  std::deque<PendingAppendPointer> refused;
-  refused.swap(queue_);
-  for (const PendingAppendPointer& append : refused) Decide(append, Refused{*error_});
+  for (const InitDone& done : std::exchange(init_waiters_, {})) done(*error_);
+  for (const auto& append : std::exchange(queue_, {})) Decide(append, Refused{*error_});
 }
 
 void ProducerLane::DecideAll(const ProducerBatchPointer& batch,
@@ -438,8 +421,7 @@ void ProducerLane::Decide(const PendingAppendPointer& append, AppendOutcome outc
   if (append->decided) return;
   append->decided = true;
   if (!std::holds_alternative<Committed>(outcome)) NoteFailure(append->ticket);
-  const Producer::Done done = std::move(append->done);
-  append->done = nullptr;
+  const Producer::Done done = std::exchange(append->done, nullptr);
   done(std::move(outcome));
   // After the callback, because Flush and the producer's destructor wait for it too.
   budget_->End(append->ticket);
@@ -486,7 +468,10 @@ void ProducerLane::OnDeadline(const PendingAppendPointer& append) {
   if (queued != queue_.end()) {
     queue_.erase(queued);
   } else if (!IsAbsent(append)) {
-    return Decide(append, Unknown{DeadlineError()});
+    return Decide(append,
+                  Unknown{ClientError(
+                      google::rpc::DEADLINE_EXCEEDED,
+                      "no answer before the deadline told whether the append is in the log")});
   }
   Error error = NotSentError("the append could not be sent before its deadline");
   if (error_.has_value()) error = *error_;
